@@ -1,14 +1,14 @@
 // The port for clients. It only moves frames: the gateway in `engine/src/server/clients.rs` decides.
 
-import { type Socket, createServer } from 'node:net';
-import { TLSSocket } from 'node:tls';
+import type { Socket } from 'node:net';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { HamokError } from '../index.js';
-import type { ClientPortConfig, PortTlsConfig } from './config.js';
+import { type AnyPortConfig, isShared } from './config.js';
+import type { Accepted, ClientListener } from './listener.js';
+import { OwnPort } from './own-port.js';
 import { Rights } from './rights.js';
-import { listen, split } from './sockets.js';
-import { PortCertificate } from './tls.js';
+import { SharedPort } from './shared-port.js';
 import { TypeChecks } from './value-check.js';
 import { ClientSocket, type HttpRequest, type ReadLimit } from './websocket.js';
 
@@ -38,54 +38,44 @@ interface Connection {
   /** The host and port of the client, for the log. */
   readonly address: string;
   readonly types: TypeChecks;
+  readonly authorize: Accepted['authorize'];
 }
 
 /** Anybody can make checks fail, which must not flood the log. */
 const REPORT_INTERVAL = 1000;
 const MAX_ENDED = 1024;
 
-/** After a restart, all clients connect at once. The system reduces this number to its own limit. */
-const BACKLOG = 65_535;
+const FORBIDDEN = 'HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\nConnection: close\r\n\r\n';
 
 /** @internal */
 export class ClientPort {
-  readonly #listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) =>
-    this.#accept(socket),
-  );
+  readonly #listener: ClientListener;
   readonly #open = new Map<number, Connection>();
   /** The addresses of the latest connections that have ended. The gateway may still have a notice about them. */
   readonly #ended = new Map<number, string>();
   /** The calls of `authorize` whose results the gateway waits for, by their connections. */
   readonly #checks = new Map<number, Promise<unknown>>();
-  #certificate: PortCertificate | undefined;
   #lastId = 0;
   #nextReport = 0;
 
   constructor(
-    private readonly config: ClientPortConfig,
+    config: AnyPortConfig,
     private readonly driver: Driver,
     private readonly report: (problem: HamokError) => void,
   ) {
-    if (config.tls) this.#certificate = new PortCertificate(config.tls);
-    // A client repeats a connection that could not be accepted.
-    this.#listener.on('error', () => {});
+    const accept = (accepted: Accepted): void => this.#accept(accepted);
+    this.#listener = isShared(config)
+      ? new SharedPort(config, accept)
+      : new OwnPort(config, accept);
   }
 
-  /** Those of the current certificates, for the warnings of the engine. */
-  get validities(): Value[][] {
-    return this.#certificate?.validities ?? [];
+  /** Only this kind of port can have a certificate. */
+  get ownPort(): OwnPort | undefined {
+    return this.#listener instanceof OwnPort ? this.#listener : undefined;
   }
 
   async listen(): Promise<void> {
-    const { host, port } = split(this.config.listen);
-    const mayBePublic = this.#certificate !== undefined || this.config.allowUnencrypted === true;
-    const advice =
-      'set `clients.tls`, or listen on loopback; behind a proxy that ends TLS, set `clients.allowUnencrypted`';
-    await listen(this.#listener, host, [port, port], mayBePublic ? undefined : advice, BACKLOG);
-  }
-
-  replaceCertificate(tls: PortTlsConfig): void {
-    this.#certificate = new PortCertificate(tls);
+    await this.#listener.listen();
   }
 
   carryOut([kind, number, content]: Value[]): void {
@@ -128,8 +118,9 @@ export class ClientPort {
 
   /** Serves clients while the node runs. The address remains reserved. */
   follow(): void {
-    if (this.driver.isRunning) return void this.#listener.ref();
-    this.#listener.unref();
+    this.#listener.keepProcessAlive?.(this.driver.isRunning);
+    if (this.driver.isRunning) return;
+
     this.#open.forEach(({ socket }) => socket.close());
   }
 
@@ -138,24 +129,25 @@ export class ClientPort {
     this.#open.forEach(({ socket }) => socket.close());
   }
 
-  #accept(plain: Socket): void {
-    if (!this.driver.isRunning) return void plain.destroy();
+  #accept({ stream, refusal, authorize }: Accepted): void {
+    if (!this.driver.isRunning) return void stream.destroy();
 
     this.#lastId += 1;
     const id = this.#lastId;
-    const address = addressOf(plain);
+    const address = addressOf(stream);
     const limit = limitOf(this.driver.ask('anonymousLimit'));
 
-    const secureContext = this.#certificate?.context;
-    const stream = secureContext ? new TLSSocket(plain, { isServer: true, secureContext }) : plain;
     const socket = new ClientSocket(stream, limit, {
-      parse: (bytes, searched) => this.#parse(bytes, searched),
+      parse: (bytes, searched) =>
+        refusal
+          ? { type: 'invalid', reason: refusal, response: FORBIDDEN }
+          : this.#parse(bytes, searched),
       onProbe: () => this.#pass('probed', id),
       onFailedHandshake: (reason) => this.#pass('failed', id, reason),
       onMessage: (message) => this.#pass('received', id, message),
       onClosed: () => this.#onClosed(id, address),
     });
-    this.#open.set(id, { socket, address, types: new TypeChecks() });
+    this.#open.set(id, { socket, address, types: new TypeChecks(), authorize });
 
     // So the limits of the gateway include the handshakes.
     this.#pass('opened', id);
@@ -178,7 +170,11 @@ export class ClientPort {
   }
 
   async #authenticate(id: number, token: string): Promise<void> {
-    const check = this.#authorize(token);
+    // The connection may have ended while its token was waiting.
+    const connection = this.#open.get(id);
+    if (!connection) return this.#pass('unavailable', id);
+
+    const check = this.#authorize(connection, token);
     this.#checks.set(id, check);
     const rights = await check;
 
@@ -191,17 +187,16 @@ export class ClientPort {
       return;
     }
 
-    const types = this.#open.get(id)?.types ?? new TypeChecks();
     const ticks = (time: number): number => this.driver.ticks('a time', time);
-    this.#pass('authenticated', id, rights?.describe(ticks, types));
+    this.#pass('authenticated', id, rights?.describe(ticks, connection.types));
   }
 
-  async #authorize(token: string): Promise<Rights | undefined> {
+  async #authorize(connection: Connection, token: string): Promise<Rights | undefined> {
     // The program must not run in the middle of a step.
     await Promise.resolve();
 
     try {
-      const rights: unknown = await this.config.authorize(token);
+      const rights: unknown = await connection.authorize(token);
       if (rights instanceof Rights) return rights;
       if (rights) this.#warn('it must return Rights or undefined');
     } catch (error) {
@@ -247,6 +242,8 @@ function requestOf(described: Value): HttpRequest {
 }
 
 function addressOf({ remoteAddress, remoteFamily, remotePort }: Socket): string {
+  if (remoteAddress === undefined) return 'an unknown address';
+
   const host = remoteFamily === 'IPv6' ? `[${remoteAddress}]` : remoteAddress;
   return `${host}:${remotePort}`;
 }

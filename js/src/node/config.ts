@@ -1,9 +1,11 @@
+import { Server } from 'node:net';
 import type { Value } from '../engine/values.js';
 import { type HamokConfig, HamokError } from '../index.js';
+import { isOrigin } from './origins.js';
 import type { Rights } from './rights.js';
 
-/** The settings of a server. Set either `dataDir` or `inMemory`. */
-export interface ServerConfig extends Omit<
+/** The settings of a server. Set either `dataDir` or `inMemory`. `Port` is the type of `clients`. */
+export interface ServerConfig<Port = ClientPortConfig> extends Omit<
   HamokConfig,
   'peerId' | 'metadata' | 'storage' | 'found'
 > {
@@ -40,14 +42,17 @@ export interface ServerConfig extends Omit<
   tls?: TlsConfig | undefined;
   /** Listens on any address without TLS. Everyone who can connect can read and change all data. */
   allowUnencrypted?: boolean | undefined;
-  /** Opens a port for clients, such as those of `hamok/client`. */
-  clients?: ClientPortConfig | undefined;
+  /** Serves clients, such as those of `hamok/client`: on a separate port, or on that of an HTTP server. */
+  clients?: Port | undefined;
   /** Receives what the server waits for, and what is wrong. By default, it goes to the console. */
   onProblem?: ((problem: HamokError) => void) | undefined;
 }
 
-/** Where and how a server serves clients. */
-export interface ClientPortConfig {
+export type AnyPortConfig = ClientPortConfig | SharedPortConfig;
+export type AnyServerConfig = ServerConfig<AnyPortConfig>;
+
+/** A separate port for clients. */
+export interface ClientPortConfig extends PortLimits {
   /** The local address for their WebSockets, such as `0.0.0.0:7501`. */
   listen: string;
   /** The host and port at which clients reach this server. The clients of the other servers then learn it. */
@@ -65,6 +70,50 @@ export interface ClientPortConfig {
    * from the proxy gets the tokens.
    */
   allowUnencrypted?: boolean | undefined;
+}
+
+/** A path for clients on an HTTP server of the application. */
+export interface SharedPortConfig extends PortLimits {
+  /** The application starts and closes it. Close the node first, since the HTTP server waits for its clients. */
+  server: HttpServerLike;
+  /** The path of the WebSockets. Other listeners of `upgrade` get all other paths. Default `/hamok`. */
+  path?: string | undefined;
+  /**
+   * Further origins whose pages may connect, such as `https://app.example.com`. They can use the cookies of their
+   * visitors. Pages from the host of the request may always connect, if they have HTTPS or are on loopback.
+   */
+  origins?: readonly string[] | undefined;
+  /** Like {@link ClientPortConfig.authorize}. Each renewal gets the request that has opened the connection. */
+  authorize(
+    token: string,
+    request: ClientRequest,
+  ): Rights | undefined | Promise<Rights | undefined>;
+  /**
+   * Accepts connections without TLS beyond loopback, behind a proxy that ends TLS. Everyone who can read the traffic
+   * from the proxy gets the tokens and cookies.
+   */
+  allowUnencrypted?: boolean | undefined;
+  listen?: undefined;
+  advertise?: undefined;
+  tls?: undefined;
+}
+
+/** A server of `node:http` or `node:https`. This type does not need `@types/node`. */
+export interface HttpServerLike {
+  readonly listening: boolean;
+  setTimeout(timeInMs: number): unknown;
+}
+
+/** The HTTP request with which a client has connected. */
+export interface ClientRequest {
+  /** The names are in lower case, such as `cookie`. */
+  readonly headers: Readonly<Record<string, string | undefined>>;
+  /** The IP address of the client or its proxy. A Unix socket has none, nor has a connection that was reset. */
+  readonly address: string | undefined;
+}
+
+/** The limits of both kinds of port. */
+export interface PortLimits {
   /** How long a silent client keeps what it owns. Default 15,000. */
   leaseTimeInMs?: number | undefined;
   /** The most connections. Default 20,000. */
@@ -92,7 +141,7 @@ export interface TlsConfig {
 }
 
 /** @internal Returns the settings in the order of `engine/src/server/mod.rs`. */
-export function settingsOf(config: ServerConfig): Value[] {
+export function settingsOf(config: AnyServerConfig): Value[] {
   const { address, listen = address, seeds = [], dataDir, onDamage = 'fail' } = config;
   const { maxServers, recover, cluster = 'hamok' } = config;
   const require = (holds: boolean, message: string) => {
@@ -120,10 +169,18 @@ export function settingsOf(config: ServerConfig): Value[] {
 
 const LIMITS = ['leaseTimeInMs', 'maxClients', 'maxWaitingBytes', 'maxTotalWaitingBytes'] as const;
 
-function gatewayOf(port: ClientPortConfig, require: (holds: boolean, text: string) => void): Value {
-  require(typeof port.listen === 'string', '`clients.listen` must be a host and a port');
+type Require = (holds: boolean, message: string) => void;
+
+/** @internal */
+export function isShared(port: AnyPortConfig): port is SharedPortConfig {
+  return (port as Partial<SharedPortConfig>).server !== undefined;
+}
+
+function gatewayOf(port: AnyPortConfig, require: Require): Value {
+  if (isShared(port)) checkSharedPort(port, require);
+  else checkOwnPort(port, require);
+
   require(typeof port.authorize === 'function', '`clients.authorize` must be a function');
-  require(!port.tls || Boolean(port.tls.cert && port.tls.key), '`clients.tls` needs cert and key');
   const isFlag = typeof (port.allowUnencrypted ?? false) === 'boolean';
   require(isFlag, '`clients.allowUnencrypted` must be true or false');
   return LIMITS.map((name) => {
@@ -131,4 +188,32 @@ function gatewayOf(port: ClientPortConfig, require: (holds: boolean, text: strin
     require(Number.isInteger(value) && value > 0, `\`clients.${name}\` must be a positive integer`);
     return port[name] ?? undefined;
   });
+}
+
+function checkOwnPort(port: ClientPortConfig, require: Require): void {
+  const hasAddress = typeof port.listen === 'string';
+  require(hasAddress, '`clients.listen` must be a host and a port, unless `clients.server` is set');
+  require(!port.tls || Boolean(port.tls.cert && port.tls.key), '`clients.tls` needs cert and key');
+
+  // The program would rely on a check that this port does not make.
+  const { origins } = port as { origins?: unknown };
+  require(origins === undefined, '`clients.origins` needs `clients.server`');
+}
+
+function checkSharedPort(port: SharedPortConfig, require: Require): void {
+  const { server, path = '/', origins = [] } = port;
+  const isHttp = server instanceof Server && typeof server.setTimeout === 'function';
+  const advice = 'with Express, pass the result of `app.listen()`';
+  require(isHttp, `\`clients.server\` must be a server of node:http or node:https; ${advice}`);
+
+  for (const name of ['listen', 'advertise', 'tls'] as const) {
+    require(port[name] === undefined, `\`clients.${name}\` cannot be used with \`clients.server\``);
+  }
+
+  const isPath = typeof path === 'string' && /^\/[\w.~%@/-]*$/.test(path);
+  require(isPath, '`clients.path` must be a path without a query or a pattern, such as "/hamok"');
+
+  const areOrigins = Array.isArray(origins) && origins.every(isOrigin);
+  const form = 'such as "https://example.com", without a final slash, a default port or a wildcard';
+  require(areOrigins, `\`clients.origins\` must be an array of origins, ${form}`);
 }

@@ -4,12 +4,13 @@ import type { Adapter, Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { Hamok, HamokError, type HamokJoinOptions } from '../index.js';
 import { ClientPort, type ClientStatus } from './clients.js';
-import { type PortTlsConfig, type ServerConfig, settingsOf } from './config.js';
+import { type AnyServerConfig, type PortTlsConfig, settingsOf } from './config.js';
 import { Connections } from './connections.js';
 import { serverEngine } from './engine.js';
 import { Folder } from './folder.js';
 import { requireText } from './rights.js';
 import { Sockets, split } from './sockets.js';
+import { PortCertificate } from './tls.js';
 
 /** The node of a server. */
 export interface HamokServer extends Hamok {
@@ -46,7 +47,7 @@ export interface HamokServer extends Hamok {
  * @throws A `HamokError` with the code `InvalidConfig`, `Unencrypted`, `Listen`, `FolderInUse`,
  * `Unsupported`, `StorageFailed`, `Damaged`, `CopiedData`, `SameAddress` or `SecondGroup`.
  */
-export async function startServer(config: ServerConfig): Promise<HamokServer> {
+export async function startServer(config: AnyServerConfig): Promise<HamokServer> {
   checkTypes(config);
   const { address, listen = address, seeds = [] } = config;
   [address, listen, ...seeds].forEach(split);
@@ -70,7 +71,7 @@ export async function startServer(config: ServerConfig): Promise<HamokServer> {
 }
 
 /** A text such as `'false'` from the environment would otherwise count as true. */
-function checkTypes(config: ServerConfig): void {
+function checkTypes(config: AnyServerConfig): void {
   checkConfig('startServer', config);
   const require = (holds: boolean, name: string, expected: string) => {
     if (!holds) throw new HamokError('InvalidConfig', `\`${name}\` must be ${expected}`);
@@ -112,7 +113,7 @@ export class Server implements Adapter {
   #operation: Promise<void> | undefined;
 
   constructor(
-    readonly config: ServerConfig,
+    readonly config: AnyServerConfig,
     readonly driver: Driver,
     readonly sockets: Sockets,
     private readonly listener: Listener,
@@ -217,7 +218,7 @@ export class Server implements Adapter {
     const ofMembers = this.sockets.certificates?.validities ?? [];
     const listed = new Set(ofMembers.map(withoutRole));
 
-    const ofPort = this.clients?.validities ?? [];
+    const ofPort = this.clients?.ownPort?.certificate?.validities ?? [];
     return [...ofMembers, ...ofPort.filter((validity) => !listed.has(withoutRole(validity)))];
   }
 
@@ -242,7 +243,7 @@ class ServerNode extends Hamok implements HamokServer {
   readonly #driver: Driver;
   readonly #onRun: () => void;
 
-  constructor(config: ServerConfig, driver: Driver, onRun: () => void) {
+  constructor(config: AnyServerConfig, driver: Driver, onRun: () => void) {
     super(config, driver);
     [this.#driver, this.#onRun] = [driver, onRun];
   }
@@ -256,11 +257,11 @@ class ServerNode extends Hamok implements HamokServer {
   }
 
   replacePortCertificate(tls: PortTlsConfig): void {
-    const server = servers.get(this);
-    if (!server?.clients || !server.config.clients?.tls) {
+    const port = servers.get(this)?.clients?.ownPort;
+    if (!port?.certificate) {
       throw new HamokError('InvalidConfig', 'the server was started without `clients.tls`');
     }
-    server.clients.replaceCertificate(tls);
+    port.certificate = new PortCertificate(tls);
   }
 
   override start(): void {

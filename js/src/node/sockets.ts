@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import * as net from 'node:net';
 import * as tls from 'node:tls';
 import { HamokError } from '../index.js';
-import type { ServerConfig } from './config.js';
+import type { AnyServerConfig } from './config.js';
 import { Certificates } from './tls.js';
 
 const MAX_ADDRESS_BYTES = 255;
@@ -16,7 +16,7 @@ export class Sockets {
   readonly #mayBePublic: boolean;
   readonly #open = new Set<net.Socket>();
 
-  constructor(config: ServerConfig) {
+  constructor(config: AnyServerConfig) {
     this.#mayBePublic = Boolean(config.tls) || config.allowUnencrypted === true;
     if (config.tls) this.certificates = new Certificates(config.tls, split(config.address).host);
   }
@@ -79,7 +79,7 @@ export async function listen(
 ): Promise<net.Server> {
   try {
     const { address } = await lookup(host);
-    if (advice && !/^(127\.|::1$)/.test(address)) {
+    if (advice && !isLoopback(address)) {
       throw new HamokError('Unencrypted', `other machines could reach ${address}; ${advice}`);
     }
     for (let port = first; ; port++) {
@@ -94,6 +94,10 @@ export async function listen(
     if (error instanceof HamokError) throw error;
     throw new HamokError('Listen', `cannot listen at ${host}: ${(error as Error).message}`);
   }
+}
+
+export function isLoopback(ip: string): boolean {
+  return /^(127\.|::1$)/.test(ip);
 }
 
 /** Returns the host and the port of an address. An IPv6 address is in brackets. */

@@ -1,10 +1,16 @@
 // A server in Node.js with a port for clients.
 
+import { execFile } from 'node:child_process';
+import { mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { HamokError } from 'hamok';
 import { type HamokClient, type HamokClientConfig, connect } from 'hamok/client';
-import type { ClientPortConfig, HamokServer, Rights } from 'hamok/node';
+import type { ClientPortConfig, HamokServer, Rights, TlsConfig } from 'hamok/node';
 import WebSocket from 'ws';
 import { PATIENCE, type World } from './support.js';
+
+export const ECDSA = 'ec -pkeyopt ec_paramgen_curve:P-256';
 
 export interface Served {
   hamok: HamokServer;
@@ -40,4 +46,30 @@ export async function serve(world: World, more: Partial<ClientPortConfig> = {}):
   };
   const admit = (rights: Rights) => (tokens.set('token', () => rights), client('token'));
   return { hamok: hamok as HamokServer, problems, tokens, address, listen, url, client, admit };
+}
+
+export function trusting({ ca }: TlsConfig): typeof WebSocket {
+  class Trusting extends WebSocket {
+    constructor(url: string) {
+      super(`${url}/hamok`, { ca: Buffer.from(ca), maxVersion: 'TLSv1.2' });
+    }
+  }
+  return Trusting as never;
+}
+
+/** Returns a certificate as public authorities issue them: only for servers, and with an intermediate one. */
+export async function issue(world: World, algorithm: string, days = 3650): Promise<TlsConfig> {
+  const script = `set -e
+    authority='req -x509 -newkey ${ECDSA} -nodes -days 3650'
+    openssl $authority -subj /CN=root -keyout root.key -out root
+    openssl $authority -subj /CN=issuer -keyout issuer.key -out issuer -CA root -CAkey root.key
+    openssl req -newkey ${algorithm} -nodes -subj /CN=port -keyout key -out request \\
+      -addext subjectAltName=IP:127.0.0.1 -addext extendedKeyUsage=serverAuth
+    openssl x509 -req -in request -copy_extensions copy -days ${days} -CA issuer -CAkey issuer.key -out own`;
+  const cwd = world.folder();
+  mkdirSync(cwd);
+  await promisify(execFile)('bash', ['-c', script], { cwd });
+
+  const read = (name: string): string => readFileSync(join(cwd, name), 'utf8');
+  return { ca: read('root'), cert: read('own') + read('issuer'), key: read('key') };
 }

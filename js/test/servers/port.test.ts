@@ -1,24 +1,22 @@
 // The port for clients, as proxies and load balancers use it. The server in Rust passes the same table of requests.
 
 import assert from 'node:assert/strict';
-import { execFile, execFileSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { type Socket, createConnection } from 'node:net';
 import { join } from 'node:path';
 import * as tls from 'node:tls';
-import { promisify } from 'node:util';
 import { connect } from 'hamok/client';
 import { Rights, type TlsConfig } from 'hamok/node';
 import WebSocket from 'ws';
-import { type Served, serve } from './client-port.js';
-import { PACKAGE, PATIENCE, type World, portOf, scenario, until } from './support.js';
+import { ECDSA, type Served, issue, serve, trusting } from './client-port.js';
+import { PACKAGE, PATIENCE, portOf, scenario, until } from './support.js';
 
 const TABLE = join(PACKAGE, '../tokio/tests/cluster/requests.txt');
 const PROBE = 'GET / HTTP/1.0\r\n\r\n';
 const UPGRADE =
   'Upgrade: websocket~Connection: Upgrade~Sec-WebSocket-Version: 13~Sec-WebSocket-Key: a~';
-const ECDSA = 'ec -pkeyopt ec_paramgen_curve:P-256';
 const RSA = 'rsa:2048';
 
 scenario('each request has its response and its line in the log', [], async (world) => {
@@ -183,30 +181,4 @@ function exchange(socket: Socket, request: string): Promise<string> {
   socket.on('data', (chunk) => (response += chunk.toString()));
   socket.on('error', () => {}).end(request);
   return new Promise((resolve) => socket.on('close', () => resolve(response)));
-}
-
-function trusting({ ca }: TlsConfig): typeof WebSocket {
-  class Trusting extends WebSocket {
-    constructor(url: string) {
-      super(`${url}/hamok`, { ca: Buffer.from(ca), maxVersion: 'TLSv1.2' });
-    }
-  }
-  return Trusting as never;
-}
-
-/** Returns a certificate as public authorities issue them: only for servers, and with an intermediate one. */
-async function issue(world: World, algorithm: string, days = 3650): Promise<TlsConfig> {
-  const script = `set -e
-    authority='req -x509 -newkey ${ECDSA} -nodes -days 3650'
-    openssl $authority -subj /CN=root -keyout root.key -out root
-    openssl $authority -subj /CN=issuer -keyout issuer.key -out issuer -CA root -CAkey root.key
-    openssl req -newkey ${algorithm} -nodes -subj /CN=port -keyout key -out request \\
-      -addext subjectAltName=IP:127.0.0.1 -addext extendedKeyUsage=serverAuth
-    openssl x509 -req -in request -copy_extensions copy -days ${days} -CA issuer -CAkey issuer.key -out own`;
-  const cwd = world.folder();
-  mkdirSync(cwd);
-  await promisify(execFile)('bash', ['-c', script], { cwd });
-
-  const read = (name: string): string => readFileSync(join(cwd, name), 'utf8');
-  return { ca: read('root'), cert: read('own') + read('issuer'), key: read('key') };
 }

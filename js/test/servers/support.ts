@@ -12,7 +12,12 @@ import { test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { Hamok, HamokError } from 'hamok';
-import { startServer, type ServerConfig } from 'hamok/node';
+import {
+  startServer,
+  type ClientPortConfig,
+  type ServerConfig,
+  type SharedPortConfig,
+} from 'hamok/node';
 import { openOrders } from '../../examples/orders.js';
 import { needs, program } from '../support/needs.js';
 
@@ -124,7 +129,7 @@ export class World {
     throw new Error('there are no free ports');
   }
 
-  async local(config: ServerConfig): Promise<Local> {
+  async local(config: ServerConfig<ClientPortConfig | SharedPortConfig>): Promise<Local> {
     const problems: HamokError[] = [];
     const onProblem = (problem: HamokError) => {
       problems.push(problem);

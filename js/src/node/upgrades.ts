@@ -1,0 +1,97 @@
+// Takes the WebSockets of one path from an HTTP server, and leaves all other requests to the application.
+
+import type { EventEmitter } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { Server as TlsServer } from 'node:tls';
+import { HamokError } from '../index.js';
+
+/** Gets a socket from which the whole request can be read again. */
+type UpgradeHandler = (request: IncomingMessage, socket: Socket) => void;
+
+/** The arguments of the event `upgrade`. `rest` has the bytes that have arrived after the headers. */
+type Upgrade = [request: IncomingMessage, socket: Socket, rest: Buffer];
+
+const routers = new WeakMap<EventEmitter, UpgradeRouter>();
+
+/** The paths that hamok serves on one HTTP server. */
+export class UpgradeRouter {
+  readonly #handlers = new Map<string, UpgradeHandler>();
+  /** Node.js only emits `upgrade` while that event has a listener. */
+  readonly #listener = (...upgrade: Upgrade): void => {
+    if (this.server.listenerCount('upgrade') === 1) this.#serveWithoutUpgrade(...upgrade);
+  };
+
+  static of(server: EventEmitter): UpgradeRouter {
+    const router = routers.get(server) ?? new UpgradeRouter(server);
+    routers.set(server, router);
+    return router;
+  }
+
+  private constructor(private readonly server: EventEmitter) {
+    // A listener cannot hide an event from the others, and that of `ws` responds to every path.
+    // The wrapper is never removed, since another library may have wrapped it in turn.
+    const emit = server.emit.bind(server);
+    server.emit = (event: string | symbol, ...args: unknown[]): boolean => {
+      if (event === 'upgrade' && this.#take(...(args as Upgrade))) return true;
+      return emit(event, ...args);
+    };
+  }
+
+  add(path: string, handler: UpgradeHandler): void {
+    if (this.#handlers.has(path)) {
+      const advice = 'close that node first, or set another `clients.path`';
+      throw new HamokError('Listen', `another node serves ${path} on this HTTP server; ${advice}`);
+    }
+
+    // It runs first, so that it also counts a listener that was added with `once`.
+    if (this.#handlers.size === 0) this.server.prependListener('upgrade', this.#listener);
+    this.#handlers.set(path, handler);
+  }
+
+  /** Has no effect if the path belongs to another handler. */
+  remove(path: string, handler: UpgradeHandler): void {
+    if (this.#handlers.get(path) === handler) this.#handlers.delete(path);
+    if (this.#handlers.size === 0) this.server.off('upgrade', this.#listener);
+  }
+
+  #take(request: IncomingMessage, socket: Socket, rest: Buffer): boolean {
+    const handler = this.#handlerOf(request);
+    if (!handler) return false;
+
+    unread(socket, request, request.headers, rest);
+    handler(request, socket);
+    return true;
+  }
+
+  #handlerOf({ method, url = '', headers }: IncomingMessage): UpgradeHandler | undefined {
+    if (method !== 'GET' || headers.upgrade?.toLowerCase() !== 'websocket') return undefined;
+    return this.#handlers.get(url.split('?', 1)[0]!);
+  }
+
+  /**
+   * Without our listener, Node.js would have treated this as an ordinary request. Some clients depend on that, such as
+   * `curl --http2`, which offers an upgrade to HTTP/2.
+   */
+  #serveWithoutUpgrade(request: IncomingMessage, socket: Socket, rest: Buffer): void {
+    // Node.js drops headers beyond a limit, which may include the length of the body. With `close`, a body is never
+    // read as a further request.
+    unread(socket, request, { ...request.headers, connection: 'close', upgrade: undefined }, rest);
+    this.server.emit(this.server instanceof TlsServer ? 'secureConnection' : 'connection', socket);
+  }
+}
+
+/** Puts a parsed request back into its socket, with these headers. */
+function unread(
+  socket: Socket,
+  { method, url, httpVersion }: IncomingMessage,
+  headers: IncomingMessage['headers'],
+  rest: Buffer,
+): void {
+  let text = `${method} ${url} HTTP/${httpVersion}\r\n`;
+  for (const [name, values = []] of Object.entries(headers)) {
+    for (const value of [values].flat()) text += `${name}: ${value}\r\n`;
+  }
+
+  socket.unshift(Buffer.concat([Buffer.from(`${text}\r\n`, 'latin1'), rest]));
+}
