@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs';
 import { type Socket, createConnection } from 'node:net';
 import { join } from 'node:path';
 import * as tls from 'node:tls';
+import { cbor } from 'hamok';
 import { connect } from 'hamok/client';
 import { Rights, type TlsConfig } from 'hamok/node';
 import WebSocket from 'ws';
@@ -115,6 +116,28 @@ scenario('both sides need a setting beyond loopback', [], async (world) => {
   await assert.rejects(connect({ ...config, ...asText }), { code: 'InvalidArgument' });
   const client = await connect({ ...config, allowUnencrypted: true });
   await client.close();
+});
+
+scenario('a call runs if it arrives together with the end of its connection', [], async (world) => {
+  const { hamok, tokens, client } = await serve(world);
+  const config = { mapId: 'map', keyCodec: cbor.string, valueCodec: cbor.string };
+  const stored = hamok.createMap(config);
+  tokens.set('token', () => Rights.user('ada').write(stored, { atMost: 10 }));
+
+  // Like a page that is closed, it cannot connect again to repeat the call.
+  class Leaving extends WebSocket {
+    override send(frame: Uint8Array): void {
+      super.send(frame);
+      if (!Buffer.from(frame).includes('goodbye')) return;
+      tokens.clear();
+      this.close();
+    }
+  }
+  const map = (await client('token', Leaving as never)).createMap(config);
+  await map.set('ada', 'hello');
+
+  map.set('ada', 'goodbye').catch(() => {});
+  await until('the call has run', () => stored.get('ada') === 'goodbye');
 });
 
 scenario('connections wait while the event loop is blocked', [], async (world) => {
