@@ -34,8 +34,8 @@ export class SharedPort implements ClientListener {
 
   readonly #onUpgrade = (message: IncomingMessage, stream: Socket): void => {
     // From here on, the gateway detects a silent client.
-    message.socket.setTimeout(0);
-    message.socket.setNoDelay(true);
+    stream.setTimeout(0);
+    stream.setNoDelay(true);
 
     const request = requestOf(message);
     this.accept({

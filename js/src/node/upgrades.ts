@@ -6,35 +6,47 @@ import type { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import { HamokError } from '../index.js';
 
+interface HttpServer extends EventEmitter {
+  /** Node.js 20 does not have it. */
+  shouldUpgradeCallback?: (request: IncomingMessage) => boolean;
+}
+
 /** Gets a socket from which the whole request can be read again. */
 type UpgradeHandler = (request: IncomingMessage, socket: Socket) => void;
 
 /** The arguments of the event `upgrade`. `rest` has the bytes that have arrived after the headers. */
 type Upgrade = [request: IncomingMessage, socket: Socket, rest: Buffer];
 
-const routers = new WeakMap<EventEmitter, UpgradeRouter>();
+const routers = new WeakMap<HttpServer, UpgradeRouter>();
 
 /** The paths that hamok serves on one HTTP server. */
 export class UpgradeRouter {
   readonly #handlers = new Map<string, UpgradeHandler>();
   /** Node.js only emits `upgrade` while that event has a listener. */
   readonly #listener = (...upgrade: Upgrade): void => {
-    if (this.server.listenerCount('upgrade') === 1) this.#serveWithoutUpgrade(...upgrade);
+    if (this.#isOnlyListener()) this.#serveWithoutUpgrade(...upgrade);
   };
 
-  static of(server: EventEmitter): UpgradeRouter {
+  static of(server: HttpServer): UpgradeRouter {
     const router = routers.get(server) ?? new UpgradeRouter(server);
     routers.set(server, router);
     return router;
   }
 
-  private constructor(private readonly server: EventEmitter) {
+  /** The wrappers are never removed, since another library may have wrapped them in turn. */
+  private constructor(private readonly server: HttpServer) {
     // A listener cannot hide an event from the others, and that of `ws` responds to every path.
-    // The wrapper is never removed, since another library may have wrapped it in turn.
     const emit = server.emit.bind(server);
     server.emit = (event: string | symbol, ...args: unknown[]): boolean => {
       if (event === 'upgrade' && this.#take(...(args as Upgrade))) return true;
       return emit(event, ...args);
+    };
+
+    const shouldUpgrade = server.shouldUpgradeCallback?.bind(server);
+    if (!shouldUpgrade) return;
+    server.shouldUpgradeCallback = (request) => {
+      if (this.#handlerOf(request)) return true;
+      return !this.#isOnlyListener() && shouldUpgrade(request);
     };
   }
 
@@ -55,6 +67,10 @@ export class UpgradeRouter {
     if (this.#handlers.size === 0) this.server.off('upgrade', this.#listener);
   }
 
+  #isOnlyListener(): boolean {
+    return this.#handlers.size > 0 && this.server.listenerCount('upgrade') === 1;
+  }
+
   #take(request: IncomingMessage, socket: Socket, rest: Buffer): boolean {
     const handler = this.#handlerOf(request);
     if (!handler) return false;
@@ -65,13 +81,16 @@ export class UpgradeRouter {
   }
 
   #handlerOf({ method, url = '', headers }: IncomingMessage): UpgradeHandler | undefined {
-    if (method !== 'GET' || headers.upgrade?.toLowerCase() !== 'websocket') return undefined;
+    const isWebSocket = method === 'GET' && headers.upgrade?.toLowerCase() === 'websocket';
+    const hasBody = 'transfer-encoding' in headers || Number(headers['content-length']) > 0;
+    if (!isWebSocket || hasBody) return undefined;
+
     return this.#handlers.get(url.split('?', 1)[0]!);
   }
 
   /**
    * Without our listener, Node.js would have treated this as an ordinary request. Some clients depend on that, such as
-   * `curl --http2`, which offers an upgrade to HTTP/2.
+   * `curl --http2`, which offers an upgrade to HTTP/2. With `shouldUpgradeCallback`, no request gets here.
    */
   #serveWithoutUpgrade(request: IncomingMessage, socket: Socket, rest: Buffer): void {
     // Node.js drops headers beyond a limit, which may include the length of the body. With `close`, a body is never

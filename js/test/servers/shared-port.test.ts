@@ -144,6 +144,9 @@ scenario('the application gets all other requests, also with an upgrade', [], as
     assert.equal(await bodyOf(send(site, { path, headers: UPGRADE }).end()), `GET ${path} `);
   }
 
+  const withBody = send(site, { path: '/hamok', headers: { ...UPGRADE, 'content-length': 1 } });
+  assert.equal(await bodyOf(withBody.end('a')), 'GET /hamok a');
+
   const body = Array.from({ length: 100_000 }, (_, index) => index).join();
   for (const framing of [{}, { 'transfer-encoding': 'chunked' }]) {
     const headers = { ...OFFERS_HTTP_2, ...framing };
