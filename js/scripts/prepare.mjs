@@ -37,12 +37,16 @@ function onlyInstallsTools() {
 /** @returns {void} */
 function requireRust() {
   if (!fs.existsSync('../Cargo.lock')) {
-    fail('the Rust sources are missing; use the folder `js` within a clone of the whole repository');
+    fail(
+      'the Rust sources are missing; use the folder `js` within a clone of the whole repository',
+    );
   }
 
   // With given engines, cargo still lists their licences.
   if (spawnSync('cargo', ['--version']).status !== 0) {
-    fail(`cargo does not run; install Rust from https://rustup.rs, and run \`rustup target add ${TARGET}\``);
+    fail(
+      `cargo does not run; install Rust from https://rustup.rs, and run \`rustup target add ${TARGET}\``,
+    );
   }
   if (process.env.HAMOK_WASM && process.env.HAMOK_SERVER_WASM) return;
 
@@ -62,7 +66,10 @@ function hasTools() {
 /** @type {(command: string) => void} */
 function run(command) {
   // Programs read the standard output of `npm pack`. On Windows, only a shell can start npm.
-  const { status } = spawnSync(command, { shell: true, stdio: ['ignore', process.stderr, 'inherit'] });
+  const { status } = spawnSync(command, {
+    shell: true,
+    stdio: ['ignore', process.stderr, 'inherit'],
+  });
   if (status !== 0) {
     fail(`\`${command}\` has failed; correct the error above, and repeat your command`);
   }

@@ -25,8 +25,15 @@ class Sandbox {
     const real = (name: string) => fs.readFileSync(new URL(`../${name}`, import.meta.url), 'utf8');
     const { name, version, files, scripts } = JSON.parse(real('package.json'));
     const devDependencies = { tool: 'file:tool' };
-    const packages = { '': { devDependencies }, tool: { dev: true }, 'node_modules/tool': { resolved: 'tool', link: true } };
-    this.write('js/package.json', JSON.stringify({ name, version, files, scripts, devDependencies }));
+    const packages = {
+      '': { devDependencies },
+      tool: { dev: true },
+      'node_modules/tool': { resolved: 'tool', link: true },
+    };
+    this.write(
+      'js/package.json',
+      JSON.stringify({ name, version, files, scripts, devDependencies }),
+    );
     this.write('js/package-lock.json', JSON.stringify({ lockfileVersion: 3, packages }));
     this.write('js/scripts/prepare.mjs', real('scripts/prepare.mjs'));
     this.write('js/scripts/build.mjs', BUILD);
@@ -51,7 +58,11 @@ class Sandbox {
 
   async npm(folder: string, command: string): Promise<string> {
     const PATH = join(this.root, 'bin') + delimiter + process.env.PATH;
-    const options = { cwd: join(this.root, folder), env: { PATH, HOME: this.root }, timeout: 180_000 };
+    const options = {
+      cwd: join(this.root, folder),
+      env: { PATH, HOME: this.root },
+      timeout: 180_000,
+    };
     const args = `${command} --offline --no-audit --no-update-notifier`.split(' ');
     return (await promisify(execFile)('npm', args, options)).stdout;
   }
@@ -84,7 +95,8 @@ test('installing the tools builds nothing', async (t) => {
 
 test('a build that cannot succeed names the remedy, and nothing is packed', async (t) => {
   const sandbox = new Sandbox(t);
-  const assertFails = (stderr: RegExp) => assert.rejects(sandbox.npm('project', 'pack ../js'), { stderr });
+  const assertFails = (stderr: RegExp) =>
+    assert.rejects(sandbox.npm('project', 'pack ../js'), { stderr });
 
   sandbox.write('js/scripts/build.mjs', 'throw new Error("the cause");');
   await assertFails(/the cause.*correct the error above/s);

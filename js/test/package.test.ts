@@ -30,7 +30,7 @@ const QUICK_START = [
 const TYPES = `
   import { Hamok, type SomeCodec, cbor } from 'hamok';
   import { connect } from 'hamok/client';
-  import { startServer } from 'hamok/node';
+  import { Rights, type ServerConfig, startServer } from 'hamok/node';
   export async function check(hamok: Hamok) {
     const Player = cbor.struct({ name: cbor.string, team: cbor.option(cbor.u8) });
     const players = hamok.createMap({ mapId: 'players', keyCodec: cbor.string, valueCodec: Player });
@@ -53,6 +53,12 @@ const TYPES = `
     // @ts-expect-error
     const wrong: string = result.committed ? result.results[0] : '';
     const server: Hamok = await startServer({ address: '', inMemory: true });
+    await startServer({ address: '', clients: { listen: '', authorize: (token) => Rights.user(token) } });
+    const http = { listening: true, setTimeout() {} };
+    await startServer({ address: '', clients: { server: http, authorize: (token, { headers }) => Rights.user(headers.cookie ?? token) } });
+    // @ts-expect-error
+    await startServer({ address: '', clients: { listen: '', authorize: (token: string, request: object) => undefined } });
+    const listenOf = (config: ServerConfig): string => config.clients!.listen;
     const client = await connect({ urls: [], token: async () => '', WebSocket });
     const store = client.store(client.createMap({ mapId: 'p', keyCodec: cbor.string, valueCodec: Player }));
     const name: string | undefined = store.getSnapshot()?.[0]?.[1].name;
