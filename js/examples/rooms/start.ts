@@ -1,21 +1,23 @@
-// Rooms with live cursors, a chat and a leaderboard. Start it with `npm run rooms`.
+// Rooms with live cursors, a chat and to-dos. `page/` has the application in React.
 //
-// This file starts three servers (`tokio/examples/rooms.rs`), and serves the page (`page.ts`) and
-// its tokens (`login.ts`). The page then talks to the servers directly.
+// - `npm run rooms` starts `server.ts`, which serves the page and its clients at one port.
+// - `npm run rooms:rust` starts three servers in Rust (`tokio/examples/rooms.rs`), and serves the same page.
+//
+// This file only starts the servers, and restarts one that is killed.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { buildSync } from 'esbuild';
-import { SECRET, login, nameOf } from './login.js';
+import { SECRET } from './login.js';
+import { createSite } from './site.js';
 
 const { values: options } = parseArgs({
   options: {
+    rust: { type: 'boolean', default: false },
     port: { type: 'string', default: '7600' }, // The servers take the next six ports.
     'lease-seconds': { type: 'string', default: '15' },
     'token-seconds': { type: 'string', default: '300' },
@@ -25,55 +27,50 @@ const { values: options } = parseArgs({
 
 const path = (name: string) => fileURLToPath(new URL(name, import.meta.url));
 const address = (offset: number) => `127.0.0.1:${Number(options.port) + offset}`;
-const [ports, seeds] = [[1, 2, 3].map(address), [4, 5, 6].map(address)];
-const urls = ports.map((port) => `ws://${port}`);
-
-const { outputFiles } = buildSync({
-  entryPoints: [path('page.ts')],
-  alias: { 'hamok/client': path('../../src/client/index.ts') }, // An installed package needs no alias.
-  define: { SERVERS: JSON.stringify(urls) },
-  bundle: true,
-  format: 'esm',
-  write: false,
-});
-const files: Record<string, [type: string, content: string]> = {
-  '/': ['text/html', readFileSync(path('index.html'), 'utf8')],
-  '/style.css': ['text/css', readFileSync(path('style.css'), 'utf8')],
-  '/page.js': ['text/javascript', outputFiles[0]!.text],
-};
-const policy = `default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self' ${urls.join(' ')}; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'`;
-
-const web = createServer(({ url = '', headers }, response) => {
-  response.setHeader('content-security-policy', policy).setHeader('cache-control', 'no-store');
-  const send = (type: string, content: string) =>
-    response.setHeader('content-type', `${type}; charset=utf-8`).end(content);
-  const file = files[url];
-  if (file) return send(...file);
-  if (url !== '/login' || !headers.authorization) return response.writeHead(404).end();
-  const name = nameOf(headers.authorization);
-  if (!name) return response.writeHead(503).end();
-  send('application/json', JSON.stringify(login(name, Number(options['token-seconds']))));
-});
-await once(web.listen(Number(options.port), '127.0.0.1'), 'listening');
-
-const target = process.env.CARGO_TARGET_DIR ?? path('../../../target');
 const folder = mkdtempSync(join(tmpdir(), 'hamok-rooms-'));
 const servers: ChildProcess[] = [];
 
 /** Starts a server, and starts it again after it is killed. Waits until it is ready. */
-async function startServer(i: number): Promise<void> {
-  const args = [join(folder, `${i}`), options['lease-seconds'], ports[i]!, seeds[i]!, ...seeds];
-  const server = (servers[i] = spawn(join(target, 'debug/examples/rooms'), args, {
+async function startServer(i: number, program: string, args: string[]): Promise<void> {
+  const server = spawn(program, args, {
     env: { ...process.env, ROOMS_SECRET: SECRET },
     stdio: ['pipe', 'pipe', 'inherit'],
-  }));
+  });
+  servers[i] = server;
+
   server.on('exit', (_, signal) => {
     if (!signal) process.exit(1); // The server has printed its error.
     console.log(`Server ${i + 1} has ended. It restarts in ${options['restart-seconds']} s.`);
-    setTimeout(startServer, Number(options['restart-seconds']) * 1000, i);
+    setTimeout(startServer, Number(options['restart-seconds']) * 1000, i, program, args);
   });
   await once(server.stdout, 'data');
   console.log(`Server ${i + 1} is ready. To crash it: kill -9 ${server.pid}`);
+}
+
+async function startInNodeJs(): Promise<void> {
+  const args = [
+    folder,
+    options['lease-seconds'],
+    options['token-seconds'],
+    options.port,
+    address(1),
+  ];
+  await startServer(0, process.execPath, ['--import', 'tsx', path('server.ts'), ...args]);
+}
+
+async function startInRust(): Promise<void> {
+  const ports = [1, 2, 3].map(address);
+  const seeds = [4, 5, 6].map(address);
+  const urls = ports.map((port) => `ws://${port}`);
+  const site = createSite(urls, Number(options['token-seconds']));
+  await once(site.listen(Number(options.port), '127.0.0.1'), 'listening');
+
+  const target = process.env.CARGO_TARGET_DIR ?? path('../../../target');
+  const starts = ports.map((port, i) => {
+    const args = [join(folder, `${i}`), options['lease-seconds'], port, seeds[i]!, ...seeds];
+    return startServer(i, join(target, 'debug/examples/rooms'), args);
+  });
+  await Promise.all(starts);
 }
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit());
@@ -82,5 +79,5 @@ process.on('exit', () => {
   rmSync(folder, { recursive: true, maxRetries: 10 });
 });
 
-await Promise.all([0, 1, 2].map(startServer));
+await (options.rust ? startInRust() : startInNodeJs());
 console.log(`Open http://${address(0)}/ in several windows. Ctrl-C stops everything.`);

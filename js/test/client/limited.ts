@@ -41,5 +41,5 @@ export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE) {
     return client;
   }
 
-  return { hamok, notes, urls, access, open };
+  return { notes, urls, access, open };
 }

@@ -1,17 +1,18 @@
-// The example `examples/rooms`, with its three servers, pages in Chromium, and the client in Python.
+// The example `examples/rooms`, with its three servers in Rust, pages in Chromium, and the client in Python.
 
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from 'hamok/client';
-import WebSocket from 'ws';
 import { collectionsOf } from '../../examples/rooms/collections.js';
-import { SECRET, login } from '../../examples/rooms/login.js';
+import { login } from '../../examples/rooms/login.js';
 import { type RealTab, startBrowser } from '../browser/devtools.js';
-import { PACKAGE, Program, type World, portOf, scenario, until } from '../servers/support.js';
+import { PACKAGE, Program, scenario, until } from '../servers/support.js';
 import { program } from '../support/needs.js';
+import { type Example, HOUR, checkRights, startExample } from './rooms.js';
+import { becomes } from './support.js';
 
-const [LEASE_SECONDS, TOKEN_SECONDS, HOUR] = [6, 4, 3600];
+const LEASE_SECONDS = 6;
+const FLAGS = ['--rust', `--lease-seconds=${LEASE_SECONDS}`, '--token-seconds=4'];
 /** A hidden page then runs repeated timers once per minute. By default, that begins minutes later. */
 const THROTTLING = '--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/1';
 const MARKUP = '<img src=x onerror="document.title=1"><b>&amp;</b>';
@@ -32,51 +33,20 @@ async def main(token, proof, *ports):
 
 asyncio.run(main(*sys.argv[1:]))`;
 
-async function startExample(world: World) {
-  const [[web, ...others], temporary] = [await world.addresses(), world.folder()];
-  mkdirSync(temporary);
-  const times = { lease: LEASE_SECONDS, token: TOKEN_SECONDS, restart: 1 };
-  const flags = Object.entries(times).map(([name, time]) => `--${name}-seconds=${time}`);
-  const env = { ROOMS_SECRET: SECRET, TMPDIR: temporary };
-  const example = world.node('examples/rooms/start.ts', [`--port=${portOf(web)}`, ...flags], env);
-  const pids: number[] = [];
-  const readUntil = async (start: string) => {
-    for (let line = ''; !line.startsWith(start);) {
-      line = await example.line();
-      const [, server, pid] = /^Server (\d) is ready.* (\d+)$/.exec(line) ?? [];
-      if (server) pids[Number(server)] = Number(pid);
-    }
-  };
-  await readUntil(`Open http://${web}/`);
-  const ports = others.slice(0, 3);
-  const client = async (token: string) => {
-    const urls = ports.map((port) => `ws://${port}`);
-    const connected = await connect({ urls, token, WebSocket, requestTimeoutInMs: Infinity });
-    world.defer(() => connected.close());
-    return connected;
-  };
-  return { url: `http://${web}/`, ports, pids, temporary, example, readUntil, client };
-}
-
-type Example = Awaited<ReturnType<typeof startExample>>;
-
 const texts = (tab: RealTab, selector: string) =>
   tab.run<string[]>(`[...document.querySelectorAll('${selector}')]
     .map((it) => [...it.childNodes].map((part) => part.textContent).join(': '))`);
 
-/** Waits until a function returns this value. If it never does, the error shows the difference. */
-const becomes = <T>(read: () => T | Promise<T>, expected: T) =>
-  until('the values are equal', async () => (assert.deepEqual(await read(), expected), true));
-
 const say = (tab: RealTab, text: string) =>
-  tab.run(`text.value = ${JSON.stringify(text)}; form.requestSubmit()`);
+  tab.run(`talk.querySelector('input').value = ${JSON.stringify(text)};
+    talk.querySelector('form').requestSubmit()`);
 
 /** Moves the pointer to this many thousandths of the board's width and height. */
 const point = (tab: RealTab, at: number) =>
   tab.run(`{
     const { x, y, width, height } = board.getBoundingClientRect();
     const [clientX, clientY] = [x + width * ${at / 1000}, y + height * ${at / 1000}];
-    board.dispatchEvent(new PointerEvent('pointermove', { clientX, clientY }));
+    board.dispatchEvent(new PointerEvent('pointermove', { clientX, clientY, bubbles: true }));
   }`);
 
 const cursorsOn = (tab: RealTab) =>
@@ -88,9 +58,9 @@ scenario(
   ['rooms', 'chromium', 'python3'],
   async (world) => {
     const open = startBrowser(world, THROTTLING);
-    const rooms = await startExample(world);
+    const rooms = await startExample(world, 'examples/rooms', FLAGS);
     const enter = async (name: string) => {
-      const tab = await open(rooms.url);
+      const tab = await open(`${rooms.url}?${name}`);
       await until(`${name} sees its cursor`, async () => name in (await cursorsOn(tab)));
       return tab;
     };
@@ -155,7 +125,10 @@ scenario(
     await becomes(async () => (await seenByPython())[1].length, 1);
     await becomes(() => texts(otter, '#ranking li'), ['Eve: 52']);
     const kept = Array.from({ length: 50 }, (_, i) => `Eve: ${i + 2}`);
-    assert.deepEqual(await texts(otter, '#chat li, #error'), [...kept, '']);
+    await becomes(() => texts(otter, '#chat li, section:not(#plans) [role=alert]'), kept);
+    await until('it shows that these servers have no to-dos', async () =>
+      (await texts(otter, '#plans [role=alert]'))[0]?.includes('NoRight'),
+    );
     assert.deepEqual((await seenByPython())[0], chat, 'the lobby has no forged message');
 
     await rooms.example.kill('SIGINT');
@@ -165,28 +138,6 @@ scenario(
   },
 );
 
-/** Eve tries what guests must not do, and fills the attic with messages. */
-async function checkRights({ client }: Example): Promise<void> {
-  const { token, proof } = login('Eve', HOUR);
-  for (const refused of [token.replace('Eve', 'Otter'), login('Eve', -1).token, proof]) {
-    await assert.rejects(client(refused), { code: 'Unauthorized' });
-  }
-  const { cursors, chat, ranking, inbox } = collectionsOf(await client(token));
-  for (const write of [
-    () => cursors.set(['lobby', 'Otter'], { x: 1, y: 1 }, { owned: true }),
-    () => cursors.delete(['lobby', 'Otter']),
-    () => cursors.set(['lobby', 'Eve'], { x: 1, y: 1 }), // It would outlast her.
-    () => chat.set(['lobby', 99], { author: 'Otter', text: 'forged' }),
-    () => ranking.set(['lobby', 99, 'Eve'], null),
-  ]) {
-    await assert.rejects(write, { code: 'Denied' });
-  }
-  // Her jobs run in order, so the later ones show that a worker has dropped this one.
-  await inbox.push({ room: 'lobby', text: 'forged', author: 'Otter', proof });
-  const push = (i: number) => inbox.push({ room: 'attic', text: `${i}`, author: 'Eve', proof });
-  await Promise.all(Array.from({ length: 52 }, (_, i) => push(i)));
-}
-
 /** One page is hidden, one is closed, and one is frozen until it has lost its lease. */
 async function checkLeases({ client }: Example, hidden: RealTab, closed: RealTab, frozen: RealTab) {
   const watcher = await client(login('Watcher', HOUR).token);
@@ -194,7 +145,10 @@ async function checkLeases({ client }: Example, hidden: RealTab, closed: RealTab
   const lobby = await watcher.follow(cursors.prefix('lobby'));
   await becomes(() => lobby.size, 3);
   const lost: string[] = [];
-  cursors.on('change', (it) => it.type === 'expire' && lost.push(it.key[1]));
+  cursors.on(
+    'change',
+    (it) => (it.type === 'expire' || it.type === 'remove') && lost.push(it.key[1]),
+  );
 
   await hidden.run(`ticks = 0; void setInterval(() => ticks++, 10)`);
   await frozen.ask('Page.setWebLifecycleState', { state: 'frozen' });

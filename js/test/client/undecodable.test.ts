@@ -96,6 +96,17 @@ scenario('a store leaves out what it cannot decode, and reports that', [], async
   assert.throws(() => [...map], { code: 'Undecodable' });
 });
 
+scenario('`watch` has the data of `store`, for each kind of collection', [], async (world) => {
+  const { page } = await start(world);
+  const jobs = page.createJobs({ jobsId: 'jobs' });
+  await jobs.push('job');
+
+  for (const target of [...Object.values(collectionsOf(page, () => {})), jobs]) {
+    const data = await load<unknown>(page.store(target));
+    assert.deepEqual(page.watch(target).getSnapshot(), { status: 'ready', data });
+  }
+});
+
 scenario('with `onUndecodable`, reads of several items return the others', [], async (world) => {
   const { member, page } = await start(world);
 

@@ -11,7 +11,7 @@ import { becomes } from './support.js';
 const WHOLE = ['map', new Uint8Array()];
 
 scenario('stores recover once they have an index and a right', [], async (world) => {
-  const { hamok, notes, access, open } = await startLimited(world);
+  const { notes, access, open } = await startLimited(world);
   await notes.set(['ada', 'a'], 'text');
   const entries = [[['ada', 'a'], 'text']];
 
@@ -29,7 +29,7 @@ scenario('stores recover once they have an index and a right', [], async (world)
   await becomes<unknown>(() => shown, { status: 'ready', data: entries });
 
   access.isGranted = false;
-  hamok.disconnectUser('ada');
+  client.reconnect();
   await until('it shows the error', () => shown.error?.message.includes('NoRight'));
   assert.deepEqual([shown.status, shown.data, events], ['failed', undefined, []]);
 

@@ -1,12 +1,13 @@
 // An application for the tests. Each tab keeps one entry, and lists those of its user.
 
 import { cbor } from 'hamok/client';
-import { createHamokContext } from 'hamok/react';
+import { createHamokContext, useDraft } from 'hamok/react';
 import { memo, useEffect } from 'react';
 
 export interface AppProps {
   url: string;
   user: string;
+  token?: () => Promise<string>;
 }
 
 /** The values of the rows that React has committed. */
@@ -32,12 +33,18 @@ export function evaluate(version: number) {
   function Notes({ user }: { user: string }) {
     const { notes } = useCollections();
     const { status, data } = useWatch(notes.prefix(user));
+    const [text, setText, error] = useDraft<string>('', (next) => notes.set([user, 'draft'], next));
     const connection = useConnection();
     usePresence(notes, [user, TAB], `${user} ${version}`);
 
     return (
       <>
         <p>{`${connection.status} ${status}`}</p>
+        <input
+          value={text}
+          title={error?.message}
+          onChange={(event) => setText(event.target.value)}
+        />
         <ul>
           {data?.map((entry) => (
             <Row key={entry[0][1]} entry={entry} />
@@ -47,9 +54,9 @@ export function evaluate(version: number) {
     );
   }
 
-  function App({ url, user }: AppProps) {
+  function App({ url, user, token }: AppProps) {
     return (
-      <HamokProvider urls={[url]} token={user}>
+      <HamokProvider urls={[url]} token={token ?? user}>
         <Notes user={user} />
       </HamokProvider>
     );

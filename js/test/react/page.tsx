@@ -42,4 +42,18 @@ const tree = (user: string, mode: 'visible' | 'hidden' = 'visible') => (
 const root = hydrateRoot(container, tree('ada'));
 const render = (...args: Parameters<typeof tree>) => root.render(tree(...args));
 
-Object.assign(globalThis, { page: { problems, sockets, renders, root, load, render } });
+/** Mounts the application with a token that only arrives after its unmount. */
+function mountWithLateToken(): () => void {
+  let provide: (token: string) => void;
+  const token = new Promise<string>((resolve) => (provide = resolve));
+  root.render(<App url={container.dataset.url!} user="ada" token={() => token} />);
+
+  return () => {
+    root.unmount();
+    setTimeout(() => provide('ada'));
+  };
+}
+
+Object.assign(globalThis, {
+  page: { problems, sockets, renders, root, load, render, mountWithLateToken },
+});

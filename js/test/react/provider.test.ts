@@ -16,6 +16,7 @@ import { PACKAGE, PATIENCE, type World, scenario } from '../servers/support.js';
 import { serve } from '../support/chromium.js';
 import { evaluate } from './app.js';
 
+const INPUT = `document.querySelector('input')`;
 /** The initial contents make a call while the server renders. */
 const RENDERING = `({ createHamokContext }) => {
   const { createElement } = require('react');
@@ -50,7 +51,7 @@ test('a missing provider or token is an error', () => {
 
 async function startSite(world: World) {
   const open = startBrowser(world);
-  const { notes, urls } = await startLimited(world);
+  const { notes, urls, access } = await startLimited(world);
   await notes.buildIndex();
 
   const folder = world.folder();
@@ -64,7 +65,16 @@ async function startSite(world: World) {
 
   const { url, close } = await serve(folder);
   world.defer(close);
-  return { notes, openTab: () => open(url) };
+  return { notes, access, openTab: () => open(url) };
+}
+
+function openSockets(tab: RealTab): Promise<number> {
+  return tab.run('page.sockets.filter((socket) => socket.readyState < 2).length');
+}
+
+async function type(tab: RealTab, text: string): Promise<void> {
+  await tab.run(`${INPUT}.focus()`);
+  await tab.ask('Input.insertText', { text });
 }
 
 function shows(tab: RealTab, ...rows: string[]): Promise<void> {
@@ -75,8 +85,6 @@ function shows(tab: RealTab, ...rows: string[]): Promise<void> {
 scenario('a provider has one client, whatever React does', ['chromium'], async (world) => {
   const { notes, openTab } = await startSite(world);
   const tab = await openTab();
-  const openSockets = () =>
-    tab.run('page.sockets.filter((socket) => socket.readyState < 2).length');
   await shows(tab, 'ada 0');
 
   await tab.run('page.renders.length = 0');
@@ -95,13 +103,13 @@ scenario('a provider has one client, whatever React does', ['chromium'], async (
     await tab.run(`void page.load(${version}, ${version < 9})`);
     await shows(tab, `ada ${version}`);
   }
-  await becomes(openSockets, 1);
+  await becomes(() => openSockets(tab), 1);
 
   await tab.run(`page.render('bob')`);
   await shows(tab, 'bob 17');
 
   await tab.run('page.root.unmount()');
-  await becomes(openSockets, 0);
+  await becomes(() => openSockets(tab), 0);
   assert.equal(notes.prefix('bob').size, 0);
   assert.deepEqual(await tab.run('page.problems'), []);
 });
@@ -132,5 +140,33 @@ scenario(
 
     await first.ask('Page.reload');
     await becomes(() => [notes.has(firstKey!), notes.size], [false, 1]);
+  },
+);
+
+scenario(
+  'a denied edit remains visible, and a late token saves none',
+  ['chromium'],
+  async (world) => {
+    const { notes, access, openTab } = await startSite(world);
+    access.isGranted = false;
+    const tab = await openTab();
+    const status = () => tab.run(`document.querySelector('p').textContent`);
+    await becomes(status, 'connected failed');
+
+    await type(tab, 'denied');
+    await becomes(
+      () => tab.run(`[${INPUT}.value, /NoRight/.test(${INPUT}.title)]`),
+      ['denied', true],
+    );
+
+    access.isGranted = true;
+    await tab.run('void (globalThis.unmount = page.mountWithLateToken())');
+    await becomes(status, 'connecting loading');
+    await type(tab, 'of the former user');
+    await tab.run('unmount()');
+    await becomes(() => openSockets(tab), 0);
+
+    assert.equal(notes.has(['ada', 'draft']), false);
+    assert.deepEqual(await tab.run('page.problems'), []);
   },
 );

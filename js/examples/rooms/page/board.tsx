@@ -1,0 +1,68 @@
+// Presence: each guest in the room has a cursor. The tabs of a guest share it.
+
+import { type CSSProperties, type KeyboardEvent, type PointerEvent, memo, useState } from 'react';
+import { useCollections, usePresence, useWatch } from './hamok.js';
+import { Problem, colorOf } from './parts.js';
+
+export function Board({ room, me }: { room: string; me: string }) {
+  const { cursors } = useCollections();
+  const [point, setPoint] = useState(() =>
+    pointAt(200 + Math.random() * 500, 300 + Math.random() * 400),
+  );
+  const presenceError = usePresence(cursors, [room, me], point);
+  const { data, error } = useWatch(cursors.prefix(room));
+
+  function onPointer({ clientX, clientY, currentTarget }: PointerEvent): void {
+    const { x, y, width, height } = currentTarget.getBoundingClientRect();
+    setPoint(pointAt((1000 * (clientX - x)) / width, (1000 * (clientY - y)) / height));
+  }
+
+  function onKey(event: KeyboardEvent): void {
+    if (!event.key.startsWith('Arrow')) return;
+
+    event.preventDefault();
+    const step = (direction: string) => (event.key === `Arrow${direction}` ? 25 : 0);
+    setPoint(pointAt(point.x + step('Right') - step('Left'), point.y + step('Down') - step('Up')));
+  }
+
+  return (
+    <section
+      id="board"
+      tabIndex={0}
+      role="application"
+      aria-labelledby="hint"
+      onPointerDown={onPointer}
+      onPointerMove={onPointer}
+      onKeyDown={onKey}
+    >
+      <p>{data && `${data.length} here`}</p>
+      <Problem error={error ?? presenceError} />
+      <p id="hint">Point, touch or use the arrow keys.</p>
+      <div id="cursors">
+        {data?.map(([[, name], at]) => (
+          <Cursor key={name} name={name} at={at} isMine={name === me} />
+        ))}
+      </div>
+    </section>
+  );
+}
+
+interface CursorProps {
+  name: string;
+  at: { x: number; y: number };
+  isMine: boolean;
+}
+
+const Cursor = memo(function Cursor({ name, at, isMine }: CursorProps) {
+  const style = { ...colorOf(name), '--x': at.x, '--y': at.y } as CSSProperties;
+  return (
+    <div className={isMine ? 'mine' : undefined} style={style}>
+      <span>{name}</span>
+    </div>
+  );
+});
+
+function pointAt(x: number, y: number) {
+  const clamp = (value: number) => Math.round(Math.min(Math.max(value, 0), 1000));
+  return { x: clamp(x), y: clamp(y) };
+}
