@@ -2,11 +2,13 @@
 //
 // A *position* counts among all keys. A *rank* counts within the range, in the direction of reading.
 
-import { type Key, keyOf } from './protocol/keys.js';
+import type { SortedItems } from './machine/sorted.js';
+import type { Item } from './protocol/changes.js';
+import { type Key, countBelow, keyOf } from './protocol/keys.js';
 import type { Boundary, RangeQuery, Window } from './requests/ranges.js';
 
 export interface Page {
-  readonly keys: Key[];
+  readonly items: Item[];
   readonly firstRank: number;
   /** The number of keys in the range. */
   readonly total: number;
@@ -26,7 +28,8 @@ interface Ranks {
   readonly end: number;
 }
 
-export function selectPage(allKeys: readonly Key[], query: RangeQuery): Page {
+export function selectPage(sorted: SortedItems, query: RangeQuery): Page {
+  const allKeys = sorted.keys;
   const low = positionOf(allKeys, query.start);
   const high = positionOf(allKeys, query.end);
   const total = Math.max(high - low, 0);
@@ -36,10 +39,10 @@ export function selectPage(allKeys: readonly Key[], query: RangeQuery): Page {
   const start = clamp(wanted.start, total);
   const end = clamp(wanted.end, total);
 
-  const keys = query.isReversed
-    ? allKeys.slice(high - end, high - start).reverse()
-    : allKeys.slice(low + start, low + end);
-  return { keys, firstRank: start, total };
+  const items = query.isReversed
+    ? sorted.items.slice(high - end, high - start).reverse()
+    : sorted.items.slice(low + start, low + end);
+  return { items, firstRank: start, total };
 }
 
 /** The result may exceed the range. */
@@ -61,17 +64,6 @@ function ranksOfKey({ allKeys, offset, total, isReversed }: Range, key: Key): Ra
 function positionOf(allKeys: readonly Key[], boundary: Boundary): number {
   const prefix = keyOf(boundary.prefix);
   return countBelow(allKeys, boundary.side === 'After' ? prefix + ABOVE_ALL_BYTES : prefix);
-}
-
-function countBelow(allKeys: readonly Key[], key: Key): number {
-  let low = 0;
-  let high = allKeys.length;
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
-    if (allKeys[middle]! < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 function clamp(rank: number, total: number): number {

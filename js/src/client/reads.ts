@@ -1,6 +1,5 @@
 // Local reads of the followed data. `js/engine/src/reads.rs` does the same for a member.
 
-import { cached } from '../collections/decoding.js';
 import type { Value } from '../engine/values.js';
 import { HamokError } from '../error.js';
 import { OTHER_SHAPE, notForClients } from './errors.js';
@@ -87,16 +86,16 @@ function readDetails(machine: Machine, { kind, name, method, args }: CollectionC
 }
 
 function statusOf(id: string, job: JobDetail): Value {
-  return cached(encodedItems, job, () => [id, job.value, job.state, job.attempts, job.failure]);
+  job.encoded ??= [id, job.value, job.state, job.attempts, job.failure];
+  return job.encoded;
 }
 
 function readRange(mirror: Mirror, call: CollectionCall): Value {
   const query = rangeQueryOf(call);
   const table = followedTable(mirror, call.name, keyOf(query.prefix));
 
-  const { keys, firstRank, total } = selectPage(table.sortedKeys(), query);
-  const entries = keys.map((key) => entryOf(table.items.get(key)!));
-  return [entries, firstRank, total];
+  const { items, firstRank, total } = selectPage(table.sorted(), query);
+  return [items.map(entryOf), firstRank, total];
 }
 
 /** A read without a key needs all keys. */
@@ -116,11 +115,9 @@ function followedTable(mirror: Mirror, name: string, prefix: Key): Table {
 }
 
 function entryOf(item: Item): Value {
-  return cached(encodedItems, item, () => [item.label, item.value]);
+  item.encoded ??= [item.label, item.value];
+  return item.encoded;
 }
-
-/** Each read returns the same array for an unchanged item, so that a store can reuse what it has decoded. */
-const encodedItems = new WeakMap<object, Value>();
 
 /** A gateway sends only the changes and the details of these. */
 const KINDS_WITHOUT_ITEMS = ['jobs', 'schedule', 'emitter'];

@@ -66,8 +66,12 @@ export function cached<K extends object, V>(
   key: K,
   compute: (key: K) => V,
 ): V {
-  if (!cache.has(key)) cache.set(key, compute(key));
-  return cache.get(key) as V;
+  const found = cache.get(key);
+  if (found !== undefined) return found;
+
+  const value = compute(key);
+  cache.set(key, value);
+  return value;
 }
 
 const SKIPPED = Symbol();

@@ -139,3 +139,23 @@ test('contents that arrive again keep the snapshot, and other codecs get their o
   assert.equal(client.watch(map).getSnapshot().error?.code, 'Closed');
   assert.equal(client.watch(client.createMap({ mapId: 'map' })).getSnapshot().data?.length, 2);
 });
+
+scenario('a prefix remains sorted after few changes, and after many', [], async (world) => {
+  const { notes, open } = await startLimited(world);
+  await notes.buildIndex();
+  const client = open();
+  const store = client.watch((await client.follow(notesOf(client))).prefix('ada'));
+
+  for (const count of [5, 20, 200, 7, 0, 3]) {
+    const keys = Array.from({ length: count }, (_, at): [string, string] => [
+      'ada',
+      `${(at * 37) % 211}`,
+    ]);
+    if (count === 0) await notes.clear();
+    await notes.setAll(keys.map((key) => [key, `${count}`]));
+    await notes.deleteAll(keys.filter((_, at) => at % 3 === count % 3));
+
+    await client.waitUntilCommitHead();
+    assert.deepEqual(store.getSnapshot().data, [...notes.prefix('ada')]);
+  }
+});

@@ -4,6 +4,7 @@ import type { Change, Item } from '../protocol/changes.js';
 import type { Detail } from '../protocol/details.js';
 import { ALL_KEYS, type Key } from '../protocol/keys.js';
 import { Details } from './details.js';
+import { SortedItems } from './sorted.js';
 
 /** Identifies one state of the items of a follow. No two states of any follows have the same one. */
 export type Version = number;
@@ -19,8 +20,8 @@ export class Table {
   details: Details | undefined;
   /** Those of the last connection. The first update of the next one may continue them. */
   #formerDetails: Details | undefined;
-  /** Is kept from when a range has needed it until the keys change. */
-  #sortedKeys: Key[] | undefined;
+  /** Is kept from when a range has needed it until many keys change without a read. */
+  #sorted: SortedItems | undefined;
   /** The position of the first queued value, and the position after the last one. */
   #front = 0;
   #back = 0;
@@ -45,9 +46,10 @@ export class Table {
     return longest === undefined ? undefined : this.follows.get(longest);
   }
 
-  sortedKeys(): readonly Key[] {
-    this.#sortedKeys ??= [...this.items.keys()].sort();
-    return this.#sortedKeys;
+  sorted(): SortedItems {
+    this.#sorted ??= new SortedItems(this.items);
+    this.#sorted.onRead();
+    return this.#sorted;
   }
 
   /** Returns the first value of a queue. */
@@ -68,7 +70,7 @@ export class Table {
 
     const removed = this.#select((key) => !this.covers(key));
     for (const key of removed.keys()) this.items.delete(key);
-    this.#sortedKeys = undefined;
+    this.#sorted = undefined;
     return removed;
   }
 
@@ -124,7 +126,7 @@ export class Table {
     // A change without a key concerns all follows.
     const key = 'key' in change ? change.key : undefined;
     this.#markChanged((prefix) => key === undefined || key.startsWith(prefix));
-    if (change.type !== 'Update') this.#sortedKeys = undefined;
+    if (!this.#sorted?.tryApply(change)) this.#sorted = undefined;
 
     switch (change.type) {
       case 'Insert':

@@ -20,6 +20,8 @@ export interface Item {
   /** What the application gets with the value: a key, the name of a field, or the id of a holder or a lease. */
   readonly label: Uint8Array | string | undefined;
   readonly value: Uint8Array;
+  /** What local reads return. It remains the same array, so that a store can reuse what it has decoded. */
+  encoded?: Value;
 }
 
 /** An event of a collection. Its keys and values are still encoded. */

@@ -1,5 +1,6 @@
 // Reads the parts of a collection that its contents and changes do not describe. Only trusted clients get them.
 
+import type { Value } from '../../engine/values.js';
 import { asPeerId, describeFailure } from './changes.js';
 import { asJobValue } from './held.js';
 import { type Key, keyOf, nameOf } from './keys.js';
@@ -27,6 +28,8 @@ export interface JobDetail {
   readonly state: string;
   readonly attempts: number;
   readonly failure: string | undefined;
+  /** What local reads return, as for an `Item`. */
+  encoded?: Value;
 }
 
 export interface Subscription {

@@ -16,6 +16,18 @@ export function bytesOf(key: Key): Uint8Array {
   return Uint8Array.from(key, (character) => character.charCodeAt(0));
 }
 
+/** Returns how many of the sorted keys are less than this one. */
+export function countBelow(allKeys: readonly Key[], key: Key): number {
+  let low = 0;
+  let high = allKeys.length;
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (allKeys[middle]! < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
 /** Returns the name of a field or an event. It replaces invalid UTF-8, which any process may have written. */
 export function nameOf(bytes: Uint8Array): string {
   return new TextDecoder().decode(bytes);
