@@ -35,6 +35,7 @@ class Sandbox {
       JSON.stringify({ name, version, files, scripts, devDependencies }),
     );
     this.write('js/package-lock.json', JSON.stringify({ lockfileVersion: 3, packages }));
+    this.write('js/.npmrc', real('.npmrc'));
     this.write('js/scripts/prepare.mjs', real('scripts/prepare.mjs'));
     this.write('js/scripts/build.mjs', BUILD);
     this.write('js/tool/package.json', '{}');
@@ -70,11 +71,11 @@ class Sandbox {
 
 test('packing builds once, and a built folder needs no scripts', async (t) => {
   const sandbox = new Sandbox(t);
-  const [{ files }] = JSON.parse(await sandbox.npm('js', 'pack --json --dry-run'));
+  const [{ files }] = JSON.parse(await sandbox.npm('project', 'pack --json --dry-run ../js'));
   assert(files.some(({ path }: { path: string }) => path === 'dist/NOTICES'));
 
   fs.rmSync(join(sandbox.root, 'js/scripts'), { recursive: true });
-  await sandbox.npm('project', 'pack ../js');
+  assert.match(await sandbox.npm('js', 'pack'), /^hamok-\S+\.tgz\n$/);
   assert.equal(sandbox.read('js/dist/NOTICES'), 'built');
 });
 
@@ -96,7 +97,7 @@ test('installing the tools builds nothing', async (t) => {
 test('a build that cannot succeed names the remedy, and nothing is packed', async (t) => {
   const sandbox = new Sandbox(t);
   const assertFails = (stderr: RegExp) =>
-    assert.rejects(sandbox.npm('project', 'pack ../js'), { stderr });
+    assert.rejects(sandbox.npm('js', 'pack --pack-destination ../project'), { stderr });
 
   sandbox.write('js/scripts/build.mjs', 'throw new Error("the cause");');
   await assertFails(/the cause.*correct the error above/s);
