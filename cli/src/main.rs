@@ -35,9 +35,6 @@ use crate::console::Console;
 use crate::exit::Result;
 use crate::subcommands::{Arguments, Command};
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 fn main() -> ExitCode {
     let Arguments { command, json, yes } = match command_line::parse() {
         Ok(arguments) => arguments,
