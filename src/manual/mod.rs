@@ -196,6 +196,10 @@ pub mod typescript {}
 pub mod typescript_clients {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/react.md")]
+pub mod react {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/typescript_servers.md")]
 pub mod typescript_servers {}
 
