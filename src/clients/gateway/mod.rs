@@ -155,6 +155,8 @@ pub struct GatewaySettings {
     /// A client is disconnected when more bytes wait for it. It then reconnects. Default: 64 MiB.
     pub max_waiting_bytes: u64,
     /// The same for all clients together. The one that is furthest behind is disconnected. Default: 256 MiB.
+    ///
+    /// If it is less than four times `max_waiting_bytes`, the results of calls may exceed it by up to that size.
     pub max_total_waiting_bytes: u64,
 }
 

@@ -85,11 +85,22 @@ impl Gateway {
             self.send_frame(id, node);
         }
 
-        while self.status.waiting_bytes > self.settings.max_total_waiting_bytes
+        while self.status.waiting_bytes > self.total_limit()
             && let Some(id) = self.furthest_behind()
         {
             self.close(id, Goodbye::TooSlow);
         }
+    }
+
+    /// Returns how many bytes may wait for all clients.
+    ///
+    /// A quarter of the setting is for results that exceed their pools. If those of one connection can be larger, they get
+    /// more. Otherwise a client that repeats its calls would lose each connection to their results.
+    fn total_limit(&self) -> u64 {
+        let total = self.settings.max_total_waiting_bytes;
+        let lacking = self.settings.max_waiting_bytes.saturating_sub(total / 4);
+        let results = Tier::ALL.map(|tier| self.requests.turns(tier).pool.used());
+        total.saturating_add(lacking.min(results.iter().sum()))
     }
 
     fn schedule(&mut self, id: ConnectionId, turn: Turn) {

@@ -91,3 +91,17 @@ fn unread_results_of_guests_delay_only_the_large_reads_of_guests() {
     assert!(world.result(read).unwrap().is_some());
     assert_eq!(world.goodbyes, []);
 }
+
+#[test]
+fn results_above_the_limit_for_all_clients_arrive() {
+    let files = Map::<u8, String>::new("large files");
+    let mut world = World::with(|_, settings| settings.max_total_waiting_bytes = 6_000);
+    let text = "x".repeat(90_000);
+    world.on_member(0, files.set_all([(0, &text), (1, &text)])).unwrap();
+    let client = world.client(1);
+
+    for pending in world.request_all(client, [0, 1].map(|key| files.remove(key))) {
+        assert_eq!(world.result(pending).unwrap().as_ref(), Some(&text));
+    }
+    assert_eq!(world.goodbyes, []);
+}
