@@ -30,21 +30,21 @@ pub use crate::cluster::Cluster;
 pub use crate::collections::{
     Ascending, BulkResult, Call, Cbor, ClaimedJob, Codec, Collection, Condition, ConditionFailed,
     CounterCodec, Cursor, Delivered, Descending, Emitted, Emitter, EmitterEvent, EmitterView,
-    EncodeAs, EncodeError, Export, Failure, Field, Fields, ImportError, InstanceError, JobStatus,
-    Jobs, JobsEvent, JobsView, LeaseEvent, Leases, LeasesView, Lock, LockEvent, LockHolder,
-    LockRequest, LockView, Map, MapEvent, MapPrefix, MapRange, MapView, Page, Part, Postcard,
-    PrefixPage, Queue, QueueEvent, QueueView, RangePage, RangeView, Record, RecordEvent,
+    EncodeAs, EncodeError, Export, Failure, Field, Fields, ImportError, InstanceError, JobResult,
+    JobStatus, Jobs, JobsEvent, JobsView, LeaseEvent, Leases, LeasesView, Lock, LockEvent,
+    LockHolder, LockRequest, LockView, Map, MapEvent, MapPrefix, MapRange, MapView, Page, Part,
+    Postcard, PrefixPage, Queue, QueueEvent, QueueView, RangePage, RangeView, Record, RecordEvent,
     RecordView, RemoteMap, RemoteMapEvent, RemoteMapView, Results, Schedule, ScheduleEvent,
-    ScheduleView, SortedCodec, SortedKey, SortedNumber, StoredValue, Ticket, Transaction,
+    ScheduleView, Service, SortedCodec, SortedKey, SortedNumber, StoredValue, Ticket, Transaction,
     TupleCodec, Unreadable, ValueError, ViewError, cancel, change_members, clear_collection,
     drop_collection, end_process, join, leave, open_session, ready, remove_owned_entries,
     set_state_limit, stop, submit, sync, take_snapshot, transfer_leadership,
 };
 pub use crate::commands::{
     Answer, Change, CollectionKind, JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState,
-    Refusal, RemoteAction, RemoteAnswer, RemoteCall, RemoteFence, RemoteOperation, RemoteOutcome,
-    RemoteQuery, RemoteRefusal, RemoteResult, RemoteRow, RemoteVerdict, ScheduleFailure,
-    StoreError,
+    JobTicket, Pusher, Refusal, RemoteAction, RemoteAnswer, RemoteCall, RemoteFence,
+    RemoteOperation, RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, RemoteRow,
+    RemoteVerdict, ScheduleFailure, StoreError,
 };
 pub use crate::config::{
     Admission, Bootstrap, Config, ConfigError, Priority, RemoteQueueLimits, SessionLimits,
@@ -78,6 +78,8 @@ pub use crate::interface::{
 #[doc(hidden)]
 pub use crate::log::{Entry, SnapshotHead};
 // For `hamok-app` and `hamok-server`.
+#[doc(hidden)]
+pub use crate::commands::KeySpan;
 #[doc(hidden)]
 pub use crate::ticker::Ticker;
 #[doc(hidden)]

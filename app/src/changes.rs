@@ -11,8 +11,9 @@ use futures_util::{FutureExt, Stream};
 use hamok::clients::Goodbye;
 use hamok::{
     Change, Codec, Collection, Emission, Emitted, Emitter, EmitterEvent, Event, Index, Jobs,
-    JobsEvent, LeaseEvent, Leases, Lock, LockEvent, Map, MapEvent, MapPrefix, Queue, QueueEvent,
-    Record, RecordEvent, RemoteMap, RemoteMapEvent, Schedule, ScheduleEvent, ValueError,
+    JobsEvent, KeySpan, LeaseEvent, Leases, Lock, LockEvent, Map, MapEvent, MapPrefix, Queue,
+    QueueEvent, Record, RecordEvent, RemoteMap, RemoteMapEvent, Schedule, ScheduleEvent,
+    ValueError,
 };
 
 use crate::feed::{Feed, Gap};
@@ -34,6 +35,7 @@ use crate::watch::locked;
 #[derive(Debug)]
 pub struct Changes<C> {
     collection: C,
+    keys: KeySpan,
     feed: Arc<Feed<Change>>,
     shared: Arc<Shared>,
     /// The reader does not get the changes up to this entry.
@@ -123,16 +125,35 @@ impl<C> Changes<C> {
     where
         C: Observe,
     {
-        let feed = locked(&shared.subscribers).changes(
-            collection.name(),
-            collection.followed_keys(),
-            collection.stream_filter(),
-        );
-        let (index, follows) =
-            shared.inspect(|node| (node.status().applied, node.follows(&collection)));
+        let keys = KeySpan::of_prefix(&collection.followed_keys());
+        let filter = collection.stream_filter();
+        Self::filtered(collection, keys, filter, shared)
+    }
+
+    pub(crate) fn of_keys(collection: C, keys: KeySpan, shared: Arc<Shared>) -> Self
+    where
+        C: Observe,
+    {
+        let selected = keys.clone();
+        let filter = Box::new(move |change: &Change| selected.is_affected_by(change));
+        Self::filtered(collection, keys, Some(filter), shared)
+    }
+
+    fn filtered(
+        collection: C,
+        keys: KeySpan,
+        filter: Option<Filter<Change>>,
+        shared: Arc<Shared>,
+    ) -> Self
+    where
+        C: Observe,
+    {
+        let feed = locked(&shared.subscribers).changes(collection.name(), keys.clone(), filter);
+        let (index, follows) = shared
+            .inspect(|node| (node.status().applied, node.follows_keys(collection.name(), &keys)));
         let (earlier, obstacle) = (VecDeque::new(), (!follows).then_some(Missed::NotFollowed));
         let observed = Observed::begin(|| Activity::Stream(Some(collection.name().to_owned())));
-        Self { collection, feed, shared, skipped: index, index, earlier, obstacle, observed }
+        Self { collection, keys, feed, shared, skipped: index, index, earlier, obstacle, observed }
     }
 
     /// Lets a new stream begin after this index instead.
@@ -218,8 +239,9 @@ impl<C: Observe> Changes<C> {
     }
 
     fn poll(&mut self, context: &Context<'_>) -> Poll<Option<Result<C::Event, Missed>>> {
-        let Self { collection, feed, shared, skipped, index, earlier, obstacle, observed } = self;
-        let is_followed = || shared.inspect(|node| node.follows(collection));
+        let Self { collection, keys, feed, shared, skipped, index, earlier, obstacle, observed } =
+            self;
+        let is_followed = || shared.inspect(|node| node.follows_keys(collection.name(), keys));
         if let Some(missed) =
             obstacle.take().filter(|it| *it != Missed::NotFollowed || !is_followed())
         {

@@ -33,6 +33,7 @@ mod platform;
 mod ready;
 mod retry;
 mod runner;
+mod services;
 mod shared;
 mod subscribers;
 #[cfg(test)]
@@ -52,4 +53,5 @@ pub use crate::node::AppNode;
 pub use crate::pending::Pending;
 pub use crate::platform::Platform;
 pub use crate::runner::{NodeGuard, Runner};
+pub use crate::services::AskError;
 pub use crate::workers::Job;

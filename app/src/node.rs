@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use hamok::describe::UntypedCall;
 use hamok::{
-    Call, Codec, Collection, Emitter, EncodeAs, Failure, Jobs, Lock, LockRequest, Reply, Request,
-    RunningNode, Status, Ticks,
+    Call, Codec, Collection, Emitter, EncodeAs, EncodeError, Failure, Jobs, Lock, LockRequest, Map,
+    MapRange, Reply, Request, RunningNode, Status, Ticks,
 };
 
 use crate::changes::{Changes, EmittedEvents, Events, Observe};
@@ -333,6 +333,17 @@ impl AppNode {
     /// and reports their changes again.
     pub fn changes<C: Observe>(&self, collection: &C) -> Changes<C> {
         Changes::new(collection.clone(), Arc::clone(self.shared()))
+    }
+
+    /// Like [`changes`](AppNode::changes), for a range of keys or for [one key](Map::only).
+    ///
+    /// # Errors
+    /// If a bound or the key cannot be encoded.
+    pub fn changes_in<K, V, C: Codec<K> + Codec<V>>(
+        &self,
+        range: &MapRange<K, V, C>,
+    ) -> Result<Changes<Map<K, V, C>>, EncodeError> {
+        Ok(Changes::of_keys(range.map().clone(), range.span()?, Arc::clone(self.shared())))
     }
 
     /// Returns the changes of a collection after a log index that the program has [stored](Changes::index), on

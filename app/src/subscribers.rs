@@ -5,7 +5,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use hamok::clients::{ClientEvent, Coverage, Goodbye};
-use hamok::{Bytes, Change, Emission, Event};
+use hamok::{Change, Emission, Event, KeySpan};
 
 use crate::feed::{Capacity, Feed, Gap};
 
@@ -30,8 +30,8 @@ pub(crate) type Filter<T> = Box<dyn Fn(&T) -> bool + Send + Sync>;
 struct Subscriber<T> {
     feed: Arc<Feed<T>>,
     filter: Option<Filter<T>>,
-    /// The prefix of the keys whose changes it gets.
-    prefix: Bytes,
+    /// The keys whose changes it gets.
+    keys: KeySpan,
 }
 
 impl Subscribers {
@@ -45,11 +45,11 @@ impl Subscribers {
     pub(crate) fn changes(
         &mut self,
         name: &str,
-        prefix: Bytes,
+        keys: KeySpan,
         filter: Option<Filter<Change>>,
     ) -> Arc<Feed<Change>> {
         let feed = self.feed_of_collection();
-        let subscriber = Subscriber { feed: Arc::clone(&feed), filter, prefix };
+        let subscriber = Subscriber { feed: Arc::clone(&feed), filter, keys };
         self.changes.entry(name.to_owned()).or_default().push(subscriber);
         feed
     }
@@ -93,10 +93,10 @@ impl Subscribers {
     }
 
     pub(crate) fn on_coverage(&self, coverage: &Coverage) {
-        for Subscriber { feed, prefix, .. } in
+        for Subscriber { feed, keys, .. } in
             self.changes.get(coverage.collection()).into_iter().flatten()
         {
-            if !coverage.interrupts(prefix) {
+            if !coverage.interrupts(keys) {
                 continue;
             }
 
@@ -104,7 +104,7 @@ impl Subscribers {
                 feed.notify(Gap::FollowEnded);
                 continue;
             }
-            if coverage.includes(prefix) {
+            if coverage.includes(keys) {
                 feed.withdraw(&Gap::FollowEnded);
             }
             feed.restore();
@@ -155,7 +155,7 @@ impl Subscribers {
 
 impl<T> Subscriber<T> {
     fn of_all(feed: &Arc<Feed<T>>) -> Self {
-        Self { feed: Arc::clone(feed), filter: None, prefix: Bytes::default() }
+        Self { feed: Arc::clone(feed), filter: None, keys: KeySpan::default() }
     }
 }
 

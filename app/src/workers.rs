@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use hamok::{
-    ClaimedJob, Codec, Collection, Failure, Fence, JobClaim, JobReceipt, Jobs, NotExecuted, Unknown,
+    ClaimedJob, Codec, Collection, Failure, Fence, JobClaim, JobReceipt, Jobs, NotExecuted, Pusher,
+    Unknown,
 };
 
 use crate::ending::RELEASE_TIME;
@@ -33,6 +34,10 @@ pub struct Job<T> {
     /// Protects a resource from earlier attempts that still run. Send it with each access to a
     /// resource that can [check](Fence::check) it, and keeps the last fence of each job.
     pub fence: Fence,
+    /// Who has pushed the job.
+    pub pusher: Pusher,
+    /// Whether the pusher [awaits a result](crate::AppNode::ask).
+    pub is_asked: bool,
 }
 
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
@@ -160,12 +165,13 @@ where
     let mut number = 1;
     let job = async {
         let claimed = held.shared.view().jobs(jobs).claimed(receipt.claim()).next();
-        let ClaimedJob { attempt, fence, value, .. } = claimed?;
+        let ClaimedJob { attempt, fence, value, pusher, is_asked, .. } = claimed?;
         number = attempt;
         observed.report(|| Progress::Attempt(receipt.job(), attempt));
         Some(match value {
             Ok(value) => {
-                execute(Job { receipt, value, attempt, fence }).await.map_err(|it| it.to_string())
+                let job = Job { receipt, value, attempt, fence, pusher, is_asked };
+                execute(job).await.map_err(|it| it.to_string())
             }
             Err(error) => Err(error.to_string()),
         })

@@ -94,7 +94,9 @@ mod story;
 mod workload;
 mod world;
 
-pub use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe};
+pub use hamok_app::{
+    AppNode, AskError, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe,
+};
 
 pub use check::{check, check_with};
 pub use coverage::{Coverage, Mark, Reached, Usage};

@@ -16,7 +16,7 @@ pub(super) const MAX_ADDRESSES: usize = 64;
 /// A frame gets no further message once it has this size.
 pub(super) const FRAME_BYTES: usize = 64 << 10;
 
-/// The longest prefix that a limited client can follow.
+/// The longest prefix that a limited client can follow. The bounds of a range count, too.
 pub(super) const MAX_PREFIX_BYTES: usize = 512;
 /// The most commands that a client may have pending, and also the most other calls.
 pub(super) const MAX_PENDING_CALLS: u64 = 1024;

@@ -158,7 +158,7 @@ impl Handle {
     }
 
     fn follow(&self, prefix: Bytes, kind: CollectionKind, is_wanted: bool) -> Call<()> {
-        let follow = Follow { name: self.to_name(), prefix };
+        let follow = Follow::of_prefix(self.to_name(), prefix);
         Call::new(
             self.request(RequestKind::NodeRequest(NodeRequest::Follow { follow, kind, is_wanted })),
             nothing,

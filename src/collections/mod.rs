@@ -66,6 +66,7 @@ pub use self::group_calls::{
     remove_owned_entries, stop, submit, sync, transfer_leadership,
 };
 pub use self::jobs::handle::{Jobs, JobsEvent};
+pub use self::jobs::service::{JobResult, Service};
 pub use self::jobs::view::{ClaimedJob, JobStatus, JobsView};
 pub use self::lease::handle::{LeaseEvent, Leases};
 pub use self::lease::view::LeasesView;
@@ -108,6 +109,7 @@ pub(crate) fn query(
         Query::Queue { query, .. } => queue::state::query(collection, *query),
         Query::Record { query, .. } => record::state::query(collection, query),
         Query::Emitter { query, .. } => emitter::state::query(collection, members, query),
+        Query::JobResult { query, .. } => Answer(jobs::results::query(collection, query)),
         Query::Lease { lease, .. } => {
             let time = collection.and_then(|leases| lease::state::time_of(leases, *lease));
             Answer(AnswerData::Flag(time.is_some()))

@@ -5,12 +5,13 @@ use core::option::IntoIter;
 
 use super::codec::ValueError;
 use super::view_error::ViewError;
-use crate::types::Bytes;
+use crate::commands::{KeyRange, KeySpan};
+use crate::interface::FollowedKeys;
 
-/// The prefixes that a client follows, of which an empty one stands for the collection. `None` on a member.
+/// What a client follows of a collection. `None` on a member.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Visible<'a> {
-    pub(crate) followed: Option<&'a [Bytes]>,
+    pub(crate) followed: Option<&'a [FollowedKeys]>,
     pub(crate) lacks_details: bool,
     /// With the number that it has given to the view.
     pub(crate) observer: Option<(&'static ReadObserver, usize)>,
@@ -27,15 +28,37 @@ pub struct ReadObserver {
 
 impl Visible<'_> {
     /// Returns whether all keys with this prefix are followed.
-    pub(crate) fn covers(self, keys: &[u8]) -> bool {
-        self.followed.is_none_or(|followed| followed.iter().any(|prefix| keys.starts_with(prefix)))
+    pub(crate) fn covers(self, prefix: &[u8]) -> bool {
+        self.followed.is_none() || self.covers_span(&KeySpan::of_prefix(prefix))
     }
 
-    pub(super) fn check(self, keys: &[u8]) -> Result<(), ViewError> {
+    pub(crate) fn covers_span(self, keys: &KeySpan) -> bool {
+        let Some(all) = self.followed else { return true };
+        !all.is_empty() && keys.is_covered_by(all.iter().map(|followed| &followed.keys))
+    }
+
+    pub(crate) fn covers_key(self, key: &[u8]) -> bool {
+        self.followed.is_none_or(|all| all.iter().any(|followed| followed.keys.contains(key)))
+    }
+
+    pub(super) fn check(self, prefix: &[u8]) -> Result<(), ViewError> {
+        self.access(prefix, self.covers(prefix))
+    }
+
+    pub(super) fn check_key(self, key: &[u8]) -> Result<(), ViewError> {
+        self.access(key, self.covers_key(key))
+    }
+
+    pub(super) fn check_range(self, range: &KeyRange) -> Result<(), ViewError> {
+        let is_covered = self.followed.is_none() || self.covers_span(&KeySpan::of_range(range, 0));
+        self.access(range.common_prefix(), is_covered)
+    }
+
+    fn access(self, keys: &[u8], is_covered: bool) -> Result<(), ViewError> {
         if let Some((observer, view)) = self.observer {
             (observer.access)(view, keys);
         }
-        if self.covers(keys) { Ok(()) } else { Err(ViewError::NotFollowed) }
+        if is_covered { Ok(()) } else { Err(ViewError::NotFollowed) }
     }
 
     pub(super) fn check_details(self) -> Result<(), ViewError> {

@@ -1,11 +1,13 @@
 //! Commands and changes of job queues.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::origin::Pusher;
 use crate::types::{Bytes, Identity, Index, Name};
 
 /// An operation on a job queue.
@@ -41,6 +43,23 @@ pub(crate) enum JobsCommand {
     Remove(JobId),
     /// Gives a failed job all its attempts again.
     RetryFailed(JobId),
+    /// The `Push` of a client, to which its gateway has added the pusher.
+    PushAs {
+        value: Bytes,
+        options: Box<JobOptions>,
+        pusher: Box<Pusher>,
+    },
+    /// Pushes a job whose result is kept. A gateway adds the pusher.
+    Ask {
+        value: Bytes,
+        options: Box<JobOptions>,
+        pusher: Option<Box<Pusher>>,
+    },
+    /// Completes a job with its result.
+    Answer {
+        receipt: JobReceipt,
+        result: Bytes,
+    },
 }
 
 /// What the handle determines for the jobs that it pushes.
@@ -166,12 +185,22 @@ pub(crate) enum JobsChange {
     },
 }
 
+impl JobOptions {
+    fn size(&self) -> u64 {
+        self.ordering_key.as_ref().map_or(0, Name::len_u64)
+    }
+}
+
 impl JobsCommand {
     pub(super) fn size(&self) -> u64 {
         match self {
-            Self::Push { value, options } => {
-                value.len_u64() + options.ordering_key.as_ref().map_or(0, Name::len_u64)
+            Self::Push { value, options } => value.len_u64() + options.size(),
+            Self::PushAs { value, options, pusher }
+            | Self::Ask { value, options, pusher: Some(pusher) } => {
+                value.len_u64() + options.size() + pusher.size()
             }
+            Self::Ask { value, options, pusher: None } => value.len_u64() + options.size(),
+            Self::Answer { result, .. } => result.len_u64(),
             Self::Retry { reason, .. } => reason.len() as u64,
             Self::Claim { .. }
             | Self::Release(_)

@@ -13,6 +13,7 @@ mod kind;
 mod lease;
 mod lock;
 mod map;
+mod origin;
 mod query;
 mod queue;
 mod range;
@@ -22,6 +23,7 @@ mod remote_call;
 mod remote_operation;
 mod schedule;
 mod size;
+mod span;
 mod transaction;
 mod versions;
 
@@ -34,7 +36,8 @@ pub(crate) use self::jobs::{JobOptions, JobsChange, JobsCommand, MAX_CLAIMED};
 pub(crate) use self::lease::{CLIENT_LEASES, LeaseChange, LeaseCommand};
 pub(crate) use self::lock::{LockChange, LockCommand};
 pub(crate) use self::map::{EntryChange, Expiry, MapCommand, MapQuery, PrefixCommand};
-pub(crate) use self::query::Query;
+pub(crate) use self::origin::Origin;
+pub(crate) use self::query::{Query, ResultQuery};
 pub(crate) use self::queue::{PopBound, QueueChange, QueueCommand, QueueQuery};
 pub(crate) use self::range::{Boundary, KeyRange, RangeQuery, Window};
 pub(crate) use self::record::{RecordCommand, RecordQuery};
@@ -45,13 +48,15 @@ pub(crate) use self::transaction::{
     ConditionKind, MAX_STEPS, NamedCondition, ScheduledTransaction, TransactionCommand,
 };
 pub(crate) use self::versions::{
-    CLIENTS_FROM_VERSION, LIMIT_FROM_VERSION, RESULT_LIMITS_FROM_VERSION,
+    CLIENTS_FROM_VERSION, LIMIT_FROM_VERSION, ORIGINS_FROM_VERSION, RANGE_FOLLOWS_FROM_VERSION,
+    RESULT_LIMITS_FROM_VERSION,
 };
 
 pub use self::answer::Answer;
 pub use self::change::Change;
 pub use self::jobs::{JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState};
 pub use self::kind::CollectionKind;
+pub use self::origin::{JobTicket, Pusher};
 pub use self::refusal::Refusal;
 pub use self::remote_call::{
     RemoteAction, RemoteCall, RemoteFence, RemoteRefusal, RemoteResult, RemoteRow, RemoteVerdict,
@@ -60,3 +65,4 @@ pub use self::remote_operation::{
     RemoteAnswer, RemoteOperation, RemoteOutcome, RemoteQuery, StoreError,
 };
 pub use self::schedule::ScheduleFailure;
+pub use self::span::KeySpan;

@@ -1,12 +1,15 @@
 //! Reads of the replicated state.
 
+use alloc::boxed::Box;
+
 use super::emitter::EmitterQuery;
 use super::kind::CollectionKind;
 use super::map::MapQuery;
+use super::origin::JobTicket;
 use super::queue::QueueQuery;
 use super::record::RecordQuery;
 use super::size::size_of_values;
-use crate::types::{Lease, Name};
+use crate::types::{Bytes, Lease, Name, Ticks};
 
 /// A read of the applied state.
 #[derive(Clone, Debug, PartialEq)]
@@ -38,6 +41,20 @@ pub(crate) enum Query {
         name: Name,
         kind: CollectionKind,
     },
+    JobResult {
+        name: Name,
+        query: Box<ResultQuery>,
+    },
+}
+
+/// A read of the result of a job.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ResultQuery {
+    pub(crate) ticket: JobTicket,
+    /// How long a gateway delays its reply while the job has not ended.
+    pub(crate) wait: Ticks,
+    /// The limited user who reads. Its gateway sets it.
+    pub(crate) user: Option<Bytes>,
 }
 
 impl Query {
@@ -52,6 +69,7 @@ impl Query {
             | Self::Map { query: MapQuery::Len, .. }
             | Self::Queue { .. }
             | Self::Lease { .. }
+            | Self::JobResult { .. }
             | Self::Usable { .. } => 0,
         };
         keys + self.collection().map_or(0, Name::len_u64)
@@ -66,6 +84,7 @@ impl Query {
             | Self::Record { name, .. }
             | Self::Emitter { name, .. }
             | Self::Lease { name, .. }
+            | Self::JobResult { name, .. }
             | Self::Usable { name, .. } => Some(name),
         }
     }
@@ -75,6 +94,7 @@ impl Query {
         match self {
             Self::Map { query: MapQuery::Get(_) | MapQuery::Range(_), .. }
             | Self::Queue { query: QueueQuery::Front, .. }
+            | Self::JobResult { .. }
             | Self::Record { query: RecordQuery::Get(_), .. } => true,
             Self::Nothing
             | Self::Map { query: MapQuery::Len, .. }
@@ -99,6 +119,7 @@ impl Query {
             Self::Record { .. } => Some(CollectionKind::Record),
             Self::Emitter { .. } => Some(CollectionKind::Emitter),
             Self::Lease { .. } => Some(CollectionKind::Leases),
+            Self::JobResult { .. } => Some(CollectionKind::Jobs),
             Self::Usable { kind, .. } => Some(*kind),
         }
     }

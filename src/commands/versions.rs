@@ -2,6 +2,7 @@
 
 use super::collection_command::CollectionCommand;
 use super::command::Operation;
+use super::jobs::JobsCommand;
 use super::map::MapCommand;
 use super::schedule::ScheduleCommand;
 use super::transaction::{ConditionKind, TransactionCommand};
@@ -15,6 +16,12 @@ pub(crate) const CLIENTS_FROM_VERSION: u8 = 4;
 
 /// The first format version that bounds the pops of clients, limits their kept results, and closes their sessions.
 pub(crate) const RESULT_LIMITS_FROM_VERSION: u8 = 5;
+
+/// The first format version in which jobs record their pushers, and can have results.
+pub(crate) const ORIGINS_FROM_VERSION: u8 = 5;
+
+/// From this format version on, every gateway supports the follow of a range. An older one would ignore its bounds.
+pub(crate) const RANGE_FOLLOWS_FROM_VERSION: u8 = 5;
 
 impl Operation {
     /// Returns the first format version that has this operation and all of its parts.
@@ -48,6 +55,9 @@ impl CollectionCommand {
             }
             Self::Map(MapCommand::AddCbor { .. })
             | Self::ExpiringMap { command: MapCommand::AddCbor { .. }, .. } => 4,
+            Self::Jobs(
+                JobsCommand::PushAs { .. } | JobsCommand::Ask { .. } | JobsCommand::Answer { .. },
+            ) => ORIGINS_FROM_VERSION,
             Self::Map(_)
             | Self::Queue(_)
             | Self::Record(_)

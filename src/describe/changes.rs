@@ -44,7 +44,8 @@ impl LocalRead {
                 }
             }
         }
-        let is_followed = visible.covers(prefix);
+        let is_followed = visible.covers(prefix)
+            || (!prefix.is_empty() && (visible.covers_key(prefix) || !entries.is_empty()));
         Self { name: name.into(), prefix: prefix.into(), is_followed, kind, entries }
     }
 }

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use super::catalog::{Catalog, Description, Edit, Printer};
 use crate::commands::{
     Answer, AnswerData, CollectionCommand, CollectionKind, ConditionKind, Contents, Expiry, JobId,
-    JobsCommand, LeaseCommand, LockCommand, MapCommand, NamedCondition, PrefixCommand,
+    JobTicket, JobsCommand, LeaseCommand, LockCommand, MapCommand, NamedCondition, PrefixCommand,
     QueueCommand, RecordCommand, RemoteAnswer, RemoteCommand, RemoteOperation, RemoteOutcome,
     ScheduleCommand, SubscriptionChange, TransactionCommand,
 };
@@ -26,6 +26,10 @@ impl Catalog {
         let result = match (command, answer) {
             (CollectionCommand::Jobs(JobsCommand::Push { .. }), Some(AnswerData::Count(job))) => {
                 printer.job(JobId(*job))
+            }
+            (CollectionCommand::Jobs(JobsCommand::Ask { .. }), Some(AnswerData::Keys(tickets))) => {
+                let ticket = tickets.first().and_then(|ticket| JobTicket::from_bytes(ticket));
+                ticket.map(|ticket| printer.job(ticket.job)).unwrap_or_default()
             }
             (CollectionCommand::Lease(_), Some(AnswerData::Values(values))) => {
                 let lease = values.first().and_then(|lease| postcard::from_bytes(lease).ok());
@@ -264,7 +268,13 @@ impl Printer<'_> {
 
     fn jobs(&mut self, command: &JobsCommand) -> String {
         match command {
-            JobsCommand::Push { value, .. } => format!("push({})", self.item(value)),
+            JobsCommand::Push { value, .. } | JobsCommand::PushAs { value, .. } => {
+                format!("push({})", self.item(value))
+            }
+            JobsCommand::Ask { value, .. } => format!("ask({})", self.item(value)),
+            JobsCommand::Answer { receipt, result } => {
+                format!("complete({}, {result})", self.job(receipt.job))
+            }
             JobsCommand::Claim { limit, ticks, waits, .. } => {
                 format!("{}({limit}, {ticks} ticks)", if *waits { "claim" } else { "try_claim" })
             }

@@ -157,10 +157,11 @@ impl Printer<'_> {
             }
             RequestKind::NodeRequest(NodeRequest::Follow { follow, is_wanted, .. }) => {
                 let method = if *is_wanted { "follow()" } else { "unfollow()" };
-                if follow.prefix.is_empty() {
+                if follow.is_whole() {
                     return method.into();
                 }
-                format!("prefix({}).{method}", self.prefix(&follow.prefix))
+                let part = if follow.bounds.is_some() { "range" } else { "prefix" };
+                format!("{part}({}).{method}", self.prefix(&follow.prefix))
             }
             RequestKind::NodeRequest(NodeRequest::Close(_)) => "close()".into(),
             RequestKind::NodeRequest(NodeRequest::Reopen(_)) => "reopen()".into(),
@@ -176,6 +177,9 @@ impl Printer<'_> {
         self.has_text_keys = matches!(query, Query::Record { .. } | Query::Emitter { .. });
         match query {
             Query::Nothing => "sync()".into(),
+            Query::JobResult { query, .. } => {
+                format!("read_result({})", self.job(query.ticket.job))
+            }
             Query::Usable { .. } => "ready()".into(),
             Query::Map { query: MapQuery::Get(keys), .. }
             | Query::Record { query: RecordQuery::Get(keys), .. } => self.with_keys("read", keys),

@@ -6,6 +6,7 @@ mod demand;
 mod entry_content;
 mod event;
 mod event_text;
+mod follow;
 mod io;
 mod outcome;
 mod problem;
@@ -13,9 +14,10 @@ mod reasons;
 mod request;
 mod status;
 
+pub(crate) use self::follow::{Follow, FollowedKeys};
 pub(crate) use self::io::move_outputs;
 pub(crate) use self::request::{
-    CommandId, ComparedValue, ExpectedTypes, Follow, NodeRequest, OutsideField, Patience, Publish,
+    CommandId, ComparedValue, ExpectedTypes, NodeRequest, OutsideField, Patience, Publish,
     RemoteRead, RequestKind, UsedTypes,
 };
 

@@ -133,6 +133,8 @@ pub enum NotExecuted {
     ClientRefused,
     /// The client has got the token of another user while the call waited.
     UserChanged,
+    /// A later [`set_latest`](crate::Map::set_latest) for the same key has replaced the call.
+    Replaced,
 }
 
 /// Why a member has denied a call or a connection of a [limited client](crate::manual::rights).
@@ -249,6 +251,7 @@ impl fmt::Display for NotExecuted {
                 "the servers refuse this client; check its token, or restart it after a restore",
             ),
             Self::UserChanged => f.write_str("the user of this client has changed"),
+            Self::Replaced => f.write_str("replaced by a later value for its key"),
             Self::Denied(reason) => write!(f, "denied: {reason}"),
             Self::TooManyItems { count, limit } => {
                 write!(f, "{count} items exceed the limit of {limit} per command")

@@ -5,6 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
+use super::follow::Follow;
 use crate::commands::{
     CollectionKind, Operation, PopBound, Query, RemoteQuery, SubscriptionChange,
 };
@@ -21,6 +22,8 @@ pub struct Request {
     pub(crate) timeout: Option<Ticks>,
     pub(crate) types: ExpectedTypes,
     pub(crate) patience: Patience,
+    /// See [`Map::set_latest`](crate::Map::set_latest).
+    pub(crate) is_replaceable: bool,
 }
 
 /// What a command waits for, instead of failing.
@@ -134,14 +137,6 @@ pub(crate) enum NodeRequest {
     },
 }
 
-/// A collection, or the keys of a map that have a prefix.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Follow {
-    pub(crate) name: Name,
-    /// Empty for the whole collection. For an emitter, the name of an event.
-    pub(crate) prefix: Bytes,
-}
-
 /// A request to change the members or the leader. Returned by [`Request::administration`].
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
@@ -171,7 +166,7 @@ impl Request {
     #[inline]
     pub(crate) fn new(kind: RequestKind) -> Self {
         let (types, patience) = (ExpectedTypes::OfHandle(None), Patience::None);
-        Self { kind: Box::new(kind), timeout: None, types, patience }
+        Self { kind: Box::new(kind), timeout: None, types, patience, is_replaceable: false }
     }
 
     pub(crate) fn command(operation: Operation) -> Self {

@@ -9,7 +9,7 @@ use super::serving::Serving;
 use super::source::{Captured, Followed, Source};
 use super::{Node, NodeView};
 use crate::collections::Collection;
-use crate::commands::Change;
+use crate::commands::{Change, KeySpan};
 use crate::delivery::unwrapped;
 use crate::interface::{Emission, Status};
 use crate::tables::Directory;
@@ -51,6 +51,12 @@ impl Node {
     /// [client](crate::manual::clients#following) must [follow](Collection::follow) it.
     pub fn follows(&self, collection: &impl Collection) -> bool {
         self.0.visible(collection.name()).covers(&collection.followed_keys())
+    }
+
+    /// Like [`follows`](Node::follows), for any keys. Only for `hamok-app`.
+    #[doc(hidden)]
+    pub fn follows_keys(&self, collection: &str, keys: &KeySpan) -> bool {
+        self.0.visible(collection).covers_span(keys)
     }
 
     pub(crate) fn serving(&mut self) -> Serving<'_> {

@@ -6,7 +6,7 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use crate::commands::{Change, ChangeKind, CollectionKind, JobsChange, LockChange};
+use crate::commands::{Change, ChangeKind, CollectionKind, JobId, JobsChange, LockChange};
 use crate::protocol::{Items, ToClient, Wire};
 use crate::replica::Mark;
 use crate::types::{Index, Name};
@@ -40,6 +40,7 @@ pub(crate) struct Recorded {
     pub(crate) kind: CollectionKind,
     /// Where the lease was opened whose client gets a lock or jobs.
     pub(crate) granted_to: Option<Index>,
+    pub(crate) ended_job: Option<JobId>,
     has_key: bool,
     buffer: usize,
     /// Where its key begins, where its message begins, and where that ends.
@@ -66,8 +67,9 @@ impl History {
     fn add(&mut self, index: Index, changes: &[Change], marks: &[Mark]) {
         for change in changes {
             let subject = (&change.name, change.kind(), change.map_key());
-            self.push(index, subject, &|out| change.put_message(out)).granted_to =
-                granted_to(change);
+            let item = self.push(index, subject, &|out| change.put_message(out));
+            item.granted_to = granted_to(change);
+            item.ended_job = change.ended_job();
         }
         for mark in marks {
             match mark {
@@ -117,7 +119,16 @@ impl History {
         let middle = out.len();
         write(out);
         let (name, has_key, places) = (name.clone(), key.is_some(), [start, middle, out.len()]);
-        let item = Recorded { index, name, kind, granted_to: None, has_key, buffer, places };
+        let item = Recorded {
+            index,
+            name,
+            kind,
+            granted_to: None,
+            ended_job: None,
+            has_key,
+            buffer,
+            places,
+        };
         self.bytes += item.size();
         self.unread.iter_mut().for_each(|unread| *unread += 1);
         self.items.push_back(item);

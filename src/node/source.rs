@@ -8,9 +8,9 @@ use super::engine::Engine;
 use crate::collections::Visible;
 use crate::collections::{self, LocalProcess, ReadObserver, RemoteMapView};
 use crate::commands::CollectionKind;
-use crate::interface::{CollectionStatus, Status};
+use crate::interface::{CollectionStatus, FollowedKeys, Status};
 use crate::tables::Directory;
-use crate::types::{Bytes, SortedMap};
+use crate::types::SortedMap;
 use crate::types::{Configuration, Name, SortedSet, Ticks};
 
 #[derive(Debug)]
@@ -37,7 +37,7 @@ pub(super) struct Captured {
 /// What the views of a client need besides its collections.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Followed {
-    pub(crate) prefixes: SortedMap<Name, Vec<Bytes>>,
+    pub(crate) follows: SortedMap<Name, Vec<FollowedKeys>>,
     /// The kinds of the collections in which the client owns something.
     pub(crate) owned: Vec<CollectionKind>,
     /// The collections whose details the client has.
@@ -52,7 +52,7 @@ pub(crate) struct Followed {
 impl Followed {
     pub(crate) fn visible(&self, name: &str) -> Visible<'_> {
         Visible {
-            followed: Some(self.prefixes.get(name).map_or(&[], Vec::as_slice)),
+            followed: Some(self.follows.get(name).map_or(&[], Vec::as_slice)),
             lacks_details: !self.detailed.contains(name),
             observer: None,
         }

@@ -131,6 +131,17 @@ impl<'a> Items<'a> {
         Ok((self.string(TEXT)?, fields))
     }
 
+    /// Reads a field that may be missing. Older versions ignore it whatever it is, so another type is no error.
+    pub(super) fn added_field<T: Wire>(
+        &mut self,
+        fields: &mut Fields,
+    ) -> Result<Option<T>, Malformed> {
+        if fields.count().is_err() {
+            return Ok(None);
+        }
+        Ok(Lenient::take(self)?.0)
+    }
+
     pub(super) fn end_array(&mut self, fields: Fields) -> Result<(), Malformed> {
         (0..fields.0).try_for_each(|_| self.decode::<IgnoredAny>().map(drop))?;
         self.step_out();
@@ -196,19 +207,25 @@ pub(super) fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     put_string(BYTES, bytes, out);
 }
 
-/// Implements [`Wire`] for structs.
+/// Implements [`Wire`] for structs. A last field with `?` is an `Option` that older versions lack. `None` is not sent.
 macro_rules! structs {
-    ($($type:ident { $($field:ident),* })*) => {$(
+    ($($type:ident { $($field:ident),* $(, ?$added:ident)? })*) => {$(
         impl Wire for $type {
             fn put(&self, out: &mut Vec<u8>) {
-                let Self { $($field),* } = self;
-                begin_array([$(stringify!($field)),*].len(), out);
+                let Self { $($field,)* $($added)? } = self;
+                begin_array([$(stringify!($field)),*].len() $(+ usize::from($added.is_some()))?, out);
                 $($field.put(out);)*
+                $(if let Some(value) = $added {
+                    value.put(out);
+                })?
             }
 
             fn take(items: &mut Items<'_>) -> Result<Self, Malformed> {
                 let mut fields = items.begin_array()?;
-                let value = Self { $($field: take_field!(items, fields, $field)),* };
+                let value = Self {
+                    $($field: take_field!(items, fields, $field),)*
+                    $($added: items.added_field(&mut fields)?)?
+                };
                 items.end_array(fields).map(|()| value)
             }
         }

@@ -1,12 +1,12 @@
 //! Commands, queries, results and changes in frames.
 //!
 //! Each variant is listed, so a new one does not compile until it has an encoding. A client cannot name the
-//! process that owns something: its gateway inserts it.
+//! process that owns something, or its user: its gateway inserts those.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::cbor::{Items, Via, Wire, begin_array, begin_variant};
+use super::cbor::{Items, Via, Wire, begin_array, begin_variant, put_bytes};
 use super::details::Detail;
 use crate::collections::jobs::details::JobDetail;
 use crate::collections::jobs::held::{HeldClaim, HeldJob};
@@ -14,12 +14,12 @@ use crate::collections::lock::state::HeldRequest;
 use crate::commands::{
     Answer, AnswerData, Boundary, Change, ChangeKind, CollectionCommand, CollectionKind,
     ConditionKind, Contents, EmitterChange, EmitterQuery, EntryChange, Expiry, JobClaim,
-    JobFailure, JobId, JobOptions, JobReceipt, JobState, JobsChange, JobsCommand, KeyRange,
-    LeaseChange, LeaseCommand, LockChange, LockCommand, MapCommand, MapQuery, NamedCondition,
-    PrefixCommand, ProcessCommand, Query, QueueChange, QueueCommand, QueueQuery, RangeQuery,
-    RecordCommand, RecordQuery, Refusal, RemoteAnswer, RemoteCommand, RemoteOperation,
-    RemoteOutcome, RemoteQuery, ScheduleChange, ScheduleCommand, ScheduleFailure, StoreError,
-    TransactionCommand, Window,
+    JobFailure, JobId, JobOptions, JobReceipt, JobState, JobTicket, JobsChange, JobsCommand,
+    KeyRange, KeySpan, LeaseChange, LeaseCommand, LockChange, LockCommand, MapCommand, MapQuery,
+    NamedCondition, Origin, PrefixCommand, ProcessCommand, Pusher, Query, QueueChange,
+    QueueCommand, QueueQuery, RangeQuery, RecordCommand, RecordQuery, Refusal, RemoteAnswer,
+    RemoteCommand, RemoteOperation, RemoteOutcome, RemoteQuery, ResultQuery, ScheduleChange,
+    ScheduleCommand, ScheduleFailure, StoreError, TransactionCommand, Window,
 };
 use crate::interface::{
     CommandId, Denial, Emission, Follow, NotExecuted, Outcome, Publish, RemoteRead, Unknown,
@@ -45,6 +45,9 @@ values! {
     Ticks: |it, out| it.get().put(out), |items| u64::take(items).map(Self::new);
     JobId: |it, out| it.0.put(out), |items| u64::take(items).map(Self);
     JobClaim: |it, out| it.0.put(out), |items| Index::take(items).map(Self);
+    JobTicket: |it, out| put_bytes(&it.to_bytes(), out), |items| Self::from_bytes(&Bytes::take(items)?).ok_or(Malformed);
+    ResultQuery: |it, out| (it.ticket, it.wait).put(out),
+        |items| Wire::take(items).map(|(ticket, wait)| Self { ticket, wait, user: None });
     Answer: |it, out| it.0.put(out), |items| AnswerData::take(items).map(Self);
     StoreError: |it, out| String::from(it.as_str()).put(out), |items| items.decode().map(Self::new);
     Life: |it, out| (it.number(), it.mark()).put(out),
@@ -56,7 +59,8 @@ structs! {
     Identity { peer, life }
     Lease { opened_at, mark }
     CommandId { session, sequence, answered_below }
-    Follow { name, prefix }
+    Follow { name, prefix, ?bounds }
+    KeySpan { start, end }
     JobOptions { delay, priority, max_attempts, ordering_key }
     JobReceipt { claim, job }
     TransactionCommand { conditions, commands }
@@ -69,8 +73,9 @@ structs! {
     Emission { emitter, event, payload, from }
     HeldRequest { request, value, granted_at }
     HeldClaim { claim, jobs }
-    HeldJob { id, value, attempts, deadline }
-    JobDetail { value, shape, attempts, state, deadline }
+    HeldJob { id, value, attempts, deadline, ?origin }
+    JobDetail { value, shape, attempts, state, deadline, ?origin }
+    Origin { pusher, asked_at }
 }
 
 // Commands.
@@ -101,7 +106,9 @@ enums! {
     LockCommand { Acquire { value, waits, permits }, Release { request } }
     JobsCommand {
         Push { value, options }, Claim { limit, ticks, waits; owner }, Release(claim), Complete(receipt),
-        Retry { receipt, delay, reason }, Extend { receipt, ticks }, Remove(job), RetryFailed(job)
+        Retry { receipt, delay, reason }, Extend { receipt, ticks }, Remove(job), RetryFailed(job),
+        Ask { value, options; pusher }, Answer { receipt, result };
+        except Self::PushAs { .. }
     }
     ScheduleCommand { Set { key, expiry, period, transaction as Scheduled }, Cancel(key) }
     LeaseCommand { Open { value, time; mark }, End(lease) }
@@ -116,7 +123,7 @@ enums! {
 enums! {
     Query {
         Nothing, Map { name, query }, Queue { name, query }, Record { name, query }, Emitter { name, query },
-        Lease { name, lease }, Usable { name, kind }
+        Lease { name, lease }, Usable { name, kind }, JobResult { name, query }
     }
     MapQuery { Get(keys), Len, Range(query) }
     Boundary { Before(prefix), After(prefix) }
@@ -152,7 +159,7 @@ enums! {
         NoGroup, NoLeader, TimedOut, Busy, Halted, Closed, Stopped, TooManyItems { count, limit },
         StoreUnavailable, TooLarge { bytes, limit }, DiskStalled, Removed, GroupTooOld { version, needed },
         CodecPanicked, Cancelled, NotForClients, Denied(reason);
-        except Self::Declined(_) | Self::ClientRefused | Self::UserChanged
+        except Self::Declined(_) | Self::Replaced | Self::ClientRefused | Self::UserChanged
     }
     Denial { NoRight, WrongType, Full { limit }, NoIndex, TooFast, TooMany }
     Unknown {
@@ -192,6 +199,7 @@ enums! {
         Scheduled(key, exists), LeaseEnded(lease), Subscription(event, subscriber, metadata),
         Progress(executed, queued), Expires(key, deadline), Owned(key, process)
     }
+    Pusher { Unknown, Trusted { user }, Limited { user } }
     JobState { Ready, Delayed, Blocked, Claimed(claim), Failed(failure) }
 }
 

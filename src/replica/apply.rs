@@ -19,12 +19,12 @@ use crate::collections::record::state as record;
 use crate::collections::remote_map::state as remote_map;
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionCommand, CollectionKind, Command, Contents,
-    JobsCommand, LeaseCommand, LockCommand, MapCommand, Operation, PopBound, PrefixCommand,
-    ProcessCommand, Refusal, RemoteCommand, RemoteOutcome,
+    JobsCommand, LeaseCommand, LockCommand, MapCommand, ORIGINS_FROM_VERSION, Operation, PopBound,
+    PrefixCommand, ProcessCommand, Refusal, RemoteCommand, RemoteOutcome,
 };
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionMut, CollectionRef, Edit};
-use crate::types::{Configuration, Identity, Index, Name, Peer, Shape};
+use crate::types::{Configuration, Identity, Index, Name, Peer, SessionId, Shape};
 
 /// Executes the command of one log entry.
 pub(super) struct Executor<'a> {
@@ -33,6 +33,7 @@ pub(super) struct Executor<'a> {
     pub(super) applied: &'a mut Applied,
     /// The shapes that the command states.
     pub(super) shapes: &'a [(Name, Shape)],
+    pub(super) session: Option<SessionId>,
 }
 
 impl ReplicatedState {
@@ -62,12 +63,18 @@ impl ReplicatedState {
                 session, sequence, answered_below, ref operation, ..
             } => {
                 let id = CommandId { session, sequence, answered_below };
-                let mut executor =
-                    Executor { state: self, index, applied, shapes: command.shapes() };
+                let mut executor = Executor {
+                    state: self,
+                    index,
+                    applied,
+                    shapes: command.shapes(),
+                    session: Some(session),
+                };
                 executor.execute_once(id, operation, command.bound());
             }
             Command::CompleteRemote { name, operation, outcome } => {
-                let mut executor = Executor { state: self, index, applied, shapes: &[] };
+                let mut executor =
+                    Executor { state: self, index, applied, shapes: &[], session: None };
                 applied.effect = Some(executor.complete_remote(name, *operation, outcome));
             }
             Command::EndOwners(owners) => applied.changes = self.end_owners(index, owners),
@@ -329,10 +336,13 @@ impl Executor<'_> {
             command,
             JobsCommand::Retry { receipt, .. } if self.state.has_refused_since(*receipt)
         );
+        // A gateway that has not applied the new version yet adds no pusher, even for a limited client.
+        let is_trusted = self.state.members.version() >= ORIGINS_FROM_VERSION
+            && !self.session.is_some_and(|session| self.state.is_client_session(session));
         let first_id = self.state.first_job_id(self.index);
         self.edit(name, CollectionKind::Jobs, |jobs| {
             jobs.skip_to(first_id);
-            jobs::apply(jobs, command, is_excused)
+            jobs::apply(jobs, command, jobs::Context { is_excused, is_trusted })
         })
     }
 

@@ -164,7 +164,9 @@ impl ReplicatedState {
             | Command::Record(
                 RecordCommand::Set(_) | RecordCommand::Insert(_) | RecordCommand::UpdateIf { .. },
             )
-            | Command::Jobs(JobsCommand::Push { .. })
+            | Command::Jobs(
+                JobsCommand::Push { .. } | JobsCommand::PushAs { .. } | JobsCommand::Ask { .. },
+            )
             | Command::Lease(LeaseCommand::Open { .. })
             | Command::Import { .. } => Limit,
             Command::Emitter { change, .. } => match change {
@@ -188,7 +190,12 @@ impl ReplicatedState {
 
 /// Returns whether a transaction completes a job, or depends on an attempt at one.
 fn belongs_to_job(transaction: &TransactionCommand) -> bool {
-    let completes = |it: &_| matches!(it, (_, CollectionCommand::Jobs(JobsCommand::Complete(_))));
+    let completes = |it: &_| {
+        matches!(
+            it,
+            (_, CollectionCommand::Jobs(JobsCommand::Complete(_) | JobsCommand::Answer { .. }))
+        )
+    };
     transaction.commands.iter().any(completes)
         || transaction.conditions.iter().any(|it| matches!(it.condition, ConditionKind::Claimed(_)))
 }

@@ -41,7 +41,8 @@ impl ReplicatedState {
             self.edit(index, schedule, changes, |it| it.write(due, Expiry::After(next)));
         }
         let mut applied = Applied { changes: core::mem::take(changes), ..Applied::default() };
-        let mut executor = Executor { state: self, index, applied: &mut applied, shapes: &shapes };
+        let mut executor =
+            Executor { state: self, index, applied: &mut applied, shapes: &shapes, session: None };
         let change = match executor.run_transaction(&transaction) {
             Ok(AnswerData::ConditionFailed(position)) => {
                 let failure = ScheduleFailure::Condition { position };

@@ -140,14 +140,14 @@ pub use hamok;
 #[doc(no_inline)]
 pub use hamok::{
     Ascending, Call, Cbor, Codec, Collection, Descending, Emitter, EmitterEvent, EncodeError,
-    Failure, Fence, Field, Fields, GroupId, JobClaim, JobId, JobReceipt, Jobs, JobsEvent, Lease,
-    LeaseEvent, Leases, Lock, LockEvent, LockRequest, Map, MapEvent, MapPrefix, MapRange,
-    MemberChange, MemberRole, NodeId, NotExecuted, Problem, ProblemKind, Queue, QueueEvent, Record,
-    RecordEvent, Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule, ScheduleEvent,
-    Severity, Status, Ticks, Transaction, Unknown, ValueError, ViewError,
+    Failure, Fence, Field, Fields, GroupId, JobClaim, JobId, JobReceipt, JobTicket, Jobs,
+    JobsEvent, Lease, LeaseEvent, Leases, Lock, LockEvent, LockRequest, Map, MapEvent, MapPrefix,
+    MapRange, MemberChange, MemberRole, NodeId, NotExecuted, Problem, ProblemKind, Pusher, Queue,
+    QueueEvent, Record, RecordEvent, Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule,
+    ScheduleEvent, Service, Severity, Status, Ticks, Transaction, Unknown, ValueError, ViewError,
 };
 pub use hamok_app::{
-    AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe, Pending,
+    AppNode, AskError, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe, Pending,
 };
 pub use hamok_server::os::folder_name;
 pub use hamok_server::{

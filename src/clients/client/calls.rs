@@ -10,11 +10,13 @@
 
 mod lookups;
 mod openings;
+mod replacing;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use self::replacing::Replaceable;
 use super::comparison::Comparison;
 use super::outbox::Outbox;
 use super::pending::Pending;
@@ -33,6 +35,7 @@ pub(super) struct Calls {
     last_id: CallId,
     /// The commands without a number, in their order. It may contain ended ones.
     unnumbered: VecDeque<CallId>,
+    replaceable: Replaceable,
     numbered: RecentMap<Sequence, CallId>,
     /// The numbered commands of which no copy is under way.
     held: SortedSet<Sequence>,
@@ -82,6 +85,7 @@ impl Calls {
             pending: RecentMap::new(),
             last_id: CallId::default(),
             unnumbered: VecDeque::new(),
+            replaceable: Replaceable::default(),
             numbered: RecentMap::new(),
             held: SortedSet::new(),
             others: SortedSet::new(),
@@ -154,11 +158,18 @@ impl Calls {
         let bytes = request.demand().bytes;
         let has_default_timeout = request.timeout().is_none();
         let needs_lease = needs_lease(&request);
+        let is_marked = request.is_replaceable;
         let comparison = Comparison::of(&mut request);
         let Some((call, class)) = self.shapes.convert(self.last_id.next(), request) else {
             outbox.reply(request_id, Outcome::NotExecuted(NotExecuted::NotForClients));
             return;
         };
+
+        if is_marked && class == Class::Command {
+            self.replace_with(&call, outbox);
+        } else {
+            self.replaceable.keep_those_used_by(&call);
+        }
 
         self.next_deadline = self.next_deadline.min(deadline);
         self.insert(Pending {
@@ -489,7 +500,10 @@ impl Calls {
                 return;
             }
             self.others.pop_first();
-            self.send_other(id, now, terms, outbox);
+            match self.pending.get(&id).and_then(|call| call.too_new_for(moment.version)) {
+                Some(reason) => self.finish(id, Outcome::NotExecuted(reason), outbox),
+                None => self.send_other(id, now, terms, outbox),
+            }
         }
     }
 
@@ -583,6 +597,7 @@ impl Calls {
             self.held.remove(&sequence);
         }
 
+        self.replaceable.forget(&pending.call);
         self.comparing.remove(&id);
         if let Class::Lookup(command) = pending.class {
             self.on_lookup_ended(&pending, command, &outcome, outbox);

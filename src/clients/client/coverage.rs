@@ -2,16 +2,16 @@
 
 use alloc::vec::Vec;
 
+use crate::commands::KeySpan;
 use crate::interface::Follow;
-use crate::types::Bytes;
 
 /// A follow has got its contents, or has ended. Only for `hamok-app`.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct Coverage {
     pub(super) follow: Follow,
-    /// The prefixes whose changes continue without a gap.
-    pub(super) continuing: Vec<Bytes>,
+    /// The keys whose changes continue without a gap.
+    pub(super) continuing: Vec<KeySpan>,
     pub(super) has_ended: bool,
 }
 
@@ -26,20 +26,14 @@ impl Coverage {
         self.has_ended
     }
 
-    /// Returns whether the follow has all keys with this prefix.
-    pub fn includes(&self, prefix: &[u8]) -> bool {
-        prefix.starts_with(&self.follow.prefix)
+    /// Returns whether the follow has all these keys.
+    pub fn includes(&self, keys: &KeySpan) -> bool {
+        keys.is_covered_by([self.follow.keys()].iter())
     }
 
-    /// Returns whether it interrupts the changes of some keys with this prefix.
-    pub fn interrupts(&self, prefix: &[u8]) -> bool {
-        let common_keys = if self.includes(prefix) {
-            prefix
-        } else if self.follow.prefix.starts_with(prefix) {
-            &self.follow.prefix
-        } else {
-            return false;
-        };
-        !self.continuing.iter().any(|continuing| common_keys.starts_with(continuing))
+    /// Returns whether it interrupts the changes of some of these keys.
+    pub fn interrupts(&self, keys: &KeySpan) -> bool {
+        let Some(common_keys) = keys.intersection(&self.follow.keys()) else { return false };
+        !common_keys.is_covered_by(self.continuing.iter())
     }
 }

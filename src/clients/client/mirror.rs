@@ -69,7 +69,7 @@ struct Loading {
     follow: Follow,
     shape: Option<Shape>,
     has_items: bool,
-    /// The former keys of a prefix that no item has replaced yet.
+    /// The former keys of a prefix or a range that no item has replaced yet.
     outdated: SortedSet<Bytes>,
 }
 
@@ -102,21 +102,15 @@ impl Mirror {
     }
 
     pub(super) fn follows(&self) -> Vec<Follow> {
-        let mut follows = Vec::new();
-        for (name, prefixes) in &self.followed.prefixes {
-            for prefix in prefixes {
-                follows.push(Follow { name: name.clone(), prefix: prefix.clone() });
-            }
-        }
-        follows
+        self.followed.follows.values().flatten().map(|followed| followed.follow.clone()).collect()
     }
 
     pub(super) fn follows_something(&self) -> bool {
-        !self.followed.prefixes.is_empty()
+        !self.followed.follows.is_empty()
     }
 
     pub(super) fn covers(&self, name: &Name, key: &[u8]) -> bool {
-        self.followed.visible(name.as_str()).covers(key)
+        self.followed.visible(name.as_str()).covers_key(key)
     }
 
     pub(super) fn entry(&self, name: &Name, key: &[u8]) -> Option<&KeyValue> {
@@ -255,8 +249,8 @@ impl Mirror {
 
     /// The gateway compares only the beginning of the name of an event.
     fn follows_event(&self, emission: &Emission) -> bool {
-        let Some(events) = self.followed.prefixes.get(&emission.emitter) else { return false };
-        events.iter().any(|event| event.is_empty() || *event == emission.event)
+        let Some(events) = self.followed.follows.get(&emission.emitter) else { return false };
+        events.iter().any(|event| event.follow.is_whole() || event.follow.prefix == emission.event)
     }
 
     /// Replaces a lock or a job queue.

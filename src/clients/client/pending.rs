@@ -6,8 +6,8 @@ use core::time::Duration;
 use super::comparison::Comparison;
 use super::request::Class;
 use crate::clients::ids::CallId;
-use crate::commands::ProcessCommand;
-use crate::interface::Follow;
+use crate::commands::{ProcessCommand, RANGE_FOLLOWS_FROM_VERSION};
+use crate::interface::{Follow, NotExecuted};
 use crate::protocol::{Call, Lenient, Method};
 use crate::replica::Expected;
 use crate::types::{List, RequestId, Sequence};
@@ -67,6 +67,14 @@ impl Pending {
 
     pub(super) fn unfollows(&self, ended: &Follow) -> bool {
         matches!(&self.call.method.0, Some(Method::Follow { follow, is_wanted: false, .. }) if follow == ended)
+    }
+
+    /// Returns why it must not be sent to a group with this format version.
+    pub(super) fn too_new_for(&self, version: u8) -> Option<NotExecuted> {
+        let Some(Method::Follow { follow, .. }) = &self.call.method.0 else { return None };
+        let needed = RANGE_FOLLOWS_FROM_VERSION;
+        (follow.bounds.is_some() && version < needed)
+            .then_some(NotExecuted::GroupTooOld { version, needed })
     }
 
     pub(super) fn closes_session(&self) -> bool {

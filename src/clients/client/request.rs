@@ -143,6 +143,6 @@ fn subscription(name: Name, change: SubscriptionChange) -> Option<Method> {
         SubscriptionChange::Unsubscribe { event } => (event, false),
         SubscriptionChange::UpdateMetadata { .. } | SubscriptionChange::Clear => return None,
     };
-    let follow = Follow { name, prefix };
+    let follow = Follow::of_prefix(name, prefix);
     Some(Method::Follow { follow, kind: CollectionKind::Emitter, is_wanted })
 }

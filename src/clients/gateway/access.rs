@@ -54,7 +54,7 @@ impl Access {
             Self::Unauthenticated => false,
             Self::Limited(rights) => {
                 (existing as u64) < u64::from(rights.limits.follows)
-                    && follow.prefix.len() <= MAX_PREFIX_BYTES
+                    && follow.size() <= MAX_PREFIX_BYTES as u64
             }
             Self::Trusted => true,
         }
@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn the_default_permits_no_data() {
-        let follow = Follow { name: Name::new("map").unwrap(), prefix: Bytes::copy_from(&[]) };
+        let follow = Follow::of_prefix(Name::new("map").unwrap(), Bytes::copy_from(&[]));
 
         for (access, is_permitted) in [(Access::default(), false), (Access::Trusted, true)] {
             assert_eq!(access.sees(&follow.name, CollectionKind::Map), is_permitted);

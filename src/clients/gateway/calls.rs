@@ -98,6 +98,11 @@ impl Gateway {
                 return;
             }
 
+            // Nobody would get the values.
+            if connection.has_ended && pops(&next.request) {
+                return;
+            }
+
             let reservation = if pops(&next.request) {
                 self.reserve_for_pop(id, node)
             } else {

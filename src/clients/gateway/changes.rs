@@ -21,7 +21,7 @@ impl Gateway {
             // The snapshot may also cover commands, whose replies would then claim that they have not run.
             self.close_where(Goodbye::Unavailable, &|connection| connection.stage == Stage::Open);
         }
-        if self.routes.len() == 0 && self.owners.is_empty() {
+        if self.routes.len() == 0 && self.owners.is_empty() && self.awaited.is_empty() {
             return;
         }
 
@@ -39,6 +39,9 @@ impl Gateway {
                 self.route_lifetime(&item.name, key, &node);
             }
 
+            if let Some(job) = item.ended_job {
+                self.on_job_ended(&item.name, job);
+            }
             if let Some(lease) = item.granted_to
                 && let Some(&owner) = self.owners.get(&lease)
             {

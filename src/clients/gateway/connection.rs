@@ -23,6 +23,8 @@ use crate::types::{Bytes, Index, Name};
 pub(super) struct Connection {
     /// Its number in the inputs and outputs of the gateway.
     pub(super) number: u64,
+    /// Whether the adapter has reported its end. Another connection may then have its number.
+    pub(super) has_ended: bool,
     pub(super) stage: Stage,
     /// When its last frame arrived, or else when it was opened.
     pub(super) heard_at: Duration,
@@ -57,6 +59,8 @@ pub(super) struct Connection {
     /// Whether it has a renewal, or waits for its turn to have one.
     pub(super) is_renewing: bool,
     pub(super) inbox: Inbox,
+    /// How many of its reads wait for the end of a job.
+    pub(super) awaited_jobs: usize,
     pub(super) room: Room,
     /// What its next pop reserves at least. At most the limit of a result. Each sweep halves it.
     pub(super) pop_estimate: u64,

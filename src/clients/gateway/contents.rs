@@ -7,16 +7,17 @@ use crate::collections::emitter::state::{Subscription, is_active};
 use crate::collections::lease::state as lease;
 use crate::collections::lock::state::{self as lock, Holder};
 use crate::collections::writing;
-use crate::commands::{ChangeKind, CollectionKind, KeyRange, LockChange};
+use crate::commands::{ChangeKind, CollectionKind, KeySpan, LockChange};
 use crate::interface::Follow;
 use crate::protocol::{Detail, ToClient, Wire};
 use crate::replica::ReplicatedState;
 use crate::tables::{CollectionRef, Cursor, Directory, IndexedRange, Slot};
-use crate::types::{Bytes, Configuration};
+use crate::types::Configuration;
 
 #[derive(Debug)]
 pub(super) struct Contents {
     follow: Follow,
+    keys: KeySpan,
     /// The collection at the moment of the update.
     directory: Directory,
     /// Only for details: the members at that moment.
@@ -28,7 +29,7 @@ pub(super) struct Contents {
 enum Next {
     Start,
     Slot(Cursor),
-    /// Among the keys with the prefix.
+    /// Among the followed keys.
     Rank(usize),
     StartOfDetails,
     Detail(Cursor),
@@ -37,7 +38,13 @@ enum Next {
 
 impl Contents {
     pub(super) fn new(follow: Follow, all: &Directory) -> Self {
-        Self { directory: all.only(&follow.name), follow, members: None, next: Next::Start }
+        Self {
+            directory: all.only(&follow.name),
+            keys: follow.keys(),
+            follow,
+            members: None,
+            next: Next::Start,
+        }
     }
 
     pub(super) fn details(follow: Follow, state: &ReplicatedState) -> Self {
@@ -52,19 +59,20 @@ impl Contents {
     /// Writes the next messages. Returns the work that is not in their size.
     pub(super) fn write_some(&mut self, frame: &mut Vec<u8>) -> usize {
         let found = self.directory.get(&self.follow.name);
-        let prefix = &self.follow.prefix;
+        let keys = &self.keys;
 
         self.next = match (self.next, found) {
             (Next::Start, _) => {
                 let shape = found.and_then(CollectionRef::shape).cloned();
                 ToClient::Contents(self.follow.clone(), shape).put(frame);
                 match found {
-                    Some(collection) => begin(collection, prefix, frame),
+                    Some(collection) if self.follow.is_whole() => begin(collection, frame),
+                    Some(collection) => begin_part(collection, keys, frame),
                     None => Next::End,
                 }
             }
-            (Next::Slot(cursor), Some(collection)) => write_slot(collection, cursor, prefix, frame),
-            (Next::Rank(rank), Some(map)) => write_rank(map, rank, prefix, frame),
+            (Next::Slot(cursor), Some(collection)) => write_slot(collection, cursor, keys, frame),
+            (Next::Rank(rank), Some(map)) => write_rank(map, rank, keys, frame),
             (Next::StartOfDetails, _) => self.begin_details(found, frame),
             (Next::Detail(cursor), Some(collection)) => {
                 self.write_detail(collection, cursor, frame)
@@ -119,15 +127,28 @@ impl Contents {
     }
 }
 
-/// Returns where the items of a collection begin. The few holders of a lock are written at once.
-fn begin(found: CollectionRef<'_>, prefix: &[u8], frame: &mut Vec<u8>) -> Next {
-    match found.kind() {
-        CollectionKind::Map if !prefix.is_empty() && found.has_complete_index() => Next::Rank(0),
-        CollectionKind::Map => Next::Slot(found.start()),
-        _ if !prefix.is_empty() => Next::End,
-        CollectionKind::Queue | CollectionKind::Record | CollectionKind::Leases => {
-            Next::Slot(found.start())
+/// Returns where the items with some keys begin. A single key is written at once, and needs no index.
+fn begin_part(found: CollectionRef<'_>, keys: &KeySpan, frame: &mut Vec<u8>) -> Next {
+    if found.kind() != CollectionKind::Map {
+        return Next::End;
+    }
+    if let Some(key) = keys.only_key() {
+        if let Some(slot) = found.get(key) {
+            write(CollectionKind::Map, &slot, frame);
         }
+        return Next::End;
+    }
+
+    if found.has_complete_index() { Next::Rank(0) } else { Next::Slot(found.start()) }
+}
+
+/// Returns where the items of a collection begin. The few holders of a lock are written at once.
+fn begin(found: CollectionRef<'_>, frame: &mut Vec<u8>) -> Next {
+    match found.kind() {
+        CollectionKind::Map
+        | CollectionKind::Queue
+        | CollectionKind::Record
+        | CollectionKind::Leases => Next::Slot(found.start()),
         CollectionKind::Lock => {
             for Holder { request, owner, value, granted_at } in lock::holders(found) {
                 let change = ChangeKind::Lock(LockChange::Acquired { request, owner, value });
@@ -142,23 +163,23 @@ fn begin(found: CollectionRef<'_>, prefix: &[u8], frame: &mut Vec<u8>) -> Next {
     }
 }
 
-/// Writes the item at a cursor, if its key has the prefix.
+/// Writes the item at a cursor, if its key is followed.
 fn write_slot(
     collection: CollectionRef<'_>,
     cursor: Cursor,
-    prefix: &[u8],
+    keys: &KeySpan,
     frame: &mut Vec<u8>,
 ) -> Next {
     let Some((_, slot, next)) = collection.slot_at(cursor) else { return Next::End };
-    if slot.key.starts_with(prefix) {
+    if keys.contains(&slot.key) {
         write(collection.kind(), &slot, frame);
     }
     Next::Slot(next)
 }
 
-/// Writes the entry that has this rank among those with the prefix.
-fn write_rank(map: CollectionRef<'_>, rank: usize, prefix: &Bytes, frame: &mut Vec<u8>) -> Next {
-    let entry = IndexedRange::new(Some(map), &KeyRange::with_prefix(prefix)).nth(rank);
+/// Writes the entry that has this rank among the followed ones.
+fn write_rank(map: CollectionRef<'_>, rank: usize, keys: &KeySpan, frame: &mut Vec<u8>) -> Next {
+    let entry = IndexedRange::new(Some(map), &keys.to_range()).nth(rank);
     let Some(slot) = entry.and_then(|entry| map.get(entry.key())) else { return Next::End };
     write(CollectionKind::Map, &slot, frame);
     Next::Rank(rank + 1)

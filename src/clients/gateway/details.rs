@@ -44,8 +44,7 @@ impl Gateway {
     }
 
     fn route_detail(&mut self, name: &Name, describe: &dyn Fn() -> Option<Detail>) {
-        // Only the empty prefix matches the empty key.
-        let mut followers = self.routes.find(name, Some(&[]));
+        let mut followers = self.routes.of_whole(name);
         followers.retain(|id| {
             self.connections.get(id).is_some_and(|connection| connection.gets_details())
         });
@@ -69,7 +68,7 @@ impl Gateway {
 impl Connection {
     /// Adds all details of a follow, after its contents.
     pub(super) fn add_details(&mut self, follow: &Follow, node: &Serving<'_>) {
-        if self.gets_details() && follow.prefix.is_empty() {
+        if self.gets_details() && follow.is_whole() {
             self.queue.push_contents(Contents::details(follow.clone(), node.state));
         }
     }
@@ -82,7 +81,7 @@ impl Connection {
 
         let mut with_lifetimes = SortedSet::new();
         for follow in self.follows.clone() {
-            if !follow.prefix.is_empty() || self.reloads.contains(&follow) {
+            if !follow.is_whole() || self.reloads.contains(&follow) {
                 continue;
             }
             match node.state.collection(follow.name.as_str()) {

@@ -29,10 +29,11 @@ struct Stamp {
 }
 
 impl Holdings {
-    /// Adds the holdings that differ from those that the client has.
+    /// Adds the holdings that differ from those that the client has. Jobs have their origins from version 2 on.
     pub(super) fn update(
         &mut self,
         lease: Index,
+        has_origins: bool,
         queue: &mut Queue,
         node: &Serving<'_>,
         work: &mut Work,
@@ -50,7 +51,10 @@ impl Holdings {
 
             if before.remove(name).as_ref() != Some(&stamp) {
                 let queued = queue.bytes();
-                queue.reply(&ToClient::Holdings(name.clone(), Some(read(found, client, work))));
+                queue.reply(&ToClient::Holdings(
+                    name.clone(),
+                    Some(read(found, client, has_origins, work)),
+                ));
                 work.bytes += queue.bytes() - queued;
             }
             self.stamps.insert(name.clone(), stamp);
@@ -96,7 +100,7 @@ impl Stamp {
     }
 }
 
-fn read(found: CollectionRef<'_>, client: Identity, work: &mut Work) -> Held {
+fn read(found: CollectionRef<'_>, client: Identity, has_origins: bool, work: &mut Work) -> Held {
     if found.kind() == CollectionKind::Lock {
         // It reads all holders.
         let holders = found.len().min(lock::permits(found).map_or(0, u64::from));
@@ -104,7 +108,7 @@ fn read(found: CollectionRef<'_>, client: Identity, work: &mut Work) -> Held {
         work.bytes += found.bytes() / found.len().max(1) * holders;
         Held::Requests(lock::held_by(found, client))
     } else if found.kind() == CollectionKind::Jobs {
-        Held::Claims(found.shape().cloned(), jobs::held_by(found, client))
+        Held::Claims(found.shape().cloned(), jobs::held_by(found, client, has_origins))
     } else {
         Held::Entries(found.kind())
     }

@@ -11,6 +11,8 @@ use crate::types::Shape;
 
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
+    /// How many frames of a limited client are not decoded yet.
+    pub(super) frames: usize,
     /// The calls of a limited client that are not checked yet.
     pub(super) backlog: VecDeque<UncheckedCall>,
     /// The calls that wait for their turn with the node.

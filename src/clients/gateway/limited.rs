@@ -10,13 +10,13 @@ use super::users::{DEBT_TO_RESUME, User};
 use super::work::{CHECK_WEIGHT, ENTRY_WORK};
 use crate::clients::ids::{CallId, ConnectionId};
 use crate::clients::limits::USER_WINDOW;
-use crate::clients::rights::{LimitedRights, Objection, Rejection, with_prefix};
+use crate::clients::rights::{LimitedRights, Objection, Rejection, indexed};
 use crate::commands::{CLIENT_LEASES, CollectionKind};
 use crate::interface::{CommandId, Follow, NotExecuted, Outcome, Unknown};
 use crate::node::Serving;
 use crate::protocol::{Call, Method};
 use crate::tables::CollectionRef;
-use crate::types::{Bytes, List, Name};
+use crate::types::{List, Name};
 
 /// What happens to the call of a limited client.
 pub(super) enum Screened {
@@ -107,10 +107,11 @@ impl Gateway {
     pub(super) fn check_contents(
         &mut self,
         rights: &LimitedRights,
-        Follow { name, prefix }: &Follow,
+        follow: &Follow,
         max_debt: Duration,
         node: &Serving<'_>,
     ) -> Result<(), Rejection> {
+        let Follow { name, prefix, .. } = follow;
         let found = node.state.collection(name.as_str());
         let kind = rights
             .readable(name, prefix)
@@ -122,8 +123,8 @@ impl Gateway {
 
         // Contents that are too large count up to the limit, since they were measured that far.
         let limit = u64::from(rights.limits.waiting_bytes);
-        let ContentsSize { bytes, items } = measure_contents(found, kind, prefix, limit)?;
-        if !prefix.is_empty() {
+        let ContentsSize { bytes, items } = measure_contents(found, kind, follow, limit)?;
+        if !follow.is_whole() {
             self.work.entries += items;
         }
         user.count(self.now, 0, bytes.min(limit) + items.min(limit / ITEM_BYTES) * ENTRY_WORK);
@@ -300,16 +301,22 @@ fn pay(now: Duration, price: Price, call: &Call, user: &mut User, node: &Serving
     }
 }
 
-/// Measures the contents of a follow. For a prefix, it stops once they exceed `limit`.
+/// Measures the contents of a follow. For a part of a map, it stops once they exceed `limit`.
 fn measure_contents(
     found: Option<CollectionRef<'_>>,
     kind: CollectionKind,
-    prefix: &Bytes,
+    follow: &Follow,
     limit: u64,
 ) -> Result<ContentsSize, Objection> {
     let mut size = ContentsSize::default();
-    if kind == CollectionKind::Map && !prefix.is_empty() {
-        for entry in with_prefix(found, prefix)? {
+    if kind == CollectionKind::Map && !follow.is_whole() {
+        let keys = follow.keys();
+        if let Some(key) = keys.only_key() {
+            let bytes = found.and_then(|map| map.entry(key)).map_or(0, |entry| entry.len_u64());
+            return Ok(ContentsSize { bytes: bytes + ITEM_BYTES, items: 1 });
+        }
+
+        for entry in indexed(found, &keys.to_range())? {
             if size.bytes > limit {
                 break;
             }

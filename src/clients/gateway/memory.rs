@@ -114,8 +114,7 @@ fn held_bytes(connection: &Connection) -> u64 {
     // The results of an update keep their room until all of it is written.
     let outgoing = connection.room.unwritten().max(connection.queue.share() + frame);
 
-    let prefixes: u64 =
-        connection.follow_calls.iter().map(|call| call.follow.prefix.len_u64()).sum();
+    let prefixes: u64 = connection.follow_calls.iter().map(|call| call.follow.size()).sum();
     outgoing + connection.inbox.bytes + prefixes
 }
 

@@ -7,10 +7,12 @@
 //!   `updates.rs` and `batch.rs` decide when it is sent.
 //! - `limited.rs`, `backlog.rs`, `users.rs` and `memory.rs` restrict limited clients. `work.rs` counts what steps cost.
 //! - `reads.rs`, `pops.rs` and `results.rs` keep results within the memory that `room.rs` counts.
+//! - `pushers.rs` and `awaited.rs` serve the clients that push jobs, and await their results.
 
 mod access;
 mod admission;
 mod arrivals;
+mod awaited;
 mod backlog;
 mod batch;
 mod calls;
@@ -31,6 +33,7 @@ mod notices;
 mod pings;
 mod pops;
 mod price;
+mod pushers;
 mod queue;
 mod reads;
 mod receive;
@@ -59,6 +62,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::arrivals::Arrivals;
+use self::awaited::Awaited;
 use self::batch::Batch;
 use self::connection::Connection;
 use self::holdings::Holdings;
@@ -110,6 +114,9 @@ pub struct Gateway {
     now: Duration,
     routes: Routes,
     requests: Requests,
+    awaited: Awaited,
+    /// The connections that have ended in this step, until their last calls have had a turn.
+    ended: Vec<ConnectionId>,
     /// The connections that get a frame at once.
     due: VecDeque<ConnectionId>,
     /// The connections whose updates wait for their users to pay, by the end of that time.
@@ -227,6 +234,8 @@ impl Gateway {
             now: Duration::ZERO,
             routes: Routes::default(),
             requests: Requests::new(),
+            awaited: Awaited::new(),
+            ended: Vec::new(),
             due: VecDeque::new(),
             paused: SortedSet::new(),
             searchers: VecDeque::new(),
@@ -302,6 +311,7 @@ impl Gateway {
         self.decode_frames();
         self.check_backlogs(&serving);
         self.make_requests(&serving, add);
+        self.remove_ended();
 
         let load = self.requests.load();
         node.reserve_for_clients(load.requests, load.bytes);
@@ -325,6 +335,7 @@ impl Gateway {
         outputs: &mut Vec<GatewayOutput>,
     ) -> Duration {
         self.now = now;
+        self.remove_ended();
         for emission in node.take_emissions() {
             self.route_emission(&emission);
         }
@@ -387,6 +398,7 @@ impl Gateway {
         }
 
         let is_idle = self.connections.is_empty()
+            && self.awaited.is_empty()
             && self.users.is_empty()
             && self.relays.by_emitter.is_empty()
             && self.tokens.in_progress.values().all(|check| check.is_cancelled)
@@ -420,6 +432,11 @@ impl Gateway {
     fn close(&mut self, id: ConnectionId, reason: Goodbye) {
         let Some(connection) = self.connections.get(&id) else { return };
         let number = connection.number;
+        if connection.has_ended {
+            self.remove(id);
+            return;
+        }
+
         if let Goodbye::Denied(denial) = reason {
             self.notice(id, None, format_args!("a connection is denied: {denial}"));
         }
@@ -436,8 +453,22 @@ impl Gateway {
         self.outputs.push(GatewayOutput::Close(number, reason));
     }
 
+    /// A page that closes sends its last call together with the end of its connection. That call still gets its turn.
     fn on_closed(&mut self, number: u64) {
-        if let Some(&id) = self.ids.get(&number) {
+        let Some(&id) = self.ids.get(&number) else { return };
+        let connection = self.connections.get_mut(&id).expect("it has a number");
+        if connection.inbox.frames == 0 && connection.inbox.calls.is_empty() {
+            self.remove(id);
+            return;
+        }
+
+        connection.has_ended = true;
+        self.ids.remove(&number);
+        self.ended.push(id);
+    }
+
+    fn remove_ended(&mut self) {
+        while let Some(id) = self.ended.pop() {
             self.remove(id);
         }
     }
@@ -450,7 +481,9 @@ impl Gateway {
         connection.room.on_closed(pool);
         self.status.waiting_bytes -= connection.queue.share();
 
-        self.ids.remove(&connection.number);
+        if !connection.has_ended {
+            self.ids.remove(&connection.number);
+        }
         self.anonymous.remove(&(connection.heard_at, id));
         for follow in &connection.follows {
             self.routes.remove(follow, id);

@@ -100,7 +100,7 @@ fn size(method: &Method) -> u64 {
         Method::Publish(publish) => {
             publish.emitter.len_u64() + publish.event.len_u64() + publish.payload.len_u64()
         }
-        Method::Follow { follow, .. } => follow.prefix.len_u64(),
+        Method::Follow { follow, .. } => follow.size(),
         Method::Submit(_)
         | Method::Process(_)
         | Method::OpenSession

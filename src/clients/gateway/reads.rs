@@ -105,6 +105,11 @@ impl Gateway {
             turns.readers.push_back(id);
         }
 
+        if read.awaits_job(&outcome) {
+            self.await_job(id, read);
+            return;
+        }
+
         let outcome = self.admit_read_result(id, read.id, read.query.collection(), outcome);
         if let Outcome::Done { answer, .. } = &outcome {
             self.work.bytes += answer.size();

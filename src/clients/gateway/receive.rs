@@ -27,9 +27,10 @@ struct Caller<'a> {
 
 impl Gateway {
     pub(super) fn on_received(&mut self, id: ConnectionId, frame: Bytes) {
-        let Some(connection) = self.connections.get(&id) else { return };
+        let Some(connection) = self.connections.get_mut(&id) else { return };
         match &connection.access {
             Access::Limited(rights) => {
+                connection.inbox.frames += 1;
                 self.arrivals.push(id, frame, &mut self.users.get(&rights.user).last_arrival);
             }
             Access::Unauthenticated | Access::Trusted => self.receive(id, &frame),
@@ -42,6 +43,8 @@ impl Gateway {
         while (self.work.total() < end || self.arrivals.is_full())
             && let Some((id, frame)) = self.arrivals.pop()
         {
+            let Some(connection) = self.connections.get_mut(&id) else { continue };
+            connection.inbox.frames -= 1;
             self.receive(id, &frame);
         }
     }
@@ -200,7 +203,7 @@ impl Gateway {
     pub(super) fn enqueue_call(
         &mut self,
         id: ConnectionId,
-        call: Call,
+        mut call: Call,
         arrived_at: Duration,
     ) -> Result<(), Goodbye> {
         let call_id = CallId(call.id);
@@ -222,6 +225,10 @@ impl Gateway {
             connection.follow_calls.push(FollowCall { id: call_id, follow, kind, is_wanted });
             self.wake(id, Turn::AtOnce);
             return Ok(());
+        }
+
+        if let Some(method) = &mut call.method.0 {
+            connection.add_user(method, self.version, self.max_entry_bytes);
         }
 
         let has_session = call.session.is_some();

@@ -121,7 +121,7 @@ impl Gateway {
         // counts the overhead of each message.
         let max_share = self.settings.max_total_waiting_bytes / 2;
         let max_bytes = max_waiting.min(max_share).min(MAX_MISSED_BYTES) / 2;
-        let search = Search::new(connection.resumes_at, connection.follows.clone(), max_bytes);
+        let search = Search::new(connection.resumes_at, &connection.follows, max_bytes);
 
         if let Some(rights) = connection.access.limited() {
             self.users.get(&rights.user).count(self.now, 0, search.remaining(node) * ITEM_PRICE);

@@ -1,8 +1,10 @@
 //! Finds the connections that follow a collection or a key.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use crate::clients::ids::ConnectionId;
+use crate::commands::KeySpan;
 use crate::interface::Follow;
 use crate::types::{Bytes, Name, SortedMap, SortedSet};
 
@@ -13,7 +15,13 @@ pub(super) struct Routes {
     len: u64,
 }
 
-type ByPrefix = SortedMap<Bytes, SortedSet<ConnectionId>>;
+type ByPrefix = SortedMap<Bytes, SortedSet<Follower>>;
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Follower {
+    id: ConnectionId,
+    bounds: Option<Box<KeySpan>>,
+}
 
 impl Routes {
     pub(super) fn len(&self) -> u64 {
@@ -41,20 +49,20 @@ impl Routes {
         self.followers.contains_key(name)
     }
 
-    pub(super) fn add(&mut self, Follow { name, prefix }: &Follow, id: ConnectionId) {
+    pub(super) fn add(&mut self, Follow { name, prefix, bounds }: &Follow, id: ConnectionId) {
         let lengths = self.followers.get_or_insert_with(name.clone(), SortedMap::new);
         let prefixes = lengths.get_or_insert_with(prefix.len(), SortedMap::new);
         let followers = prefixes.get_or_insert_with(prefix.clone(), SortedSet::new);
-        if followers.insert(id) {
+        if followers.insert(Follower { id, bounds: bounds.clone() }) {
             self.len += 1;
         }
     }
 
-    pub(super) fn remove(&mut self, Follow { name, prefix }: &Follow, id: ConnectionId) {
+    pub(super) fn remove(&mut self, Follow { name, prefix, bounds }: &Follow, id: ConnectionId) {
         let Some(lengths) = self.followers.get_mut(name) else { return };
         let Some(prefixes) = lengths.get_mut(&prefix.len()) else { return };
         let Some(followers) = prefixes.get_mut(prefix) else { return };
-        if followers.remove(&id) {
+        if followers.remove(&Follower { id, bounds: bounds.clone() }) {
             self.len -= 1;
         }
 
@@ -75,18 +83,33 @@ impl Routes {
         for (&length, prefixes) in lengths {
             match key {
                 Some(key) => {
-                    let Some(prefix) = key.get(..length) else { break };
-                    if let Some(followers) = prefixes.get(prefix) {
-                        found.extend(followers.iter());
+                    let Some((prefix, rest)) = key.split_at_checked(length) else { break };
+                    let Some(followers) = prefixes.get(prefix) else { continue };
+                    for Follower { id, bounds } in followers.iter() {
+                        if bounds.as_ref().is_none_or(|bounds| bounds.contains(rest)) {
+                            found.push(*id);
+                        }
                     }
                 }
                 None => {
                     for followers in prefixes.values() {
-                        found.extend(followers.iter());
+                        found.extend(followers.iter().map(|follower| follower.id));
                     }
                 }
             }
         }
         found
+    }
+
+    /// Returns the connections that follow a collection as a whole.
+    pub(super) fn of_whole(&self, name: &Name) -> Vec<ConnectionId> {
+        let without_prefix =
+            self.followers.get(name).and_then(|lengths| lengths.get(&0)?.values().next());
+        let Some(followers) = without_prefix else { return Vec::new() };
+        followers
+            .iter()
+            .filter(|follower| follower.bounds.is_none())
+            .map(|follower| follower.id)
+            .collect()
     }
 }

@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use super::access::Access;
 use super::work::{HISTORY_ITEM_BYTES, STEP_WORK, Work};
+use crate::commands::KeySpan;
 use crate::interface::Follow;
 use crate::node::Serving;
 use crate::types::{Index, Name};
@@ -12,8 +13,8 @@ use crate::types::{Index, Name};
 #[derive(Debug)]
 pub(super) struct Search {
     start: Index,
-    /// Sorted, and without those that another one covers. So a binary search finds the follow of a key.
-    follows: Vec<Follow>,
+    /// Sorted, and joined where they overlap. So a binary search finds the follow of a key.
+    follows: Vec<Keys>,
     /// The position of the next item.
     next: usize,
     /// The positions of the missed items.
@@ -23,6 +24,12 @@ pub(super) struct Search {
     max_bytes: u64,
     /// Whether it waits among the long searches.
     pub(super) is_listed: bool,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Keys {
+    name: Name,
+    span: KeySpan,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,11 +42,8 @@ pub(super) enum Progress {
 }
 
 impl Search {
-    pub(super) fn new(start: Index, mut follows: Vec<Follow>, max_bytes: u64) -> Self {
-        follows.sort_unstable_by(|one, other| order(one).cmp(&order(other)));
-        follows.dedup_by(|later, earlier| {
-            later.name == earlier.name && later.prefix.starts_with(&earlier.prefix)
-        });
+    pub(super) fn new(start: Index, follows: &[Follow], max_bytes: u64) -> Self {
+        let follows = joined(follows);
         Self { start, follows, next: 0, found: Vec::new(), bytes: 0, max_bytes, is_listed: false }
     }
 
@@ -95,13 +99,32 @@ impl Search {
         let Some(key) = key else {
             return self.follows.binary_search_by(|follow| follow.name.cmp(name)).is_ok();
         };
-        let end = self.follows.partition_point(|follow| order(follow) <= (name, key));
+        let end = self
+            .follows
+            .partition_point(|follow| (&follow.name, &*follow.span.start) <= (name, key));
         self.follows[..end]
             .last()
-            .is_some_and(|follow| follow.name == *name && key.starts_with(&follow.prefix))
+            .is_some_and(|follow| follow.name == *name && follow.span.contains(key))
     }
 }
 
-fn order(follow: &Follow) -> (&Name, &[u8]) {
-    (&follow.name, &follow.prefix)
+fn joined(follows: &[Follow]) -> Vec<Keys> {
+    let mut sorted = Vec::new();
+    for follow in follows {
+        sorted.push(Keys { name: follow.name.clone(), span: follow.keys() });
+    }
+    sorted.sort_unstable();
+
+    let mut joined: Vec<Keys> = Vec::new();
+    for next in sorted {
+        match joined.last_mut() {
+            Some(last) if last.name == next.name && last.span.contains(&next.span.start) => {
+                if last.span.end.as_ref().is_some_and(|end| next.span.ends_after(end)) {
+                    last.span.end = next.span.end;
+                }
+            }
+            Some(_) | None => joined.push(next),
+        }
+    }
+    joined
 }

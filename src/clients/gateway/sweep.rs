@@ -25,6 +25,7 @@ impl Gateway {
 
         self.find_abandoned_calls();
         self.reconsider_pops();
+        self.sweep_awaited();
 
         self.close_where(Goodbye::Expired, &|connection| connection.has_expired(now));
         self.users.sweep(now);

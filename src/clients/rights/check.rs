@@ -15,9 +15,9 @@ use crate::collections::len;
 use crate::collections::lock::state as lock;
 use crate::commands::CollectionKind::{self, Emitter, Jobs, Lock, Map, Queue, Record, RemoteMap};
 use crate::commands::{
-    CLIENT_LEASES, CollectionCommand, ConditionKind, Expiry, JobClaim, JobsCommand, KeyRange,
-    LockCommand, MapCommand, MapQuery, NamedCondition, PrefixCommand, Query, QueueCommand,
-    RecordQuery, RemoteQuery, TransactionCommand,
+    CLIENT_LEASES, CollectionCommand, ConditionKind, Expiry, JobClaim, JobOptions, JobsCommand,
+    KeyRange, LockCommand, MapCommand, MapQuery, NamedCondition, PrefixCommand, Query,
+    QueueCommand, RecordQuery, RemoteQuery, TransactionCommand,
 };
 use crate::interface::{Publish, RemoteRead};
 use crate::node::Serving;
@@ -262,12 +262,8 @@ impl<'a> Check<'a> {
 
     fn jobs(&mut self, name: &Name, command: &mut JobsCommand) -> Verdict {
         match command {
-            JobsCommand::Push { value, options } => {
-                if let Right::Push(Some(own)) = &self.push(name, Jobs, from_ref(value))?.right {
-                    options.clone_from(own);
-                }
-                Ok(())
-            }
+            JobsCommand::Push { value, options } => self.push_job(name, value, options),
+            JobsCommand::Ask { value, options, .. } => self.push_job(name, value, options),
             JobsCommand::Claim { limit, .. } => {
                 let grants = self.grants_to_work(name);
                 let most = grants.iter().map(|grant| grant.at_most).max().ok_or(Lacks("work"))?;
@@ -281,8 +277,19 @@ impl<'a> Check<'a> {
             JobsCommand::Complete(receipt)
             | JobsCommand::Retry { receipt, .. }
             | JobsCommand::Extend { receipt, .. } => self.attempt(name, receipt.claim),
-            JobsCommand::Remove(_) | JobsCommand::RetryFailed(_) => Err(OnlyTrusted),
+            // No right has the type of a result, so other programs might fail to decode it.
+            JobsCommand::Answer { .. } => Err(OnlyTrusted),
+            JobsCommand::PushAs { .. } | JobsCommand::Remove(_) | JobsCommand::RetryFailed(_) => {
+                Err(OnlyTrusted)
+            }
         }
+    }
+
+    fn push_job(&mut self, name: &Name, value: &Bytes, options: &mut JobOptions) -> Verdict {
+        if let Right::Push(Some(own)) = &self.push(name, Jobs, from_ref(value))?.right {
+            options.clone_from(own);
+        }
+        Ok(())
     }
 
     /// Receipts can be guessed, and the group does not compare their owner. A claim that has ended never returns.
@@ -335,6 +342,11 @@ impl<'a> Check<'a> {
             Query::Record { name, query: RecordQuery::Get(_) } => self.reads(name, Record, &[]),
             Query::Queue { name, .. } => self.reads(name, Queue, &[]),
             Query::Emitter { name, .. } => self.reads(name, Emitter, &[]),
+            // The read finds only the jobs of this user.
+            Query::JobResult { name, .. } => permitted(
+                self.covering(name, Jobs, &[]).any(|grant| matches!(grant.right, Right::Push(_))),
+                Lacks("push"),
+            ),
             // It would renew the lease.
             Query::Lease { .. } => Err(OnlyTrusted),
         }
@@ -474,7 +486,7 @@ impl<'a> Check<'a> {
                 let existing = if grant.prefix.is_empty() {
                     self.len_of(&grant.name)
                 } else {
-                    with_prefix(map, &grant.prefix)?.len() as u64
+                    indexed(map, &KeyRange::with_prefix(&grant.prefix))?.len() as u64
                 };
                 self.quotas.check(grant, 1, existing)?;
                 Ok(1)
@@ -520,13 +532,13 @@ impl<'a> Check<'a> {
     }
 }
 
-/// Returns the entries with a prefix. Without an index, each call would read the whole map.
-pub(crate) fn with_prefix<'a>(
+/// Returns the entries in a range. Without an index, each call would read the whole map.
+pub(crate) fn indexed<'a>(
     map: Option<CollectionRef<'a>>,
-    prefix: &Bytes,
+    range: &KeyRange,
 ) -> Result<IndexedRange<'a>, Objection> {
     let map = map.filter(|map| map.has_complete_index()).ok_or(Objection::NoIndex)?;
-    Ok(IndexedRange::new(Some(map), &KeyRange::with_prefix(prefix)))
+    Ok(IndexedRange::new(Some(map), range))
 }
 
 /// Returns whether the entries of a command end no later than those of the handle in the right.

@@ -9,7 +9,7 @@ mod quotas;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-pub(super) use self::check::with_prefix;
+pub(super) use self::check::indexed;
 use self::grant::{Accepts, Grant, Right, Types};
 pub use self::grant::{AtMost, Keys, Pushable};
 pub(super) use self::limited::LimitedRights;
@@ -128,7 +128,8 @@ impl Rights {
 
     /// Permits to push to a queue or a job queue, while it has `at_most` values or jobs.
     ///
-    /// Jobs get the delay, the priority and the other options of this handle.
+    /// Jobs get the delay, the priority and the other options of this handle. The user can also
+    /// [ask](crate::Service::ask), and read the results of its own jobs.
     pub fn push<T, C: Codec<T>>(self, queue: &impl Pushable<T, C>, at_most: AtMost) -> Self {
         let right = Right::Push(queue.jobs().map(|jobs| jobs.options.clone()));
         self.with(Grant::new(queue, right, Types::of_queue::<T, C>(), at_most))

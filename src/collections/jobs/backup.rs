@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::slots::{Job, Key, decode};
-use super::state::apply;
+use super::state::{Context, apply};
 use crate::commands::{JobId, JobsCommand};
 use crate::tables::CollectionMut;
 use crate::types::KeyValue;
@@ -12,11 +12,17 @@ use crate::types::KeyValue;
 pub(crate) fn release_all(jobs: &mut CollectionMut<'_>) {
     let claims = jobs.as_ref().entries().filter_map(|entry| match Key::decode(entry.key())? {
         Key::Waiting(claim) | Key::Claim(claim) => Some(claim),
-        Key::Job(_) | Key::Ready(..) | Key::Blocked(..) | Key::Turn(_) | Key::Failed(_) => None,
+        Key::Job(_)
+        | Key::Ready(..)
+        | Key::Blocked(..)
+        | Key::Turn(_)
+        | Key::Failed(_)
+        | Key::Result(_)
+        | Key::Kept(..) => None,
     });
     // A waiting claim that gets a released job keeps its id, and is released in its turn.
     for claim in claims.collect::<Vec<_>>() {
-        apply(jobs, &JobsCommand::Release(claim), false);
+        apply(jobs, &JobsCommand::Release(claim), Context::default());
     }
 }
 

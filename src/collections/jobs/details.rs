@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::slots::{Job, Key, WaitingClaim, decode, remove, write};
-use crate::commands::{Expiry, JobClaim, JobId, JobState};
+use crate::commands::{Expiry, JobClaim, JobId, JobState, Origin};
 use crate::tables::CollectionMut;
 use crate::types::{Bytes, Identity, KeyValue, Lifetime, Shape};
 
@@ -15,6 +15,7 @@ pub(crate) struct JobDetail {
     pub(crate) state: JobState,
     /// The end of its delay or its attempt, in the time of the group.
     pub(crate) deadline: Option<u64>,
+    pub(crate) origin: Option<Origin>,
 }
 
 /// Returns the job in a slot, if it contains one.
@@ -23,8 +24,15 @@ pub(crate) fn job_in(
     lifetime: Lifetime,
     shape: Option<&Shape>,
 ) -> Option<JobDetail> {
-    let Job { value, attempts, state, .. } = decode::<Job>(entry.value())?;
-    Some(JobDetail { value, shape: shape.cloned(), attempts, state, deadline: lifetime.deadline() })
+    let Job { value, attempts, state, origin, .. } = decode::<Job>(entry.value())?;
+    Some(JobDetail {
+        value,
+        shape: shape.cloned(),
+        attempts,
+        state,
+        deadline: lifetime.deadline(),
+        origin,
+    })
 }
 
 pub(crate) fn job_id_in(entry: &KeyValue) -> Option<JobId> {
@@ -36,14 +44,20 @@ pub(crate) fn claim_in(entry: &KeyValue) -> Option<(JobClaim, Vec<JobId>)> {
     match Key::decode(entry.key())? {
         Key::Waiting(claim) => Some((claim, Vec::new())),
         Key::Claim(claim) => Some((claim, decode(entry.value())?)),
-        Key::Job(_) | Key::Ready(..) | Key::Blocked(..) | Key::Turn(_) | Key::Failed(_) => None,
+        Key::Job(_)
+        | Key::Ready(..)
+        | Key::Blocked(..)
+        | Key::Turn(_)
+        | Key::Failed(_)
+        | Key::Result(_)
+        | Key::Kept(..) => None,
     }
 }
 
 /// Writes or removes a job. The time of the edit must be 0.
 pub(crate) fn store_job(queue: &mut CollectionMut<'_>, id: JobId, job: Option<JobDetail>) {
     remove(queue, &Key::Failed(id));
-    let Some(JobDetail { value, attempts, state, deadline, .. }) = job else {
+    let Some(JobDetail { value, attempts, state, deadline, origin, .. }) = job else {
         remove(queue, &Key::Job(id));
         return;
     };
@@ -51,8 +65,15 @@ pub(crate) fn store_job(queue: &mut CollectionMut<'_>, id: JobId, job: Option<Jo
     if matches!(state, JobState::Failed(_)) {
         write(queue, &Key::Failed(id), &(), Expiry::Never);
     }
-    let job =
-        Job { value, priority: 0, attempts, max_attempts: attempts, ordering_key: None, state };
+    let job = Job {
+        value,
+        priority: 0,
+        attempts,
+        max_attempts: attempts,
+        ordering_key: None,
+        state,
+        origin,
+    };
     write(queue, &Key::Job(id), &job, deadline.map_or(Expiry::Never, Expiry::After));
 }
 

@@ -92,7 +92,7 @@ pub enum JobsEvent<T> {
     Returned {
         /// The job.
         job: JobId,
-        /// Why it has failed.
+        /// Why it has failed. The reason of a worker is empty if the job was [asked](crate::Service::ask).
         failure: JobFailure,
     },
     /// The last attempt has failed. The job remains in the queue until it is [removed](Jobs::remove)
@@ -102,7 +102,7 @@ pub enum JobsEvent<T> {
         job: JobId,
         /// Its value.
         value: T,
-        /// Why it has failed.
+        /// Why it has failed, as for [`Returned`](JobsEvent::Returned).
         failure: JobFailure,
     },
     /// A claim was [released](Jobs::release), with its jobs.
@@ -232,7 +232,11 @@ impl<T, C> Jobs<T, C> {
         self.command(Ok(JobsCommand::RetryFailed(job)), flag)
     }
 
-    fn command<R>(&self, command: Result<JobsCommand, EncodeError>, decode: Decode<R>) -> Call<R> {
+    pub(super) fn command<R>(
+        &self,
+        command: Result<JobsCommand, EncodeError>,
+        decode: Decode<R>,
+    ) -> Call<R> {
         self.handle.call(command.map(CollectionCommand::Jobs), decode)
     }
 }

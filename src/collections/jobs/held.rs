@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::details::{JobDetail, store_claim, store_job};
 use super::slots::{Job, Key, decode, read};
-use crate::commands::{JobClaim, JobId, JobState};
+use crate::commands::{JobClaim, JobId, JobState, Origin};
 use crate::tables::{CollectionMut, CollectionRef};
 use crate::types::{Bytes, Identity, KeyValue};
 
@@ -22,13 +22,18 @@ pub(crate) struct HeldJob {
     pub(crate) attempts: u32,
     /// In the time of the group.
     pub(crate) deadline: u64,
+    pub(crate) origin: Option<Origin>,
 }
 
-pub(crate) fn held_by(jobs: CollectionRef<'_>, owner: Identity) -> Vec<HeldClaim> {
+pub(crate) fn held_by(
+    jobs: CollectionRef<'_>,
+    owner: Identity,
+    has_origins: bool,
+) -> Vec<HeldClaim> {
     let job = |id| {
-        let Job { value, attempts, .. } = read::<Job>(jobs, &Key::Job(id))?;
+        let Job { value, attempts, origin, .. } = read::<Job>(jobs, &Key::Job(id))?;
         let deadline = jobs.lifetime(&Key::Job(id).encode())?.deadline()?;
-        Some(HeldJob { id, value, attempts, deadline })
+        Some(HeldJob { id, value, attempts, deadline, origin: origin.filter(|_| has_origins) })
     };
     let held = |entry: &KeyValue| {
         let key = Key::decode(entry.key())?;
@@ -55,9 +60,10 @@ pub(crate) fn store(
     jobs: &[HeldJob],
 ) {
     store_claim(queue, claim, Some(owner), jobs.iter().map(|job| job.id).collect());
-    for HeldJob { id, value, attempts, deadline } in jobs.iter().cloned() {
+    for HeldJob { id, value, attempts, deadline, origin } in jobs.iter().cloned() {
         let state = JobState::Claimed(claim);
-        let job = JobDetail { value, shape: None, attempts, state, deadline: Some(deadline) };
+        let job =
+            JobDetail { value, shape: None, attempts, state, deadline: Some(deadline), origin };
         store_job(queue, id, Some(job));
     }
 }

@@ -6,6 +6,8 @@ pub(crate) mod handle;
 pub(crate) mod held;
 #[cfg(test)]
 mod model;
+pub(crate) mod results;
+pub(crate) mod service;
 pub(crate) mod slots;
 pub(crate) mod state;
 pub(crate) mod view;

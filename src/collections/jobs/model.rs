@@ -6,7 +6,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use super::slots::{self, Key};
-use super::state::{apply, expire, remove_owned};
+use super::state::{Context, apply, expire, remove_owned};
 use crate::commands::{
     CollectionKind, JobClaim, JobCounts, JobFailure, JobId, JobOptions, JobReceipt, JobState,
     JobsCommand,
@@ -109,6 +109,9 @@ impl Model {
                 let failed = self.jobs.get_mut(id).filter(|job| job.is_failed());
                 Some(failed.map(|job| (job.attempts = 0, job.enqueue(None))).is_some())
             }
+            Action::Run(
+                JobsCommand::PushAs { .. } | JobsCommand::Ask { .. } | JobsCommand::Answer { .. },
+            ) => unreachable!("it is not drawn"),
             Action::PassTime => self.pass_time(now),
             Action::EndOwner(owner) => self.end_owner(*owner),
         };
@@ -247,7 +250,7 @@ fn random_operations_match_the_model() {
             let action = model.draw(&mut draws);
             let (answer, _) =
                 edited(&mut queues, ("j", CollectionKind::Jobs), now, |jobs| match &action {
-                    Action::Run(command) => apply(jobs, command, false).to_string(),
+                    Action::Run(command) => apply(jobs, command, Context::default()).to_string(),
                     Action::PassTime => expire(jobs, u64::MAX).to_string(),
                     Action::EndOwner(owner) => remove_owned(jobs, *owner, u64::MAX).to_string(),
                 });

@@ -6,9 +6,9 @@
 use alloc::vec::Vec;
 
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::commands::{Expiry, JobClaim, JobId, JobState};
+use crate::commands::{Expiry, JobClaim, JobId, JobState, Origin, Pusher};
 use crate::tables::{CollectionMut, CollectionRef, Collections, Slot};
 use crate::types::{Bytes, Index, KeyValue, Lifetime, Name};
 
@@ -22,6 +22,28 @@ pub(crate) struct Job<V = Bytes> {
     pub(crate) max_attempts: u32,
     pub(crate) ordering_key: Option<Name>,
     pub(crate) state: JobState,
+    /// Without one, a job has the bytes that it had before format version 5.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "unless_missing")]
+    pub(crate) origin: Option<Origin>,
+}
+
+impl Job {
+    /// Returns whether its pusher awaits a result.
+    pub(super) fn is_asked(&self) -> bool {
+        self.origin.as_ref().is_some_and(|origin| origin.asked_at.is_some())
+    }
+
+    pub(super) fn pusher(&self) -> Pusher {
+        self.origin.as_ref().map_or(Pusher::Unknown, |origin| origin.pusher.clone())
+    }
+}
+
+/// The result of a completed job.
+#[derive(Serialize, Deserialize)]
+pub(super) struct KeptResult {
+    pub(super) origin: Origin,
+    /// `None` if the worker has completed the job without one.
+    pub(super) result: Option<Bytes>,
 }
 
 /// A claim that waits for jobs.
@@ -50,6 +72,10 @@ impl SlotValue for Vec<JobId> {}
 
 impl SlotValue for () {}
 
+impl SlotValue for KeptResult {}
+
+impl SlotValue for u64 {}
+
 /// What a slot is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Key {
@@ -67,6 +93,10 @@ pub(super) enum Key {
     Claim(JobClaim),
     /// A job without attempts left.
     Failed(JobId),
+    /// The result of a completed job, until its deadline.
+    Result(JobId),
+    /// Orders the results of an encoded pusher; see `results.rs`.
+    Kept(Bytes, u64),
 }
 
 impl Key {
@@ -79,6 +109,8 @@ impl Key {
             Self::Waiting(claim) => encoded(WAITING, &[], claim.0.get()),
             Self::Claim(claim) => encoded(CLAIM, &[], claim.0.get()),
             Self::Failed(job) => encoded(FAILED, &[], job.0),
+            Self::Result(job) => encoded(RESULT, &[], job.0),
+            Self::Kept(pusher, offset) => encoded(KEPT, pusher, *offset),
         }
     }
 
@@ -99,6 +131,8 @@ impl Key {
             (WAITING, []) => claim().map(Self::Waiting),
             (CLAIM, []) => claim().map(Self::Claim),
             (FAILED, []) => Some(Self::Failed(JobId(number))),
+            (RESULT, []) => Some(Self::Result(JobId(number))),
+            (KEPT, pusher) => Some(Self::Kept(pusher.into(), number)),
             _ => None,
         }
     }
@@ -113,6 +147,8 @@ pub(crate) fn is_valid(slot: &Slot) -> bool {
         Some(Key::Ready(..) | Key::Blocked(..) | Key::Turn(_) | Key::Failed(_)) => {
             slot.value.is_empty()
         }
+        Some(Key::Result(_)) => decode::<KeptResult>(&slot.value).is_some(),
+        Some(Key::Kept(..)) => decode::<u64>(&slot.value).is_some(),
         None => false,
     }
 }
@@ -120,7 +156,7 @@ pub(crate) fn is_valid(slot: &Slot) -> bool {
 /// Returns whether the slot with this key can have this lifetime.
 pub(crate) fn is_valid_lifetime(key: &[u8], lifetime: Lifetime) -> bool {
     match Key::decode(key) {
-        Some(Key::Job(_)) => lifetime.owner().is_none(),
+        Some(Key::Job(_) | Key::Result(_) | Key::Kept(..)) => lifetime.owner().is_none(),
         Some(Key::Waiting(_) | Key::Claim(_)) => lifetime.process().is_some(),
         Some(_) | None => lifetime == Lifetime::Unlimited,
     }
@@ -140,6 +176,15 @@ pub(super) fn first_waiting(jobs: CollectionRef<'_>) -> Option<JobClaim> {
 /// Returns the first job that waits for others with this ordering key.
 pub(super) fn first_blocked(jobs: CollectionRef<'_>, ordering_key: &Name) -> Option<JobId> {
     if let Key::Blocked(_, job) = first(jobs, &blocked(ordering_key))? { Some(job) } else { None }
+}
+
+/// Returns the lowest offset among the kept results of an encoded pusher.
+pub(super) fn first_kept(jobs: CollectionRef<'_>, pusher: &[u8]) -> Option<u64> {
+    if let Key::Kept(_, offset) = first(jobs, &[&[KEPT], pusher].concat())? {
+        Some(offset)
+    } else {
+        None
+    }
 }
 
 /// Returns the number of jobs. O(1).
@@ -207,6 +252,10 @@ pub(super) fn decode<T: DeserializeOwned>(value: &[u8]) -> Option<T> {
     postcard::from_bytes(value).ok()
 }
 
+fn unless_missing<'de, D: Deserializer<'de>>(rest: D) -> Result<Option<Origin>, D::Error> {
+    Ok(Option::deserialize(rest).unwrap_or(None))
+}
+
 /// Returns the state of the job in a slot, without copying its value.
 fn state_in(entry: &KeyValue) -> Option<JobState> {
     let value = entry.key().starts_with(&[JOB]).then(|| entry.value())?;
@@ -245,3 +294,5 @@ const TURN: u8 = b't';
 const WAITING: u8 = b'w';
 const CLAIM: u8 = b'c';
 const FAILED: u8 = b'f';
+const RESULT: u8 = b'a';
+const KEPT: u8 = b'k';

@@ -6,24 +6,50 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::results;
 use super::slots::{
     Job, Key, WaitingClaim, decode, first_blocked, first_ready, first_waiting, read, remove, write,
 };
 use crate::commands::{
     Answer, AnswerData, ChangeKind, Expiry, JobClaim, JobFailure, JobId, JobOptions, JobReceipt,
-    JobState, JobsChange, JobsCommand, MAX_CLAIMED,
+    JobState, JobTicket, JobsChange, JobsCommand, MAX_CLAIMED, Origin, Pusher,
 };
 use crate::tables::{CollectionMut, CollectionRef};
 use crate::types::{Bytes, Identity, Lifetime, Name, Owner};
 
-/// Executes a command. If it ends a failed attempt that `is_excused`, that attempt does not count.
+/// What the rest of the state contributes to a command.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Context {
+    /// If the command ends a failed attempt, that attempt does not count.
+    pub(crate) is_excused: bool,
+    /// If the command pushes a job and names no pusher, the job records a trusted one.
+    pub(crate) is_trusted: bool,
+}
+
+/// Executes a command.
 pub(crate) fn apply(
     jobs: &mut CollectionMut<'_>,
     command: &JobsCommand,
-    is_excused: bool,
+    context: Context,
 ) -> Answer {
+    let Context { is_excused, is_trusted } = context;
+    let unnamed = is_trusted.then_some(Pusher::Trusted { user: None });
+
     let answer = match command {
-        JobsCommand::Push { value, options } => AnswerData::Count(push(jobs, value, options).0),
+        JobsCommand::Push { value, options } => {
+            let origin = unnamed.map(|pusher| Origin { pusher, asked_at: None });
+            AnswerData::Count(push(jobs, value, options, origin).0)
+        }
+        JobsCommand::PushAs { value, options, pusher } => {
+            let origin = Origin { pusher: Pusher::clone(pusher), asked_at: None };
+            AnswerData::Count(push(jobs, value, options, Some(origin)).0)
+        }
+        JobsCommand::Ask { value, options, pusher } => {
+            let pusher = pusher.as_deref().cloned().or(unnamed).unwrap_or_default();
+            let asked_at = jobs.index();
+            let job = push(jobs, value, options, Some(Origin { pusher, asked_at: Some(asked_at) }));
+            AnswerData::Keys([Bytes::copy_from(&JobTicket { job, asked_at }.to_bytes())].into())
+        }
         JobsCommand::Claim { owner, limit, ticks, waits } => {
             let request = WaitingClaim { limit: (*limit).clamp(1, MAX_CLAIMED), ticks: *ticks };
             if *waits || first_ready(jobs.as_ref()).is_some() {
@@ -35,7 +61,10 @@ pub(crate) fn apply(
             }
         }
         JobsCommand::Release(claim) => AnswerData::Flag(release(jobs, *claim)),
-        JobsCommand::Complete(receipt) => AnswerData::Flag(complete(jobs, *receipt)),
+        JobsCommand::Complete(receipt) => AnswerData::Flag(complete(jobs, *receipt, None)),
+        JobsCommand::Answer { receipt, result } => {
+            AnswerData::Flag(complete(jobs, *receipt, Some(result)))
+        }
         JobsCommand::Retry { receipt, delay, reason } => {
             AnswerData::Flag(retry(jobs, *receipt, *delay, reason, is_excused))
         }
@@ -53,12 +82,18 @@ pub(crate) fn apply(
     Answer(answer)
 }
 
-/// Ends up to `limit` delays and attempts whose deadline has passed. Returns how many.
+/// Ends up to `limit` delays, attempts and slots of results whose deadline has passed. Returns how many.
 pub(crate) fn expire(jobs: &mut CollectionMut<'_>, limit: u64) -> u64 {
     let mut expired = 0;
     while expired < limit
-        && let Some(Key::Job(id)) = jobs.first_expired().and_then(|entry| Key::decode(entry.key()))
+        && let Some(key) = jobs.first_expired().and_then(|entry| Key::decode(entry.key()))
     {
+        expired += 1;
+        let Key::Job(id) = key else {
+            remove(jobs, &key);
+            continue;
+        };
+
         let job: Job = read(jobs.as_ref(), &Key::Job(id)).expect("the slots of jobs are valid");
         match job.state {
             JobState::Claimed(claim) => {
@@ -70,7 +105,6 @@ pub(crate) fn expire(jobs: &mut CollectionMut<'_>, limit: u64) -> u64 {
                 write(jobs, &Key::Job(id), &job, Expiry::Never);
             }
         }
-        expired += 1;
     }
     serve_claims(jobs);
     expired
@@ -97,7 +131,12 @@ pub(crate) fn remove_owned(jobs: &mut CollectionMut<'_>, owner: Identity, limit:
     removed.min(limit)
 }
 
-fn push(jobs: &mut CollectionMut<'_>, value: &Bytes, options: &JobOptions) -> JobId {
+fn push(
+    jobs: &mut CollectionMut<'_>,
+    value: &Bytes,
+    options: &JobOptions,
+    origin: Option<Origin>,
+) -> JobId {
     let id = JobId(jobs.next_position());
     let job = Job {
         value: value.clone(),
@@ -106,6 +145,7 @@ fn push(jobs: &mut CollectionMut<'_>, value: &Bytes, options: &JobOptions) -> Jo
         max_attempts: options.max_attempts,
         ordering_key: options.ordering_key.clone(),
         state: JobState::Ready,
+        origin,
     };
     report(jobs, JobsChange::Pushed { job: id, value: value.clone() });
     enqueue(jobs, id, job, options.delay);
@@ -167,10 +207,13 @@ fn serve(jobs: &mut CollectionMut<'_>, claim: JobClaim, owner: Identity, request
     report(jobs, JobsChange::Claimed { claim, owner, jobs: claimed });
 }
 
-fn complete(jobs: &mut CollectionMut<'_>, receipt: JobReceipt) -> bool {
+fn complete(jobs: &mut CollectionMut<'_>, receipt: JobReceipt, result: Option<&Bytes>) -> bool {
     let Some(job) = job_of(jobs.as_ref(), receipt) else { return false };
     leave_claim(jobs, receipt.claim, receipt.job);
     remove(jobs, &Key::Job(receipt.job));
+    if let Some(origin) = job.origin.filter(|origin| origin.asked_at.is_some()) {
+        results::keep(jobs, receipt.job, origin, result.cloned());
+    }
     report(jobs, JobsChange::Completed { job: receipt.job });
     pass_turn(jobs, job.ordering_key.as_ref());
     true
@@ -198,14 +241,18 @@ fn end_attempt(
     failure: JobFailure,
     delay: u64,
 ) {
+    // Limited clients may follow the changes, and the reason is only for the user who has asked.
+    let is_private = job.is_asked() && matches!(failure, JobFailure::Reported(_));
+    let public = if is_private { JobFailure::Reported(String::new()) } else { failure.clone() };
+
     if job.attempts < job.max_attempts {
-        report(jobs, JobsChange::Returned { job: id, failure });
+        report(jobs, JobsChange::Returned { job: id, failure: public });
         return admit(jobs, id, job, after(delay));
     }
-    job.state = JobState::Failed(failure.clone());
+    job.state = JobState::Failed(failure);
     write(jobs, &Key::Job(id), &job, Expiry::Never);
     write(jobs, &Key::Failed(id), &(), Expiry::Never);
-    report(jobs, JobsChange::Failed { job: id, value: job.value, failure });
+    report(jobs, JobsChange::Failed { job: id, value: job.value, failure: public });
     pass_turn(jobs, job.ordering_key.as_ref());
 }
 
@@ -345,7 +392,7 @@ mod tests {
 
     fn execute(queues: &mut Collections, index: u64, action: &Action) -> (String, String) {
         edited(queues, NAME, index, |jobs| match action {
-            Action::Run(command) => apply(jobs, command, false).to_string(),
+            Action::Run(command) => apply(jobs, command, Context::default()).to_string(),
             Action::PassTime => expire(jobs, 100).to_string(),
             Action::EndOwner(id) => remove_owned(jobs, owner(*id), 100).to_string(),
         })

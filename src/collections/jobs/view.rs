@@ -8,7 +8,7 @@ use super::slots::{self, Job, Key, read};
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError, check_types, types_of_queue};
 use crate::collections::local_process::LocalProcess;
-use crate::commands::{CollectionKind, JobClaim, JobCounts, JobId, JobReceipt, JobState};
+use crate::commands::{CollectionKind, JobClaim, JobCounts, JobId, JobReceipt, JobState, Pusher};
 use crate::tables::CollectionRef;
 use crate::types::{Fence, Lifetime, Ticks};
 
@@ -37,6 +37,10 @@ pub struct ClaimedJob<T> {
     pub time_left: Ticks,
     /// The value, or why it cannot be decoded.
     pub value: Result<T, ValueError>,
+    /// Who has pushed it.
+    pub pusher: Pusher,
+    /// Whether the pusher [awaits a result](crate::Service).
+    pub is_asked: bool,
 }
 
 /// A job and its progress.
@@ -112,6 +116,8 @@ impl<'a, T, C: Codec<T>> JobsView<'a, T, C> {
                 attempt: job.attempts,
                 time_left: Ticks::new(deadline.saturating_sub(time)),
                 value: value::<T, C>(jobs?, &job),
+                pusher: job.pusher(),
+                is_asked: job.is_asked(),
             })
         })
     }

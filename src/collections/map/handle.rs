@@ -131,6 +131,23 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
         self.write(entry.map(|entry| MapCommand::Set([entry].into())), first_value::<V, C>)
     }
 
+    /// Like [`set`](Map::set), for a value of which only the latest one matters, such as a cursor.
+    ///
+    /// While the call waits on a [client](crate::manual::clients#values-that-change-often), the next one for the same key
+    /// replaces it. It then fails with [`NotExecuted::Replaced`](crate::NotExecuted). On a member and in a transaction,
+    /// it is an ordinary `set`.
+    pub fn set_latest(
+        &self,
+        key: impl EncodeAs<K, C>,
+        value: impl EncodeAs<V, C>,
+    ) -> Call<Option<V>> {
+        let mut call = self.set(key, value);
+        if let Ok(request) = &mut call.request {
+            request.is_replaceable = true;
+        }
+        call
+    }
+
     /// Sets all `entries`, in order. Returns the previous entries of the keys that had a value.
     ///
     /// Like [`set`](Map::set) for each entry: a key that occurs twice is set twice and emits two

@@ -13,9 +13,13 @@ use crate::collections::call::{Call, Decode, Failure};
 use crate::collections::codec::sealed::Purpose;
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::Collection;
+use crate::collections::collection::sealed::Sealed;
 use crate::collections::encode_as::{EncodeAs, to_find};
-use crate::collections::results::decode_entry;
-use crate::commands::{Answer, Boundary, KeyRange, MapQuery, RangeQuery, Window};
+use crate::collections::results::{decode_entry, nothing};
+use crate::commands::{
+    Answer, Boundary, CollectionKind, KeyRange, KeySpan, MapQuery, RangeQuery, Window,
+};
+use crate::interface::{Follow, NodeRequest, RequestKind};
 
 /// The entries of a [`Map`] whose keys have a number within two bounds. [`Map::range`] returns it.
 ///
@@ -78,6 +82,19 @@ impl<K, V, C> Map<K, V, C> {
     {
         MapRange { map: self.clone(), keys: key_range::<K, C>(&[], numbers) }
     }
+
+    /// Returns the range with only this key, for a client to [follow](MapRange::follow). That follow needs no index.
+    #[must_use]
+    pub fn only(&self, key: impl EncodeAs<K, C>) -> MapRange<K, V, C>
+    where
+        C: Codec<K>,
+    {
+        let keys = to_find::<K, C>(key).map(|key| {
+            let next_key = [&key[..], &[0]].concat();
+            KeySpan { start: key, end: Some(next_key.into()) }.to_range()
+        });
+        MapRange { map: self.clone(), keys }
+    }
 }
 
 macro_rules! ranges {
@@ -126,6 +143,35 @@ impl<K, V, C> MapRange<K, V, C> {
     #[must_use]
     pub fn map(&self) -> &Map<K, V, C> {
         &self.map
+    }
+
+    /// Lets a [client](crate::manual::clients#keys-and-ranges) read these entries locally, and receive their changes.
+    /// Completes once they are readable. On a member, it does nothing.
+    ///
+    /// A client needs [format version 5](crate::NotExecuted::GroupTooOld).
+    pub fn follow(&self) -> Call<()> {
+        self.set_followed(true)
+    }
+
+    /// Ends a [`follow`](Self::follow) of the same range. The client keeps the entries that another follow has.
+    pub fn unfollow(&self) -> Call<()> {
+        self.set_followed(false)
+    }
+
+    /// Returns its keys. Only for `hamok-app`.
+    #[doc(hidden)]
+    pub fn span(&self) -> Result<KeySpan, EncodeError> {
+        self.keys.clone().map(|keys| KeySpan::of_range(&keys, 0))
+    }
+
+    fn set_followed(&self, is_wanted: bool) -> Call<()> {
+        let handle = self.map.handle();
+        let request = self.keys.clone().map(|keys| {
+            let follow = Follow::of_range(handle.to_name(), &keys);
+            let request = NodeRequest::Follow { follow, kind: CollectionKind::Map, is_wanted };
+            handle.request(RequestKind::NodeRequest(request))
+        });
+        Call::encoded(request, nothing)
     }
 }
 

@@ -86,7 +86,7 @@ impl<'a, K, V, C> MapView<'a, K, V, C> {
     }
 
     pub(super) fn slot(&self, key: &[u8]) -> Result<Option<Slot>, ViewError> {
-        self.visible.check(key)?;
+        self.visible.check_key(key)?;
         match self.wrong_kind {
             Some(actual) => Err(ViewError::WrongKind { actual }),
             None => Ok(self.map.and_then(|map| map.get(key))),
@@ -95,7 +95,7 @@ impl<'a, K, V, C> MapView<'a, K, V, C> {
 
     /// Returns the map if it exists, and an error if it lacks a complete index.
     pub(super) fn indexed(&self, range: &KeyRange) -> Result<IndexedRange<'a>, ViewError> {
-        self.visible.check(range.common_prefix())?;
+        self.visible.check_range(range)?;
         match self.wrong_kind {
             Some(actual) => Err(ViewError::WrongKind { actual }),
             None if self.map.is_none_or(CollectionRef::has_complete_index) => {

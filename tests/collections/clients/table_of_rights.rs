@@ -5,9 +5,9 @@ use std::fmt::Write;
 
 use hamok::clients::{AtMost, ClientInput, Rights};
 use hamok::{
-    Call, Cbor, Collection, CollectionKind, Condition, Denial, Emitter, Index, JobReceipt, Jobs,
-    Lease, Leases, Lock, LockRequest, Map, NotExecuted, Outcome, Queue, Record, RemoteMap, Request,
-    RequestId, Schedule, Ticks, Transaction,
+    Call, Cbor, Collection, CollectionKind, Condition, Denial, Emitter, Index, JobReceipt,
+    JobTicket, Jobs, Lease, Leases, Lock, LockRequest, Map, NotExecuted, Outcome, Queue, Record,
+    RemoteMap, Request, RequestId, Schedule, Service, Ticks, Transaction,
 };
 
 use super::World;
@@ -21,6 +21,7 @@ const MAP: Map<(u8, u8), i64> = Map::new("map");
 const CBOR: Map<(u8, u8), i64, Cbor> = Map::new("cbor");
 const QUEUE: Queue<u8> = Queue::new("queue");
 const JOBS: Jobs<u8> = Jobs::new("jobs");
+const SERVICE: Service<u8, u8> = Service::new(JOBS);
 const LOCK: Lock<u8> = Lock::new("lock");
 const EMITTER: Emitter<u8> = Emitter::new("emitter");
 const RECORD: Record<Fields> = Record::new("record");
@@ -78,6 +79,7 @@ fn calls_of_maps(world: &World, lease: Lease) -> Vec<Row> {
     let export = view.export().unwrap();
     rows![
         "Map::set" MAP.set(KEY, 2),
+        "Map::set_latest" MAP.set_latest(KEY, 2),
         "Map::set, owned" MAP.owned().set(KEY, 2),
         "Map::set, expiring" MAP.expires_after(TIME).set(KEY, 2),
         "Map::set, owned by a lease" MAP.owned_by(lease).set(KEY, 2),
@@ -98,6 +100,7 @@ fn calls_of_maps(world: &World, lease: Lease) -> Vec<Row> {
         "Map::read" MAP.read(KEY),
         "MapPrefix::read" prefix.read(),
         "MapPrefix::follow" prefix.follow(),
+        "MapRange::follow" MAP.only(KEY).follow(),
         "Map::read_len" MAP.read_len(),
         "Map::follow" MAP.follow(),
         "Map::ready" MAP.ready(),
@@ -114,6 +117,9 @@ fn other_calls(lease: Lease, receipt: JobReceipt) -> Vec<Row> {
         "Queue::clear" QUEUE.clear(),
         "Queue::read_front" QUEUE.read_front(),
         "Jobs::push" JOBS.push(1),
+        "Service::ask" SERVICE.ask(1),
+        "Service::read_result" SERVICE.read_result(JobTicket::from_bytes(&[0; 16]).unwrap(), Ticks::ZERO),
+        "Service::complete" SERVICE.complete(receipt, 1),
         "Jobs::claim" JOBS.claim(1, TIME),
         "Jobs::release" JOBS.release(receipt.claim()),
         "Jobs::complete" JOBS.complete(receipt),

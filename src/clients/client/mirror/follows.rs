@@ -8,26 +8,23 @@ use super::{Loading, Mirror, Target};
 use crate::clients::client::coverage::Coverage;
 use crate::clients::client::io::ClientOutput;
 use crate::clients::client::outbox::Outbox;
-use crate::commands::{Change, ChangeKind, EntryChange, Expiry, KeyRange};
-use crate::interface::Follow;
+use crate::commands::{Change, ChangeKind, EntryChange, Expiry, KeySpan};
+use crate::interface::{Follow, FollowedKeys};
 use crate::tables::IndexedRange;
 use crate::types::{Bytes, Index, Name, Shape, SortedSet};
 
 impl Mirror {
     /// Removes nothing yet, since a gateway also sends empty contents before it ends a follow.
     pub(super) fn begin_contents(&mut self, follow: Follow, shape: Option<Shape>) {
-        let outdated = if follow.prefix.is_empty() {
-            SortedSet::new()
-        } else {
-            self.keys_of(&follow).collect()
-        };
+        let outdated =
+            if follow.is_whole() { SortedSet::new() } else { self.keys_of(&follow).collect() };
         self.loading = Some(Loading { follow, shape, has_items: false, outdated });
     }
 
     pub(super) fn load_item(&mut self, version: Index, kind: ChangeKind) {
         let Some(mut loading) = self.loading.take() else { return };
         let Loading { follow, shape, has_items, outdated } = &mut loading;
-        if !replace(has_items, true) && follow.prefix.is_empty() {
+        if !replace(has_items, true) && follow.is_whole() {
             self.remove_collection(&follow.name);
         }
 
@@ -50,18 +47,19 @@ impl Mirror {
     /// Completes the contents that were arriving, if any.
     pub(super) fn end_contents(&mut self, outbox: &mut Outbox) {
         let Some(Loading { follow, has_items, outdated, .. }) = self.loading.take() else { return };
-        if follow.prefix.is_empty() && !has_items {
+        if follow.is_whole() && !has_items {
             self.remove_collection(&follow.name);
         }
         self.remove_keys(&follow.name, outdated);
 
         let followed = Arc::make_mut(&mut self.followed);
-        let prefixes = followed.prefixes.get_or_insert_with(follow.name.clone(), Vec::new);
+        let others = followed.follows.get_or_insert_with(follow.name.clone(), Vec::new);
         let mut continuing = Vec::new();
         // Otherwise the contents replace changes that the client has missed.
-        if !prefixes.contains(&follow.prefix) {
-            continuing = overlapping(prefixes, &follow.prefix);
-            prefixes.push(follow.prefix.clone());
+        if !others.iter().any(|other| other.follow == follow) {
+            let keys = follow.keys();
+            continuing = overlapping(others, &keys);
+            others.push(FollowedKeys { follow: follow.clone(), keys });
         }
         outbox.outputs.push(ClientOutput::Coverage(Coverage {
             follow,
@@ -78,19 +76,19 @@ impl Mirror {
 
         let name = &follow.name;
         let followed = Arc::make_mut(&mut self.followed);
-        let mut others = followed.prefixes.remove(name).unwrap_or_default();
-        others.retain(|other| *other != follow.prefix);
-        let continuing = overlapping(&others, &follow.prefix);
+        let mut others = followed.follows.remove(name).unwrap_or_default();
+        others.retain(|other| other.follow != follow);
+        let continuing = overlapping(&others, &follow.keys());
 
         if others.is_empty() {
             self.remove_collection(name);
         } else {
-            followed.prefixes.insert(name.clone(), others);
-            let is_covered = |key: &Bytes| continuing.iter().any(|other| key.starts_with(other));
+            followed.follows.insert(name.clone(), others);
+            let is_covered = |key: &Bytes| continuing.iter().any(|other| other.contains(key));
             let keys = self.keys_of(&follow).filter(|key| !is_covered(key)).collect();
             self.remove_keys(name, keys);
         }
-        if follow.prefix.is_empty() {
+        if follow.is_whole() {
             self.discard_details(name);
             Arc::make_mut(&mut self.followed).detailed.remove(name);
         }
@@ -105,8 +103,7 @@ impl Mirror {
     }
 
     fn keys_of(&self, follow: &Follow) -> impl Iterator<Item = Bytes> {
-        let entries =
-            IndexedRange::new(self.map(&follow.name), &KeyRange::with_prefix(&follow.prefix));
+        let entries = IndexedRange::new(self.map(&follow.name), &follow.keys().to_range());
         entries.map(|entry| entry.key().into())
     }
 
@@ -117,8 +114,7 @@ impl Mirror {
     }
 }
 
-/// Returns the prefixes that have keys in common with this one.
-fn overlapping(prefixes: &[Bytes], prefix: &[u8]) -> Vec<Bytes> {
-    let overlaps = |other: &&Bytes| other.starts_with(prefix) || prefix.starts_with(other);
-    prefixes.iter().filter(overlaps).cloned().collect()
+/// Returns those of these keys that other follows have.
+fn overlapping(others: &[FollowedKeys], keys: &KeySpan) -> Vec<KeySpan> {
+    others.iter().filter_map(|other| other.keys.intersection(keys)).collect()
 }

@@ -1,0 +1,190 @@
+//! Asks for the result of a job, and answers with one.
+
+use std::fmt::{self, Display};
+use std::future::{pending, poll_fn};
+use std::time::Duration;
+
+use hamok::{
+    Change, Codec, Collection, Denial, EncodeAs, Failure, JobResult, JobTicket, KeySpan,
+    NotExecuted, Service,
+};
+
+use crate::node::AppNode;
+use crate::watch::locked;
+use crate::workers::Job;
+
+/// Why [`ask`](AppNode::ask) returns no result.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum AskError {
+    /// The push of the job has failed. After [`Failure::Unknown`], a worker may still get the job.
+    Push(Failure),
+    /// The job was pushed, but the read of its result has failed. Continue with [`result_of`](AppNode::result_of).
+    Read(JobTicket, Failure),
+    /// All attempts have failed, the last one for this reason.
+    Failed(String),
+    /// A worker has completed the job without a result.
+    Unanswered,
+    /// The job was removed, its result is no longer kept, or it belongs to another user. It may have run.
+    Gone,
+}
+
+impl AppNode {
+    /// Pushes a job, and waits for its [result](hamok::manual::jobs#ask-for-a-result), also across reconnections and
+    /// restarts of servers. The job is pushed at most once.
+    ///
+    /// There is no limit of time; use [`timeout`](AppNode::timeout) to set one. If the future is dropped, the job remains.
+    ///
+    /// # Errors
+    /// See [`AskError`].
+    pub fn ask<'a, T: 'a, R: 'a, C: Codec<T> + Codec<R> + 'a, V: EncodeAs<T, C>>(
+        &'a self,
+        service: &Service<T, R, C>,
+        value: V,
+    ) -> impl Future<Output = Result<R, AskError>> + use<'a, T, R, C, V> {
+        let push = service.ask(value);
+        let service = service.clone();
+        async move {
+            let ticket = self.retry(push).await.map_err(AskError::Push)?;
+            self.result_of(&service, ticket).await
+        }
+    }
+
+    /// Waits for the result of a job that [`Service::ask`] has pushed, in this process or in another one.
+    ///
+    /// # Errors
+    /// See [`AskError`].
+    pub async fn result_of<T, R, C: Codec<T> + Codec<R>>(
+        &self,
+        service: &Service<T, R, C>,
+        ticket: JobTicket,
+    ) -> Result<R, AskError> {
+        // The read of a client waits in its gateway. A member waits for a change instead.
+        let ends = {
+            let mut subscribers = locked(&self.shared().subscribers);
+            let filter = Box::new(move |change: &Change| ticket.may_end_with(change));
+            let name = service.jobs().name();
+            (!subscribers.is_client)
+                .then(|| subscribers.changes(name, KeySpan::default(), Some(filter)))
+        };
+
+        loop {
+            let read =
+                service.read_result(ticket, self.ticks(WAIT)).with_timeout(self.ticks(2 * WAIT));
+            let is_too_fast = match self.retry(read).await {
+                Ok(JobResult::Answered(result)) => return Ok(result),
+                Ok(JobResult::Unanswered) => return Err(AskError::Unanswered),
+                Ok(JobResult::Failed(reason)) => return Err(AskError::Failed(reason)),
+                Ok(JobResult::Gone) => return Err(AskError::Gone),
+                Ok(JobResult::Pending) => false,
+                Err(Failure::NotExecuted(NotExecuted::Denied(Denial::TooFast))) => true,
+                Err(failure) => return Err(AskError::Read(ticket, failure)),
+            };
+
+            if is_too_fast {
+                self.shared().sleep(PAUSE_FOR_RATE).await;
+            } else if let Some(ends) = &ends {
+                self.timeout(WAIT, poll_fn(|context| ends.poll(context))).await;
+            }
+        }
+    }
+
+    /// Executes jobs like [`work`](AppNode::work), and completes each with the result that `execute` returns.
+    ///
+    /// After an error, the job is tried again. So make the refusal of a request a result, with a type such as
+    /// `Result<Receipt, Refused>`. A result that cannot be stored also fails the attempt.
+    ///
+    /// ```
+    /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
+    /// use hamok::{Jobs, Service};
+    ///
+    /// const GREETINGS: Service<String, String> = Service::new(Jobs::new("greetings"));
+    ///
+    /// node.answer(&GREETINGS, async |job| {
+    ///     let user = job.pusher.user().unwrap_or("stranger");
+    ///     Ok::<_, String>(format!("{}, {user}", job.value))
+    /// })
+    /// .await
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Like `work`.
+    pub fn answer<
+        'a,
+        T: 'a,
+        R: EncodeAs<R, C> + 'a,
+        C: Codec<T> + Codec<R> + 'a,
+        F,
+        E: Display + 'a,
+    >(
+        &'a self,
+        service: &Service<T, R, C>,
+        execute: impl FnMut(Job<T>) -> F + 'a,
+    ) -> impl Future<Output = Result<(), Failure>> + 'a
+    where
+        F: Future<Output = Result<R, E>> + 'a,
+    {
+        self.answer_until(service, pending::<()>(), execute)
+    }
+
+    /// Answers jobs like [`answer`](AppNode::answer), and stops like [`work_until`](AppNode::work_until).
+    ///
+    /// # Errors
+    /// Like `work`.
+    pub fn answer_until<
+        'a,
+        T: 'a,
+        R: EncodeAs<R, C> + 'a,
+        C: Codec<T> + Codec<R> + 'a,
+        F,
+        E: Display + 'a,
+    >(
+        &'a self,
+        service: &Service<T, R, C>,
+        stop: impl Future + 'a,
+        mut execute: impl FnMut(Job<T>) -> F + 'a,
+    ) -> impl Future<Output = Result<(), Failure>> + 'a
+    where
+        F: Future<Output = Result<R, E>> + 'a,
+    {
+        let own = service.clone();
+        self.work_until(service.jobs(), stop, move |job| {
+            let Job { receipt, is_asked, .. } = job;
+            let service = own.clone();
+            let executed = execute(job);
+
+            async move {
+                let result = executed.await.map_err(|error| error.to_string())?;
+                if is_asked {
+                    let completed = self.retry(service.complete(receipt, result)).await;
+                    completed.map_err(|failure| format!("cannot store the result: {failure}"))?;
+                }
+                Ok::<(), String>(())
+            }
+        })
+    }
+}
+
+impl Display for AskError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Push(failure) => write!(f, "cannot push the job: {failure}"),
+            Self::Read(ticket, failure) => {
+                write!(f, "cannot read the result of {}: {failure}", ticket.job())
+            }
+            Self::Failed(reason) => write!(f, "the job has failed: {reason}"),
+            Self::Unanswered => {
+                f.write_str("the job was completed without a result; let its workers call `answer`")
+            }
+            Self::Gone => f.write_str(
+                "the job was removed, its result is no longer kept, or it belongs to another user",
+            ),
+        }
+    }
+}
+
+impl std::error::Error for AskError {}
+
+const WAIT: Duration = Duration::from_secs(10);
+const PAUSE_FOR_RATE: Duration = Duration::from_millis(500);
