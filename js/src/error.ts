@@ -4,7 +4,7 @@ export type Outcome =
   | 'not-executed'
   /** It may have run, or may still run. */
   | 'unknown'
-  /** It has run, but its result could not be decoded. */
+  /** It has run, but its result could not be decoded, or its job has ended without one. */
   | 'executed';
 
 /** The values of {@link HamokError.code}. Later releases may add others. */
@@ -31,6 +31,8 @@ export type ErrorCode =
   | 'Incompatible'
   | 'InvalidArgument'
   | 'InvalidConfig'
+  | 'JobFailed'
+  | 'JobGone'
   | 'JobLost'
   | 'JoinRefused'
   | 'LeaseEnded'
@@ -65,6 +67,7 @@ export type ErrorCode =
   | 'Released'
   | 'RemoteQueueFull'
   | 'Removed'
+  | 'Replaced'
   | 'ReservedName'
   | 'ResultUnavailable'
   | 'SameAddress'
@@ -88,6 +91,7 @@ export type ErrorCode =
   | 'TooManySteps'
   | 'TooSlow'
   | 'Transport'
+  | 'Unanswered'
   | 'Unauthorized'
   | 'Unavailable'
   | 'Undecodable'
@@ -117,7 +121,7 @@ export class HamokError extends Error {
   /**
    * What would otherwise be lost. For `Undecodable`, the encoded result, such as the bytes that
    * `pop` has removed. For `Partial`, the results of the parts that were executed. For
-   * `OwnershipLost`, the keys.
+   * `OwnershipLost`, the keys. For `JobFailed`, the reason. If the wait for a job's result fails, its ticket.
    */
   readonly result: unknown;
   /** The id of the collection whose method has failed. */

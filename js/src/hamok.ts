@@ -325,8 +325,8 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   }
 
   /** Returns the job queue with this id. */
-  createJobs<T>(config: HamokJobsConfig<T>): HamokJobs<T> {
-    return this.#registry.create(HamokJobs<T>, config);
+  createJobs<T, R = unknown>(config: HamokJobsConfig<T, R>): HamokJobs<T, R> {
+    return this.#registry.create(HamokJobs<T, R>, config);
   }
 
   /** Returns the leases with this id. */
@@ -379,8 +379,8 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   }
 
   /** Like {@link getOrCreateMap}, with {@link createJobs}. */
-  getOrCreateJobs<T>(config: HamokJobsConfig<T>, callback?: OnExists): HamokJobs<T> {
-    return this.#registry.getOrCreate(HamokJobs<T>, config, 'jobsId', callback);
+  getOrCreateJobs<T, R = unknown>(config: HamokJobsConfig<T, R>, callback?: OnExists): HamokJobs<T, R> {
+    return this.#registry.getOrCreate(HamokJobs<T, R>, config, 'jobsId', callback);
   }
 
   /** Like {@link getOrCreateMap}, with {@link createLeases}. */

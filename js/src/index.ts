@@ -15,6 +15,7 @@ export type {
 export type { Amount, Limits } from './collections/counters.js';
 export * from './collections/emitter.js';
 export * from './collections/jobs.js';
+export type { MapKey } from './collections/key.js';
 export type { KeyedConfig, KeyedEvents, MapChange } from './collections/keyed.js';
 export * from './collections/leases.js';
 export * from './collections/lock.js';

@@ -28,6 +28,6 @@ export function run<R>(
 }
 
 /** The error keeps the whole result, since it may be the last copy of a value. */
-function executed({ code, message, cause }: HamokError, result: Value): HamokError {
+export function executed({ code, message, cause }: HamokError, result: Value): HamokError {
   return new HamokError(code, `executed, but ${message}`, 'executed', { cause, result });
 }

@@ -122,8 +122,9 @@ impl Application {
         let execute = move |job: Job<Data>| {
             mail.signal(id, Signal::End, Value::Nothing);
             let ended = mail.expect(id, Signal::JobEnded);
-            let Job { receipt, value, attempt, fence, .. } = job;
-            let job = list!["job", receipt.job(), value, attempt, fence, token(&receipt)];
+            let Job { receipt, value, attempt, fence, pusher, is_asked, .. } = job;
+            let token = token(&receipt);
+            let job = list!["job", receipt.job(), value, attempt, fence, token, pusher, is_asked];
             mail.send(&list!["progress", id, job]);
             attempts.borrow_mut().insert(id, (receipt, fence));
             let attempt =

@@ -15,6 +15,7 @@ use serde::ser::{Serialize, SerializeStruct, SerializeTuple, Serializer};
 use crate::error::Error;
 use crate::handles::{
     Counters, Data, Emitter, Encoded, Jobs, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule,
+    Service,
 };
 use crate::ranges;
 use crate::value::{Arguments, Value};
@@ -145,6 +146,7 @@ fn on_map(map: Map, method: &str, from: &mut Arguments) -> Made {
     let map = with_expiry(map, from)?;
     match method {
         "set" => made(map.set(from.data()?, from.data()?)),
+        "setLatest" => made(map.set_latest(from.data()?, from.data()?)),
         "setAll" => made(map.set_all(from.each(Arguments::entry)?)),
         "insert" => made(map.insert(from.data()?, from.data()?)),
         "insertAll" => made(map.insert_all(from.each(Arguments::entry)?)),
@@ -255,6 +257,12 @@ fn on_jobs(jobs: Jobs, method: &str, from: &mut Arguments) -> Made {
             let value = from.data()?;
             made(with_job_options(jobs, from)?.push(value))
         }
+        "ask" => {
+            let value = from.data()?;
+            made(Service::new(with_job_options(jobs, from)?).ask(value))
+        }
+        "answer" => made(Service::new(jobs).complete(from.token()?, from.data()?)),
+        "readResult" => made(Service::new(jobs).read_result(from.token()?, from.ticks()?)),
         "complete" => made(jobs.complete(from.token()?)),
         "remove" => made(jobs.remove(from.token()?)),
         "retryFailed" => made(jobs.retry_failed(from.token()?)),

@@ -144,6 +144,9 @@ fn of_jobs(event: JobsEvent<Data>) -> Option<Value> {
         JobsEvent::Completed { job } => list!["completed", job],
         JobsEvent::Returned { job, failure } => list!["returned", job, failure],
         JobsEvent::Failed { job, value, failure } => list!["failed", job, value, failure],
+        // These only end the waits for results.
+        JobsEvent::Removed { job } => list!["gone", job],
+        JobsEvent::Dropped => list!["gone"],
         _ => return None,
     })
 }

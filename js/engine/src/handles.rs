@@ -24,6 +24,7 @@ pub(crate) type Emitter = hamok::Emitter<Data, Data, Encoded>;
 pub(crate) type RemoteMap = hamok::RemoteMap<Data, Data, Encoded>;
 pub(crate) type Lock = hamok::Lock<Data, Encoded>;
 pub(crate) type Jobs = hamok::Jobs<Data, Encoded>;
+pub(crate) type Service = hamok::Service<Data, Data, Encoded>;
 pub(crate) type Leases = hamok::Leases<Data, Encoded>;
 pub(crate) type Schedule = hamok::Schedule<Data, Encoded>;
 

@@ -1,7 +1,8 @@
 //! Converts the results of the library into values.
 
 use hamok::{
-    Bytes, Delivered, Fence, Index, JobFailure, JobId, JobState, JobStatus, Lease, NodeId, Ticks,
+    Bytes, Delivered, Fence, Index, JobFailure, JobId, JobResult, JobState, JobStatus, JobTicket,
+    Lease, NodeId, Pusher, Ticks,
 };
 
 use crate::handles::{Data, token};
@@ -33,12 +34,25 @@ conversions! {
     ticks: Ticks => ticks.get().into();
     node: NodeId => Self::id(node.get());
     job: JobId => token(&job);
+    ticket: JobTicket => token(&ticket);
     lease: Lease => token(&lease);
     fence: Fence => list![Self::id(fence.group().get()), fence.index(), fence.position()];
     delivered: Delivered => list![delivered.received, delivered.unanswered];
     failure: JobFailure => match failure {
         JobFailure::Reported(reason) => reason.into(),
         other => other.to_string().into(),
+    };
+    pusher: Pusher => match pusher {
+        Pusher::Trusted { user } => list!["trusted", user],
+        Pusher::Limited { user } => list!["limited", user],
+        _ => list!["unknown"],
+    };
+    result: JobResult<Data> => match result {
+        JobResult::Pending => list!["pending"],
+        JobResult::Answered(result) => list!["answered", result],
+        JobResult::Unanswered => list!["unanswered"],
+        JobResult::Failed(reason) => list!["failed", reason],
+        JobResult::Gone => list!["gone"],
     };
     job: JobStatus<Data> => {
         let (state, failure) = match job.state {

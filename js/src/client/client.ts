@@ -5,10 +5,11 @@ import {
   requireFunction,
   requireObject,
 } from '../collections/arguments.js';
-import { Collection, nothing } from '../collections/collection.js';
+import { nothing } from '../collections/collection.js';
 import { type DecodedItems, cached } from '../collections/decoding.js';
 import { HamokEmitter, type HamokEmitterConfig } from '../collections/emitter.js';
 import { HamokJobs, type HamokJobsConfig } from '../collections/jobs.js';
+import { MapKey } from '../collections/key.js';
 import { HamokLeases, type HamokLeasesConfig } from '../collections/leases.js';
 import { HamokLock, type HamokLockConfig } from '../collections/lock.js';
 import { HamokMap, type HamokMapConfig } from '../collections/map.js';
@@ -21,19 +22,19 @@ import {
 import { HamokSchedule, type HamokScheduleConfig } from '../collections/schedule.js';
 import { MapRange } from '../collections/range.js';
 import { asyncDispose } from '../disposal.js';
-import { type HamokError, invalid } from '../error.js';
+import { type HamokError, invalid, requireInteger } from '../error.js';
 import { EventEmitter, type EventMap } from '../events.js';
 import type { HamokCollection } from '../registry.js';
 import { run } from '../run.js';
 import { traceMethods } from '../traces.js';
 import { Call, type Transaction, type TransactionResult, callOf } from '../transaction.js';
 import { ClientDriver } from './driver.js';
-import type { Subject } from './follows.js';
+import { type Latest, type SourceOf, createLatest } from './latest.js';
 import { type Presence, createPresence } from './presence.js';
-import { ALL_KEYS, keyOf } from './protocol/keys.js';
 import { absoluteUrl, isAllowedUrl } from './protocol/urls.js';
 import type { ClientSocket } from './socket.js';
 import { type Store, type StoreSource, type Watched, createStore, createWatch } from './store.js';
+import { exactSubjectOf, subjectOf } from './subjects.js';
 import type { Endpoints } from './transport.js';
 
 /** The options of a {@link HamokClient}. */
@@ -77,18 +78,18 @@ export interface HamokClientEvents {
   close: [];
 }
 
-/** A collection, or a prefix or a range of a map. */
+/** A collection, or a key, a prefix or a range of a map. */
 export type Followable =
-  HamokCollection | Pick<MapRange<unknown, unknown>, 'size' | 'readSize' | 'readFrom'>;
+  HamokCollection | MapKey<unknown> | Pick<MapRange<unknown, unknown>, 'size' | 'readSize' | 'readFrom'>;
 
-/** The snapshot of a store: the fields of a record, the holders of a lock, or else all items. */
+/** The snapshot of a store: the fields of a record, the holders of a lock, the value of a key, or else all items. */
 export type SnapshotOf<T> = T extends { instance: infer Fields }
   ? Readonly<Fields>
   : T extends { holders: (infer Holder)[] }
     ? readonly Holder[]
     : T extends Iterable<infer Item>
       ? readonly Item[]
-      : never;
+      : T extends MapKey<infer Value> ? Value | undefined : never;
 
 /**
  * Uses a group through one of its servers, without being a member. It gets only the data that it follows.
@@ -139,7 +140,7 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   }
 
   /**
-   * Gets the contents of a collection or a prefix, and from then on its changes. Local reads and events need
+   * Gets the contents of a collection, a prefix or a key, and from then on its changes. Local reads and events need
    * that. It waits for a connection without a time limit, and returns its argument.
    */
   async follow<T extends Followable>(target: T): Promise<T> {
@@ -153,17 +154,29 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   }
 
   /**
-   * Returns a new store with the status, the data and the error of a target. It follows the target while it has a
+   * Returns a new store with the status, the data and the error of a target. It follows only the target, while it has a
    * listener, and retries after a failure. Snapshots share their unchanged items, so do not modify those.
    *
    * @example
    * client.watch(scores).subscribe(({ data, error }) => show(error?.message ?? data));
    */
   watch<T extends Followable>(target: T): Store<Watched<SnapshotOf<T>>> {
-    const source = this.#sourceOf(target, snapshotOf) as StoreSource<SnapshotOf<T>>;
-    const receiver = this.#driver.receivers.get(source.subject.name) ?? target;
-    const decoded = cached(this.#decoded, receiver, () => new WeakMap());
-    return createWatch({ ...source, decoded });
+    return createWatch(this.#exactSourceOf(target) as StoreSource<SnapshotOf<T>>);
+  }
+
+  /**
+   * Like {@link watch}, for the last `count` entries of a prefix or a range, and all that are added after them. The
+   * snapshot can load older ones. The map needs an index.
+   *
+   * @example
+   * client.watchLatest(chat.prefix(room), 50).subscribe(({ data, loadOlder }) => show(data, loadOlder));
+   */
+  watchLatest<K, V>(range: MapRange<K, V>, count: number): Store<Latest<K, V>> {
+    if (!(range instanceof MapRange)) throw invalid('the target', 'a prefix or a range', range);
+    requireInteger('count', count, 1, Number.MAX_SAFE_INTEGER);
+
+    const sourceOf = this.#exactSourceOf as SourceOf;
+    return createLatest(range as MapRange<unknown, unknown>, count, sourceOf) as Store<Latest<K, V>>;
   }
 
   /**
@@ -255,8 +268,8 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   }
 
   /** Returns the job queue with this id. */
-  createJobs<T>(config: HamokJobsConfig<T>): HamokJobs<T> {
-    return this.#create(HamokJobs<T>, config);
+  createJobs<T, R = unknown>(config: HamokJobsConfig<T, R>): HamokJobs<T, R> {
+    return this.#create(HamokJobs<T, R>, config);
   }
 
   /** Returns the leases with this id. */
@@ -283,6 +296,13 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
       onError: this.#onError,
     };
   }
+
+  readonly #exactSourceOf = (target: Followable): StoreSource<unknown> => {
+    const subject = exactSubjectOf(target);
+    const receiver = this.#driver.receivers.get(subject.name) ?? target;
+    const decoded = cached(this.#decoded, receiver, () => new WeakMap());
+    return { ...this.#sourceOf(target, snapshotOf), subject, decoded };
+  };
 
   readonly #onError = (error: unknown): void => {
     if (!this.closed) this.emit('error', error as HamokError);
@@ -322,19 +342,10 @@ function invalidUrl(url: string | undefined): HamokError {
   return invalid('each URL', expected, url);
 }
 
-function subjectOf(target: Followable): Subject {
-  if (target instanceof MapRange) {
-    return { kind: 'map', name: target.id, prefix: keyOf(target.start) };
-  }
-  if (target instanceof Collection) {
-    return { kind: target.kind, name: target.id, prefix: ALL_KEYS };
-  }
-  throw invalid('the target', 'a collection or a prefix', target);
-}
-
 function snapshotOf(target: Iterable<unknown>): unknown {
   if (target instanceof HamokRecord) return target.instance;
   if (target instanceof HamokLock) return target.holders;
+  if (target instanceof MapKey) return target.value;
   return [...target];
 }
 

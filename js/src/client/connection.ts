@@ -20,7 +20,7 @@ import {
   unknown,
 } from './protocol/outcome.js';
 import { deferred } from './protocol/wire.js';
-import type { ToTicks, TypedRequest } from './requests/typed.js';
+import { type ToTicks, type TypedRequest, decodeAnswer } from './requests/typed.js';
 import { type Endpoints, Transport } from './transport.js';
 
 /** What the application learns of a connection, apart from replies. */
@@ -240,7 +240,7 @@ function resultOf(request: TypedRequest, outcome: Outcome): Value {
   if (outcome.type !== 'Done') throw errorOf(outcome, request);
 
   try {
-    return request.decode(...outcome.answer.fields) as Value;
+    return decodeAnswer(request, outcome.answer) as Value;
   } catch {
     throw errorOf(unknown('ResultUnavailable'));
   }

@@ -31,6 +31,7 @@ export class ClientDriver implements Host, Recipients {
   readonly tickInMs = 1;
   /** The server checks the size of a call. */
   readonly maxEntryBytes = Infinity;
+  readonly awaitsResults = true;
   readonly listener: ClientListener;
   readonly receivers = new Map<string, Receiver>();
   readonly connection: Connection;

@@ -4,8 +4,7 @@ import { nothing } from '../collections/collection.js';
 import { type HamokError, isHamokError } from '../error.js';
 import { Backoff } from './backoff.js';
 import type { Connection } from './connection.js';
-import { bytesOf } from './protocol/keys.js';
-import type { Follow } from './protocol/messages.js';
+import { type Follow, encodeFollow, idOf } from './protocol/follow.js';
 import { deferred } from './protocol/wire.js';
 import { kindOf } from './requests/typed.js';
 
@@ -56,15 +55,26 @@ export class Follows {
     return follow.started;
   }
 
+  /** Like `add`, but follows the whole prefix in a group that has no bounds yet. Returns what it follows. */
+  async addForStore(subject: Subject, user: StoreUser): Promise<Subject> {
+    try {
+      if (!user.isEnded) await this.add(subject, user);
+      return subject;
+    } catch (error) {
+      if (!subject.bounds || !isHamokError(error, 'GroupTooOld')) throw error;
+      return this.addForStore({ ...subject, bounds: undefined }, user);
+    }
+  }
+
   /** Follows again after each failure, until the user has ended. It fails once the client is closed. */
   async keep(subject: Subject, user: StoreUser): Promise<void> {
     const backoff = new Backoff(this.#connection);
     const isEnded = (): boolean => user.isEnded;
-    const id = idOf(subject);
 
     while (!isEnded()) {
+      let id: string;
       try {
-        await this.add(subject, user);
+        id = idOf(await this.addForStore(subject, user));
       } catch (error) {
         user.onAttempt(error as HamokError);
         await backoff.wait(isEnded);
@@ -133,9 +143,8 @@ export class Follows {
 
   /** It asks for the state that is wanted when it is sent. So a repeated call cannot undo a later one. */
   async #send(subject: Subject): Promise<void> {
-    const { kind, name, prefix } = subject;
     const isWanted = deferred(() => this.#wanted.has(idOf(subject)));
-    const method = ['Follow', [name, bytesOf(prefix)], kindOf(kind), isWanted] as const;
+    const method = ['Follow', encodeFollow(subject), kindOf(subject.kind), isWanted] as const;
 
     try {
       await this.#connection.call({ method, waitsForRate: true, decode: nothing });
@@ -149,9 +158,4 @@ export class Follows {
 
 function isTarget(user: User): boolean {
   return typeof user === 'object' && !(user instanceof StoreUser);
-}
-
-/** The length shows where the name ends and the prefix begins. */
-function idOf({ name, prefix }: Follow): string {
-  return `${name.length} ${name}${prefix}`;
 }

@@ -6,7 +6,7 @@
 // - `connection.ts` runs the state machine with a clock, `transport.ts` and `tokens.ts`.
 // - `machine/` is that state machine. Each rule that the Rust client has, too, belongs there.
 // - `protocol/` reads the messages of a gateway.
-// - `reports.ts` and `store.ts` inform the application, and `presence.ts` keeps an owned entry for it.
+// - `reports.ts`, `store.ts` and `latest.ts` inform the application, and `presence.ts` keeps an owned entry for it.
 
 export * as cbor from '../cbor/types.js';
 export {
@@ -19,6 +19,7 @@ export type { CollectionConfig, CollectionEvents, ReadConfig } from '../collecti
 export type { Amount, Limits } from '../collections/counters.js';
 export type * from '../collections/emitter.js';
 export type * from '../collections/jobs.js';
+export type { MapKey } from '../collections/key.js';
 export type { MapChange } from '../collections/keyed.js';
 export type * from '../collections/leases.js';
 export type * from '../collections/lock.js';
@@ -32,6 +33,7 @@ export { type Fence, checkFence } from '../fence.js';
 export type { Call, Condition, Transaction, TransactionResult } from '../transaction.js';
 export * from './client.js';
 export { connect } from './connect.js';
+export type { Latest } from './latest.js';
 export type { ClientSocket } from './socket.js';
 export type { Presence } from './presence.js';
 export type { Store, Watched } from './store.js';

@@ -11,6 +11,7 @@ import { Call } from '../transaction.js';
 import { Backoff } from './backoff.js';
 import type { Connection } from './connection.js';
 import { type Key, keyOf } from './protocol/keys.js';
+import { spanOfKey } from './protocol/spans.js';
 import { type Store, observe } from './store.js';
 
 /**
@@ -79,6 +80,7 @@ export class PresenceState {
   /** The entry that the group may have. Its key is that of `#wanted`. */
   #sent: Entry | undefined;
   #isOutdated = false;
+  #pendingWrites = 0;
   /** Whether the page is being unloaded, or is in the back-forward cache. */
   #isAway = false;
 
@@ -128,7 +130,9 @@ export class PresenceState {
           continue;
         }
 
-        await this.#write(this.#wanted);
+        // The next write does not wait for the reply, so that a cursor moves smoothly at any latency.
+        const written = this.#write(this.#wanted);
+        if (this.error) await written;
         if (this.error) await backoff.wait(() => !this.error);
         else backoff.reset();
         await connection.sleep(PAUSE);
@@ -146,24 +150,30 @@ export class PresenceState {
 
     // Another tab with the same key may have owned the entry, and ended.
     const table = connection.machine.mirror.tables.get(this.#map.id);
-    const isMissing = table !== undefined && table.covers(key) && !table.items.has(key);
-    return this.#isOutdated || isMissing;
+    const isMissing = table !== undefined && table.covers(spanOfKey(key)) && !table.items.has(key);
+    return this.#isOutdated || (isMissing && this.#pendingWrites === 0);
   }
 
   async #write(entry: Entry): Promise<void> {
     this.#isOutdated = false;
     this.#sent = entry;
+    this.#pendingWrites += 1;
 
     try {
       await this.#call(entry.write);
       this.error = undefined;
     } catch (thrown) {
       const error = thrown as HamokError;
+      if (error.code === 'Replaced') return;
+
       this.#isOutdated = true;
-      if (this.#sent !== entry || error.message === this.error?.message) return;
+      if (this.#sent?.key !== entry.key || error.message === this.error?.message) return;
 
       this.error = error;
       this.#onError(error);
+    } finally {
+      this.#pendingWrites -= 1;
+      this.#host.connection.stepSoon();
     }
   }
 
@@ -198,7 +208,7 @@ export class PresenceState {
 
 function entryOf(map: AnyMap, key: unknown, value: unknown): Entry {
   // These calls check the key and the value.
-  const write = map.calls.set(key, value, { owned: true });
+  const write = map.latestCall(key, value, { owned: true });
   const removal = map.calls.delete(key);
 
   const { keyCodec, valueCodec } = map.declared;

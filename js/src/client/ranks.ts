@@ -5,7 +5,8 @@
 import type { SortedItems } from './machine/sorted.js';
 import type { Item } from './protocol/changes.js';
 import { type Key, countBelow, keyOf } from './protocol/keys.js';
-import type { Boundary, RangeQuery, Window } from './requests/ranges.js';
+import { spanOfKey, spanOfRange } from './protocol/spans.js';
+import type { RangeQuery, Window } from './requests/ranges.js';
 
 export interface Page {
   readonly items: Item[];
@@ -30,8 +31,9 @@ interface Ranks {
 
 export function selectPage(sorted: SortedItems, query: RangeQuery): Page {
   const allKeys = sorted.keys;
-  const low = positionOf(allKeys, query.start);
-  const high = positionOf(allKeys, query.end);
+  const keys = spanOfRange(query);
+  const low = countBelow(allKeys, keys.start);
+  const high = countBelow(allKeys, keys.end);
   const total = Math.max(high - low, 0);
   const range: Range = { allKeys, offset: low, total, isReversed: query.isReversed };
 
@@ -57,18 +59,10 @@ function ranksOfWindow(range: Range, window: Window): Ranks {
 /** If the range lacks the key, the result is empty, and lies where the key would be. */
 function ranksOfKey({ allKeys, offset, total, isReversed }: Range, key: Key): Ranks {
   const start = clamp(countBelow(allKeys, key) - offset, total);
-  const end = clamp(countBelow(allKeys, key + LOWEST_BYTE) - offset, total);
+  const end = clamp(countBelow(allKeys, spanOfKey(key).end) - offset, total);
   return isReversed ? { start: total - end, end: total - start } : { start, end };
-}
-
-function positionOf(allKeys: readonly Key[], boundary: Boundary): number {
-  const prefix = keyOf(boundary.prefix);
-  return countBelow(allKeys, boundary.side === 'After' ? prefix + ABOVE_ALL_BYTES : prefix);
 }
 
 function clamp(rank: number, total: number): number {
   return Math.max(Math.min(rank, total), 0);
 }
-
-const LOWEST_BYTE = '\u0000';
-const ABOVE_ALL_BYTES = '\u0100';

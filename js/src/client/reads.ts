@@ -9,6 +9,7 @@ import type { Table } from './machine/table.js';
 import type { Item } from './protocol/changes.js';
 import type { JobDetail } from './protocol/details.js';
 import { ALL_KEYS, type Key, bytesOf, keyOf } from './protocol/keys.js';
+import { type Span, WHOLE, spanOfKey, spanOfRange } from './protocol/spans.js';
 import { selectPage } from './ranks.js';
 import type { CollectionCall } from './requests/call.js';
 import { rangeQueryOf } from './requests/ranges.js';
@@ -25,7 +26,7 @@ export function read(machine: Machine, call: CollectionCall): Value {
   if (kind === 'range') return readRange(mirror, call);
 
   const key = takeKey(call);
-  const table = followedTable(mirror, name, key);
+  const table = followedTable(mirror, name, key === ALL_KEYS ? WHOLE : spanOfKey(key));
   switch (method) {
     case 'get':
       return table.items.get(key)?.value;
@@ -92,7 +93,7 @@ function statusOf(id: string, job: JobDetail): Value {
 
 function readRange(mirror: Mirror, call: CollectionCall): Value {
   const query = rangeQueryOf(call);
-  const table = followedTable(mirror, call.name, keyOf(query.prefix));
+  const table = followedTable(mirror, call.name, spanOfRange(query));
 
   const { items, firstRank, total } = selectPage(table.sorted(), query);
   return [items.map(entryOf), firstRank, total];
@@ -106,10 +107,10 @@ function takeKey({ kind, args }: CollectionCall): Key {
   return key === undefined ? ALL_KEYS : keyOf(keyBytes(key));
 }
 
-/** Throws unless the client has all keys with this prefix, and can decode them. */
-function followedTable(mirror: Mirror, name: string, prefix: Key): Table {
+/** Throws unless the client has all these keys, and can decode them. */
+function followedTable(mirror: Mirror, name: string, keys: Span): Table {
   const table = mirror.tables.get(name);
-  if (!table?.covers(prefix)) throw new HamokError('NotFollowed', NOT_FOLLOWED);
+  if (!table?.covers(keys)) throw new HamokError('NotFollowed', NOT_FOLLOWED);
   if (table.isForeign) throw new HamokError('OtherShape', OTHER_SHAPE);
   return table;
 }

@@ -2,11 +2,12 @@
 
 import { nothing } from '../collections/collection.js';
 import { type DecodedItems, withDecoding } from '../collections/decoding.js';
-import type { HamokError } from '../error.js';
+import { HamokError } from '../error.js';
 import { callListener } from '../events.js';
 import type { Connection, Watcher } from './connection.js';
 import { type Follows, StoreUser, type Subject } from './follows.js';
 import type { Version } from './machine/table.js';
+import { keysOf } from './protocol/follow.js';
 
 /** A value that changes, in the form of React's `useSyncExternalStore`. Both functions work unbound. */
 export interface Store<T> {
@@ -65,8 +66,7 @@ export function createWatch<T>(source: StoreSource<T>): Store<Watched<T>> {
 
   const getSnapshot = (): Watched<T> => {
     const next = watched(contents, source.connection.refusal ?? followError);
-    const isSame = next.data === snapshot.data && next.error?.message === snapshot.error?.message;
-    if (!isSame) snapshot = next;
+    if (!isSame(next, snapshot)) snapshot = next;
     return snapshot;
   };
 
@@ -118,23 +118,30 @@ function follow(
     user.isEnded = true;
     // React may subscribe again at once. The data then need not be loaded again.
     queueMicrotask(() => {
-      follows.delete(subject, user).catch(nothing);
+      follows.deleteAll(subject.name, user).catch(nothing);
     });
   };
 }
 
-function watched<T>(contents: Contents<T>, failure: HamokError | undefined): Watched<T> {
+/** @internal Compares the fields of two snapshots. Each attempt has another error, so their messages decide. */
+export function isSame<T extends object>(next: T, former: T): boolean {
+  const comparable = (field: unknown): unknown => (field instanceof HamokError ? field.message : field);
+  const names = Object.keys(next) as (keyof T)[];
+  return names.every((name) => Object.is(comparable(next[name]), comparable(former[name])));
+}
+
+/** @internal */
+export function watched<T>(contents: Contents<T> | undefined, failure: HamokError | undefined): Watched<T> {
   try {
-    const data = contents.read();
-    if (data !== undefined) return { status: 'ready', data };
+    if (contents?.version() !== undefined) return { status: 'ready', data: contents.read() as T };
   } catch (error) {
     return { status: 'failed', error: error as HamokError };
   }
   return failure ? { status: 'failed', error: failure } : { status: 'loading' };
 }
 
-/** The decoded data of a subject. */
-class Contents<T> {
+/** @internal The decoded data of a subject. */
+export class Contents<T> {
   readonly #source: StoreSource<T>;
   #data: T | undefined;
   #dataVersion: Version | undefined;
@@ -158,7 +165,7 @@ class Contents<T> {
   /** Returns nothing while the client lacks the contents. */
   version(): Version | undefined {
     const { connection, subject } = this.#source;
-    return connection.machine.mirror.tables.get(subject.name)?.versionOf(subject.prefix);
+    return connection.machine.mirror.tables.get(subject.name)?.versionOf(keysOf(subject));
   }
 
   /** Leaves out the items that cannot be decoded, and reports the first one. */

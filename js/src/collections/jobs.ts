@@ -1,20 +1,24 @@
 import { Coder, type HamokCodec } from '../codec.js';
 import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { requireInteger, requireText } from '../error.js';
+import { messageOf, requireInteger, requireText } from '../error.js';
 import { type Fence, fenceOf } from '../fence.js';
+import { run } from '../run.js';
 import { traceAll, traceMethods } from '../traces.js';
 import { Call, type Condition } from '../transaction.js';
 import { optionalSignal, optionsOf, requireFunction, requireToken } from './arguments.js';
 import { Collection, type CollectionConfig, same } from './collection.js';
-import { type Execute, Worker } from './worker.js';
+import { type JobResult, Results, unlessAborted } from './results.js';
+import { COMPLETED, type Execute, Worker } from './worker.js';
 
 /** The options of {@link Hamok.createJobs}. */
-export interface HamokJobsConfig<T> extends CollectionConfig {
+export interface HamokJobsConfig<T, R = unknown> extends CollectionConfig {
   /** The name of the job queue in the group. */
   jobsId: string;
   /** By default {@link cbor.any}. */
   codec?: HamokCodec<T> | undefined;
+  /** For the results of {@link HamokJobs.ask}. By default {@link cbor.any}. */
+  resultCodec?: HamokCodec<R> | undefined;
 }
 
 /** The options of one job. */
@@ -27,6 +31,12 @@ export interface JobOptions {
   maxAttempts?: number | undefined;
   /** Jobs with the same key run one after the other. */
   orderingKey?: string | undefined;
+}
+
+/** The option of a wait for the result of a job. */
+export interface ResultOptions {
+  /** Ends the wait, with the code `Aborted`. The job remains. For a time limit, use `AbortSignal.timeout`. */
+  signal?: AbortSignal | undefined;
 }
 
 /** The options of {@link HamokJobs.work}. */
@@ -53,6 +63,24 @@ export interface Job<T> {
   condition: Condition;
   /** Completes the job within a transaction. With `condition`, its changes take effect once. */
   completion: Call<boolean>;
+}
+
+/** Who has pushed a job. The servers record it, so a client cannot forge it. */
+export type Pusher =
+  /** A client with limited rights. */
+  | { kind: 'limited'; user: string }
+  /** A trusted client. A member or a schedule has no user. */
+  | { kind: 'trusted'; user: string | undefined }
+  /** It was not recorded, for example before format version 5. It may be a limited client. */
+  | { kind: 'unknown'; user: undefined };
+
+/** What a worker gets: an attempt, and the origin of its job. */
+export interface ClaimedJob<T, R = unknown> extends Job<T> {
+  pusher: Pusher;
+  /** Whether the pusher awaits a result. */
+  isAsked: boolean;
+  /** Like `completion`, and stores the result if the job is asked. A limited client cannot store one. */
+  completionWith(result: R): Call<boolean>;
 }
 
 /** A job that is not completed. */
@@ -84,47 +112,89 @@ const JOB_OPTIONS = ['delayInMs', 'priority', 'maxAttempts', 'orderingKey'];
 type Status = [string, Uint8Array, JobStatus<0>['state'], number, string | undefined];
 type Counts = [number, number, number, number, number];
 
-/** A queue whose jobs return if their worker fails. */
-export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
+/** A queue whose jobs return if their worker fails. `R` is the type of their results. */
+export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   static {
     traceMethods(this, ['push', 'work', 'get', 'counts', 'remove', 'retryFailed']);
+    traceMethods(this, ['ask', 'submit', 'resultOf', 'answer']);
   }
 
   /** Changes for a [transaction]{@link Hamok.transaction}. */
   readonly calls = traceAll(this, 'calls', {
-    push: (value: T, options: JobOptions = {}): Call<string> => {
-      const {
-        delayInMs = 0,
-        priority = 0,
-        maxAttempts,
-        orderingKey,
-      } = optionsOf('options', options, JOB_OPTIONS);
-      const args = [
-        this.#value.encode(value),
-        this.driver.ticks('delayInMs', delayInMs) || undefined,
-        requireInteger('priority', priority, 0, 255),
-        maxAttempts === undefined
-          ? undefined
-          : requireInteger('maxAttempts', maxAttempts, 1, 2 ** 32 - 1),
-        orderingKey === undefined ? undefined : requireText('orderingKey', orderingKey),
-      ];
-      return this.call('push', args, same<string>);
-    },
+    push: (value: T, options?: JobOptions): Call<string> => this.#add('push', value, options),
+    submit: (value: T, options?: JobOptions): Call<string> => this.#add('ask', value, options),
   });
   readonly #value: Coder<T>;
+  readonly #result: Coder<R>;
+  readonly #results: Results<R>;
   readonly #stops = new Set<() => void>();
   readonly #lost = new Set<string>();
 
   /** @internal */
-  constructor(driver: Host, config: HamokJobsConfig<T>) {
+  constructor(driver: Host, config: HamokJobsConfig<T, R>) {
     super(driver, 'jobs', config);
     this.#value = new Coder(config.codec, `a job of "${this.id}"`);
+    this.#result = new Coder(config.resultCodec, `a result of "${this.id}"`);
+    this.#results = new Results(driver, this.#result, (ticket, wait) =>
+      this.#retry(() => this.call('readResult', [ticket, wait], same<JobResult>)),
+    );
     this.register();
   }
 
   /** Adds a job, and returns its id. */
   push(value: T, options?: JobOptions): Promise<string> {
     return this.run(() => this.calls.push(value, options));
+  }
+
+  /**
+   * Adds a job at most once, and returns the result of its [worker]{@link answer}. It waits across reconnections and
+   * restarts of servers, without a time limit. Needs format version 5.
+   *
+   * It fails with `JobFailed` after the last attempt, with `Unanswered` if the job was completed without a result,
+   * and with `JobGone` if the job or its result was removed.
+   */
+  async ask(value: T, options?: JobOptions & ResultOptions): Promise<R> {
+    const known = [...JOB_OPTIONS, 'signal'];
+    const push = () => this.#retry(() => this.#add('ask', value, options, known));
+
+    const signal = optionalSignal(options?.signal);
+    return this.resultOf(await unlessAborted(signal, push), { signal });
+  }
+
+  /** Adds a job whose result the group keeps, and returns a ticket for {@link resultOf}. It is no secret. */
+  submit(value: T, options?: JobOptions): Promise<string> {
+    return this.run(() => this.calls.submit(value, options));
+  }
+
+  /** Waits like {@link ask} for the result of a submitted job, also in another process of the same user. */
+  async resultOf(ticket: string, options?: ResultOptions): Promise<R> {
+    const { signal } = optionsOf('options', options, ['signal']);
+    this.needChanges();
+    return this.#results.wait(requireToken('ticket', ticket), optionalSignal(signal));
+  }
+
+  /**
+   * Like {@link work}, and completes each asked job with the result that `execute` returns.
+   *
+   * After an error, the job is tried again. So return the refusal of a request as a result.
+   */
+  async answer(
+    execute: (job: ClaimedJob<T, R>) => R | PromiseLike<R>,
+    options?: WorkOptions,
+  ): Promise<void> {
+    requireFunction('execute', execute);
+
+    return this.work(async (job) => {
+      const result = await execute(job);
+      // An attempt that was lost may have returned without its work.
+      if (!job.isAsked || !job.held) return undefined;
+
+      try {
+        return (await this.#retry(() => job.completionWith(result))) ? COMPLETED : undefined;
+      } catch (error) {
+        throw new Error(`cannot store the result: ${messageOf(error)}`);
+      }
+    }, options);
   }
 
   /**
@@ -136,7 +206,7 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
    *
    * Jobs run in the context of `AsyncLocalStorage` of this call. It fails if the node is removed from the group.
    */
-  async work(execute: (job: Job<T>) => unknown, options: WorkOptions = {}): Promise<void> {
+  async work(execute: (job: ClaimedJob<T, R>) => unknown, options: WorkOptions = {}): Promise<void> {
     this.requireOpen();
     const { concurrency = 1, signal } = optionsOf('options', options, ['concurrency', 'signal']);
     requireFunction('execute', execute);
@@ -193,7 +263,13 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
   /** Also ends the workers, after their current jobs. */
   override close(): void {
     for (const stop of this.#stops) stop();
+    this.#results.wake();
     super.close();
+  }
+
+  /** @internal */
+  protected override onChanged(type: string, [id]: Value[]): void {
+    if (type !== 'pushed') this.#results.wake(id);
   }
 
   /** @internal */
@@ -206,11 +282,34 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
     return { id, value: this.#value.decode(value), state, attempts, failure };
   };
 
+  #add(method: string, value: T, options?: JobOptions, known = JOB_OPTIONS): Call<string> {
+    const { delayInMs = 0, priority = 0, maxAttempts, orderingKey } = optionsOf('options', options, known);
+    const args = [
+      this.#value.encode(value),
+      this.driver.ticks('delayInMs', delayInMs) || undefined,
+      requireInteger('priority', priority, 0, 255),
+      maxAttempts === undefined
+        ? undefined
+        : requireInteger('maxAttempts', maxAttempts, 1, 2 ** 32 - 1),
+      orderingKey === undefined ? undefined : requireText('orderingKey', orderingKey),
+    ];
+    return this.call(method, args, same<string>);
+  }
+
+  /** Repeats a call until its outcome is known. */
+  #retry<Result>(make: () => Call<Result>): Promise<Result> {
+    return run(this.driver, undefined, make);
+  }
+
   #job(
-    [id, value, attempt, fence, receipt]: Value[],
+    [id, value, attempt, fence, receipt, pusher, isAsked]: Value[],
     signal: AbortSignal,
     isHeld: () => boolean,
-  ): Job<T> {
+  ): ClaimedJob<T, R> {
+    const [kind, user] = pusher as Value[];
+    const end = (method: string, ...args: Value[]): Call<boolean> =>
+      new Call(['jobs', this.id, method, receipt, ...args], same<boolean>);
+
     return {
       id: id as string,
       value: this.#value.decode(value),
@@ -221,7 +320,10 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
       },
       signal,
       condition: this.condition('valid', receipt),
-      completion: new Call(['jobs', this.id, 'complete', receipt], same<boolean>),
+      completion: end('complete'),
+      completionWith: (result) => (isAsked ? end('answer', this.#result.encode(result)) : end('complete')),
+      pusher: { kind, user } as Pusher,
+      isAsked: isAsked === true,
     };
   }
 }

@@ -58,7 +58,7 @@ export const KINDS = {
   },
   jobs: {
     noun: 'job queue',
-    options: ['jobsId', 'codec'],
+    options: ['jobsId', 'codec', 'resultCodec'],
     events: ['pushed', 'completed', 'returned', 'failed'],
   },
   leases: { noun: 'leases', options: ['leasesId', 'codec', ...READS], events: ['opened', 'ended'] },
@@ -83,7 +83,7 @@ export function checkConfig(kind: Kind, given: object): string {
   for (const name of options.filter((name) => config[name] != null)) {
     const subject = `${name} of "${id}"`;
     if (FUNCTIONS.includes(name)) requireFunction(subject, config[name]);
-    else if (/^(codec|(key|value|metadata)Codec)$/.test(name)) optionalCodec(subject, config[name]);
+    else if (/^(codec|(key|value|metadata|result)Codec)$/.test(name)) optionalCodec(subject, config[name]);
   }
   return id;
 }

@@ -1,12 +1,13 @@
 import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { HamokError } from '../error.js';
+import { HamokError, isHamokError } from '../error.js';
 import { traceAll, traceMethods } from '../traces.js';
 import type { Call, Condition } from '../transaction.js';
 import { type Several, entriesOf, importOf, itemsOf, optionalFlag } from './arguments.js';
 import { optionsOf, requireFunction, requireObject, requireToken } from './arguments.js';
 import { type ReadConfig, nothing, same } from './collection.js';
 import { type Amount, type Limits, additionOf, sumOf } from './counters.js';
+import { MapKey } from './key.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
 import { type Bounds, MapPrefix, type MapRange, type RangeSource, rangeOf } from './range.js';
 
@@ -92,6 +93,8 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       'add',
       'addWithin',
       'addInWindow',
+      'setLatest',
+      'only',
       'prefix',
       'range',
     ]);
@@ -208,6 +211,25 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   }
 
   /**
+   * Like {@link set}, for a value of which only the latest one matters, such as a cursor. While the call waits on a
+   * client, the next one for the same key replaces it. Returns `false` in that case, and `true` once it is stored.
+   */
+  async setLatest(key: K, value: V, options?: WriteOptions): Promise<boolean> {
+    try {
+      return await this.run(() => this.latestCall(key, value, options));
+    } catch (error) {
+      if (isHamokError(error, 'Replaced')) return false;
+      throw error;
+    }
+  }
+
+  /** @internal */
+  latestCall(key: K, value: V, options?: WriteOptions): Call<boolean> {
+    const args = [...this.modifiers(options), this.key.encode(key), this.value.encode(value)];
+    return this.call('setLatest', args, () => true);
+  }
+
+  /**
    * Adds an integer to the value of a key, and returns the sum. A key without a value counts as 0.
    * Concurrent calls do not conflict. Needs format version 4.
    *
@@ -260,6 +282,12 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   async buildIndex(): Promise<void> {
     const run = this.series();
     while (await run(() => this.call('buildIndex', this.modifiers(), same<boolean>)));
+  }
+
+  /** Selects one key, for a client to follow or watch. */
+  only(key: K): MapKey<V> {
+    const bytes = this.key.encode(key);
+    return new MapKey(this.id, bytes, () => this.value.decodeOptional(this.local('get', bytes)));
   }
 
   /** Selects the entries whose keys begin with these elements. `keyCodec` must be a `cbor.tuple`. */

@@ -48,9 +48,10 @@ export interface RangeSource<K, V> {
   onChange(listener: (change: MapChange<K, V>) => unknown): () => void;
 }
 
-/** The bytes before the number, the first and the last bound, and whether it is reversed. */
-type Selection = [prefix: Uint8Array, first: Value, last: Value, isReversed: boolean];
-type Page = [entries: [Uint8Array, Uint8Array][], firstRank: number, total: number];
+/** @internal The bytes before the number, the first and the last bound, and whether it is reversed. */
+export type Selection = [prefix: Uint8Array, first: Value, last: Value, isReversed: boolean];
+/** @internal */
+export type Page = [entries: [Uint8Array, Uint8Array][], firstRank: number, total: number];
 
 /** The most entries that one call reads or removes. */
 const MAX_ENTRIES = 1024;
@@ -98,6 +99,16 @@ export class MapRange<K, V> {
     return JSON.stringify([this.id, this.#selection]);
   }
 
+  /** @internal */
+  get selection(): Selection {
+    return this.#selection;
+  }
+
+  /** @internal Returns another range of the same map. */
+  select(selection: Selection): MapRange<K, V> {
+    return new MapRange(this.#source, selection);
+  }
+
   /** The number of entries. */
   get size(): number {
     return this.from(0, 0).total;
@@ -106,7 +117,7 @@ export class MapRange<K, V> {
   /** Returns the same entries in the opposite direction. */
   reverse(): MapRange<K, V> {
     const [prefix, first, last, isReversed] = this.#selection;
-    return new MapRange(this.#source, [prefix, first, last, !isReversed]);
+    return this.select([prefix, first, last, !isReversed]);
   }
 
   /** Returns the rank of a key, or `undefined` if the range does not contain it. */

@@ -6,6 +6,9 @@ import { checkBeforeReading } from './signal.js';
 
 export type Execute = (report: Value[], lost: AbortSignal, isHeld: () => boolean) => unknown;
 
+/** `Execute` returns it if it has completed its job. The engine cannot distinguish that from a lost attempt. */
+export const COMPLETED = Symbol();
+
 const LOST = 'the worker was blocked or cut off';
 const MAX_LOST = 1024;
 
@@ -68,6 +71,7 @@ export class Worker {
     const lost = new AbortController();
     let [attempt, isRunning, execution] = ['', false, Promise.resolve()];
     let isInterrupted = false;
+    let isCompleted = false;
     const interrupt = () => {
       isInterrupted = true;
       this.#context(() => lost.abort(new HamokError('JobLost', 'this attempt has ended')));
@@ -80,9 +84,11 @@ export class Worker {
       let result: string | true = true;
       try {
         if (this.#lost.has(attempt)) throw new Error(LOST);
-        await this.#context(() =>
+        const returned = await this.#context(() =>
           execute(report, lost.signal, () => isRunning && !lost.signal.aborted),
         );
+        isCompleted = returned === COMPLETED;
+        if (isCompleted) this.#lost.delete(attempt);
       } catch (error) {
         result = messageOf(error);
       }
@@ -97,7 +103,7 @@ export class Worker {
         progress: ([kind, ...report]) => {
           if (kind === 'job') return void (execution = begin(report));
           if (isRunning) interrupt();
-          this.#remember(attempt, report[0] === true);
+          this.#remember(attempt, report[0] === true && !isCompleted);
         },
         done: () => {
           if (this.#task === task) this.#task = undefined;

@@ -42,6 +42,8 @@ export interface Adapter {
 
 /** What collections need. A member has a {@link Driver}, and a client has `client/driver.ts`. */
 export interface Host extends Readonly<Pick<Driver, HostFields | HostMethods>> {
+  /** Whether the read of a result waits for the end of its job, as it does in a gateway. */
+  readonly awaitsResults?: boolean;
   /** The data of a client has no owners. Its driver reports the end of its lease instead. */
   ownedKeys?(source: Source): OwnedKeys;
   /** Lets a client read the stored form of a value before it sends a command with these bytes. */

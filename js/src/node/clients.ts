@@ -145,8 +145,7 @@ export class ClientPort {
       onProbe: () => this.#pass('probed', id),
       onFailedHandshake: (reason) => this.#pass('failed', id, reason),
       onMessage: (message) => this.#pass('received', id, message),
-      // The gateway drops the calls of a closed connection. So the step with its last calls runs first.
-      onClosed: () => setImmediate(() => this.#onClosed(id, address)),
+      onClosed: () => this.#onClosed(id, address),
     });
     this.#open.set(id, { socket, address, types: new TypeChecks(), authorize });
 

@@ -157,7 +157,7 @@ export class Rights {
   }
 
   /** Permits to push to a queue or a job queue. Jobs get these options, and not those of the client. */
-  push<T>(queue: HamokQueue<T> | HamokJobs<T>, options: Quota & JobOptions): Rights {
+  push<T, R = unknown>(queue: HamokQueue<T> | HamokJobs<T, R>, options: Quota & JobOptions): Rights {
     const grant = grantOf('push', queue, ['queue', 'jobs']);
     const quota = quotaOf(options, grant.of.kind === 'jobs' ? JOB_OPTIONS : []);
     const { delayInMs = 0, priority, maxAttempts, orderingKey } = options;
@@ -194,7 +194,7 @@ export class Rights {
   }
 
   /** Permits each connection to run `atMost` jobs at a time. */
-  work<T>(jobs: HamokJobs<T>, options: Quota): Rights {
+  work<T, R = unknown>(jobs: HamokJobs<T, R>, options: Quota): Rights {
     return this.#grant({ ...grantOf('work', jobs, ['jobs']), ...quotaOf(options, []) });
   }
 

@@ -2,7 +2,7 @@ import { type ReactElement, createContext, createElement } from 'react';
 import { useContext, useEffect, useMemo, useSyncExternalStore } from 'react';
 import { HamokError } from '../client/index.js';
 import type { Followable, HamokClient, HamokMap, MapRange } from '../client/index.js';
-import type { SnapshotOf, Watched } from '../client/index.js';
+import type { Latest, SnapshotOf, Watched } from '../client/index.js';
 import { CONNECTING, useProvided } from './provider.js';
 import type { ConnectionState, HamokProviderProps, Provided } from './provider.js';
 
@@ -16,8 +16,10 @@ export interface HamokContext<Collections> {
   readonly useClient: () => HamokClient;
   /** Returns the status of the connection. */
   readonly useConnection: () => ConnectionState;
-  /** Follows a target with {@link HamokClient.watch}. A prefix or a range needs no `useMemo`. */
+  /** Follows a target with {@link HamokClient.watch}. A key, a prefix or a range needs no `useMemo`. */
   readonly useWatch: <T extends Followable>(target: T) => Watched<SnapshotOf<T>>;
+  /** Follows the end of a prefix or a range with {@link HamokClient.watchLatest}. */
+  readonly useLatest: <K, V>(range: MapRange<K, V>, count: number) => Latest<K, V>;
   /** Keeps an entry with {@link HamokClient.presence}. Returns the error of the last write. */
   readonly usePresence: <K, V>(map: HamokMap<K, V>, key: K, value: V) => HamokError | undefined;
 }
@@ -60,6 +62,7 @@ export function createHamokContext<Collections>(
     useClient: () => useNearest().client,
     useConnection: () => useConnection(useNearest()),
     useWatch: (target) => useWatch(useNearest().client, target),
+    useLatest: (range, count) => useLatest(useNearest().client, range, count),
     usePresence: (map, key, value) => usePresence(useNearest().client, map, key, value),
   };
 }
@@ -72,10 +75,22 @@ function useConnection(provided: Provided<unknown>): ConnectionState {
 }
 
 function useWatch<T extends Followable>(client: HamokClient, target: T): Watched<SnapshotOf<T>> {
-  const identity = (target as Partial<MapRange<unknown, unknown>> | undefined)?.identity ?? target;
-  // eslint-disable-next-line react-hooks/exhaustive-deps -- Targets with the same identity are interchangeable.
-  const store = useMemo(() => client.watch(target), [client, identity]);
+  const stable = useStable(client, target);
+  const store = useMemo(() => client.watch(stable), [client, stable]);
   return useSyncExternalStore(store.subscribe, store.getSnapshot, () => LOADING);
+}
+
+function useLatest<K, V>(client: HamokClient, range: MapRange<K, V>, count: number): Latest<K, V> {
+  const stable = useStable(client, range);
+  const store = useMemo(() => client.watchLatest(stable, count), [client, stable, count]);
+  return useSyncExternalStore(store.subscribe, store.getSnapshot, () => LOADING_LATEST);
+}
+
+/** Returns the same object while the target selects the same data of the same client. */
+function useStable<T>(client: HamokClient, target: T): T {
+  const identity = (target as { identity?: string } | undefined)?.identity ?? target;
+  // eslint-disable-next-line react-hooks/exhaustive-deps -- Targets with the same identity are interchangeable.
+  return useMemo(() => target, [client, identity]);
 }
 
 function usePresence<K, V>(
@@ -94,3 +109,10 @@ function usePresence<K, V>(
 }
 
 const LOADING: Watched<never> = { status: 'loading' };
+const LOADING_LATEST: Latest<never, never> = {
+  status: 'loading',
+  hasOlder: false,
+  isLoadingOlder: false,
+  olderError: undefined,
+  loadOlder: () => {},
+};

@@ -96,8 +96,9 @@ class Attempt {
     holding.isEnded = true;
     holding.currentFence = () => (holding.isRemoved() ? undefined : this.#fence());
 
-    const { id, value, attempts } = this.#job;
-    holding.task.progress?.(['job', id, value, attempts, fence, `${this.#claim}-${id}`]);
+    const { id, value, attempts, pusher, isAsked } = this.#job;
+    const receipt = `${this.#claim}-${id}`;
+    holding.task.progress?.(['job', id, value, attempts, fence, receipt, pusher, isAsked]);
   }
 
   async #extend(sentAt: number): Promise<void> {

@@ -11,6 +11,7 @@ import { type Index, asInteger } from '../protocol/wire.js';
 import type { OnReply } from './io.js';
 import type { Outbox } from './outbox.js';
 import { type Deadline, type Lookup, Pending } from './pending.js';
+import { Replaceable } from './replacing.js';
 import type { Request } from './request.js';
 
 interface Session {
@@ -30,6 +31,7 @@ export class Calls {
   #lastId: CallId = 0;
   /** The commands without a number, in their order. */
   #unnumbered = new Set<Pending>();
+  readonly #replaceable = new Replaceable();
   /** In the order of their numbers. */
   readonly #numbered = new Set<Pending>();
   /** The numbered commands of which no copy is under way. */
@@ -53,10 +55,10 @@ export class Calls {
     this.#outbox = outbox;
   }
 
-  /** Returns whether no call is pending, apart from follows. */
+  /** Returns whether no call is pending, apart from follows and waits for results. */
   isIdle(): boolean {
     for (const call of this.#pending.values()) {
-      if (call.class !== 'Follow') return false;
+      if (call.class !== 'Follow' && !call.awaitsJob()) return false;
     }
     return true;
   }
@@ -86,6 +88,9 @@ export class Calls {
     const call = new Pending(this.#lastId, request, deadline, onReply);
     call.lookup = lookup;
 
+    const former = onReply && this.#replaceable.add(call);
+    if (former && this.#unnumbered.has(former)) this.#finish(former, notExecuted('Replaced'));
+
     this.#nextDeadline = Math.min(this.#nextDeadline, deadline.at);
     this.#pending.set(call.id, call);
     this.#enqueue(call);
@@ -104,7 +109,7 @@ export class Calls {
       if (this.#held.size === 0) this.#sendUnnumbered(terms, moment);
     }
 
-    this.#sendOthers(now, terms);
+    this.#sendOthers(now, terms, moment);
 
     if (!isPaused) {
       for (const call of this.#urgent) this.#sendOther(call, now, terms);
@@ -299,13 +304,18 @@ export class Calls {
   }
 
   /** Sends the other calls that no pending command precedes. */
-  #sendOthers(now: number, terms: Terms): void {
+  #sendOthers(now: number, terms: Terms, { version }: Moment): void {
     const firstCommand = firstOf(this.#numbered) ?? firstOf(this.#unnumbered);
 
     for (const call of this.#others) {
       if (this.#sentOthers >= MAX_PENDING_CALLS || this.#outbox.sender.isFull()) break;
       if (firstCommand && firstCommand.id < call.id) break;
-      this.#sendOther(call, now, terms);
+
+      if (version < BOUNDS_FROM_VERSION && call.followsBounds()) {
+        this.#finish(call, notExecuted('GroupTooOld', version, BOUNDS_FROM_VERSION));
+      } else {
+        this.#sendOther(call, now, terms);
+      }
     }
   }
 
@@ -378,6 +388,7 @@ export class Calls {
     if (!this.#pending.has(call.id)) return;
 
     this.#pending.delete(call.id);
+    this.#replaceable.forget(call);
     if (call.class === 'Command') {
       this.#unnumbered.delete(call);
       this.#numbered.delete(call);
@@ -412,3 +423,5 @@ const MAX_LOOKUPS = 16;
 const MAX_PENDING_CALLS = 1024;
 /** The first format version in which a client can close its session. */
 const RESULT_LIMITS_FROM_VERSION = 5;
+/** Before this format version, a gateway may ignore the bounds of a follow. */
+const BOUNDS_FROM_VERSION = 5;

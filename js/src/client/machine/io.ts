@@ -1,7 +1,8 @@
 // The inputs and outputs of the state machine.
 
 import type { ChangeEvent } from '../protocol/changes.js';
-import type { Follow, Goodbye } from '../protocol/messages.js';
+import type { Follow } from '../protocol/follow.js';
+import type { Goodbye } from '../protocol/messages.js';
 import type { Outcome } from '../protocol/outcome.js';
 import type { Request, Timeout } from './request.js';
 

@@ -2,8 +2,8 @@
 
 import { compareBytes } from '../../bytes.js';
 import { type Change, type Item, notice } from '../protocol/changes.js';
+import type { Follow } from '../protocol/follow.js';
 import type { Key } from '../protocol/keys.js';
-import type { Follow } from '../protocol/messages.js';
 
 export interface Loading {
   readonly follow: Follow;

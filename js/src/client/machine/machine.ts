@@ -8,7 +8,8 @@
 
 import { utf8 } from '../../bytes.js';
 import { assert } from '../assert.js';
-import { type Key, bytesOf } from '../protocol/keys.js';
+import { encodeFollow } from '../protocol/follow.js';
+import type { Key } from '../protocol/keys.js';
 import type { CallId, Goodbye, Moment, Terms } from '../protocol/messages.js';
 import type { ToClient, UpdateMessage } from '../protocol/messages.js';
 import { MAX_TOKEN_BYTES, VERSION, VERSIONS, messagesOf } from '../protocol/messages.js';
@@ -315,7 +316,7 @@ export class Machine {
     this.#refusals.reset();
     this.#link.enter('Resuming', now);
 
-    const follows = this.mirror.follows().map(({ name, prefix }) => [name, bytesOf(prefix)]);
+    const follows = this.mirror.follows().map(encodeFollow);
     this.outbox.send(['Resume', this.moment.index, follows, this.moment.lease ?? null]);
     return undefined;
   }

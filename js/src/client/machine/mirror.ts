@@ -1,9 +1,10 @@
 // The data that a client follows, and what it owns.
 
 import { type Change, eventOf } from '../protocol/changes.js';
+import { type Follow, idOf, isWhole } from '../protocol/follow.js';
 import type { Held, HeldJob } from '../protocol/held.js';
 import { ALL_KEYS, keyOf, nameOf } from '../protocol/keys.js';
-import type { DataMessage, Emission, Follow, PingId } from '../protocol/messages.js';
+import type { DataMessage, Emission, PingId } from '../protocol/messages.js';
 import type { Index, Ticks } from '../protocol/wire.js';
 import type { Certainty } from './lease.js';
 import { type Loading, differences } from './loading.js';
@@ -43,8 +44,8 @@ export class Mirror {
     const tables = [...this.tables].sort(([left], [right]) => (left < right ? -1 : 1));
 
     const follows: Follow[] = [];
-    for (const [name, table] of tables) {
-      for (const prefix of table.follows.keys()) follows.push({ name, prefix });
+    for (const [, table] of tables) {
+      for (const { follow } of table.follows.values()) follows.push(follow);
     }
     return follows;
   }
@@ -141,10 +142,10 @@ export class Mirror {
     this.tables.set(follow.name, table);
     table.isForeign = isForeign;
 
-    const former = table.follow(follow.prefix);
+    const former = table.follow(follow);
     for (const change of differences(former, additions))
       this.#change(follow.name, change, isForeign);
-    if (follow.prefix === ALL_KEYS) table.reorder(additions);
+    if (isWhole(follow)) table.reorder(additions);
   }
 
   #change(name: string, change: Change, isForeign: boolean): void {
@@ -157,17 +158,17 @@ export class Mirror {
   }
 
   #unfollow(follow: Follow): void {
-    const { name, prefix } = follow;
+    const { name } = follow;
 
     // A gateway ends a denied follow with empty contents. Those do not describe the keys of other follows.
     const loading = this.#loading;
-    const isLoading = loading?.follow.name === name && loading.follow.prefix === prefix;
+    const isLoading = loading !== undefined && idOf(loading.follow) === idOf(follow);
     const isDenied = isLoading && loading.additions.length === 0;
     if (isDenied) this.#loading = undefined;
     this.#endContents();
 
     const table = this.tables.get(name);
-    const removed = table?.unfollow(prefix);
+    const removed = table?.unfollow(follow);
     if (removed && isDenied) {
       for (const change of differences(removed, [])) this.#emit(name, change);
     }
@@ -179,7 +180,7 @@ export class Mirror {
   #deliver({ emitter, event, payload }: Emission): void {
     // The gateway compares only the beginning of the name.
     const follows = this.tables.get(emitter)?.follows;
-    if (follows?.has(ALL_KEYS) || follows?.has(keyOf(event))) {
+    if ([ALL_KEYS, keyOf(event)].some((prefix) => follows?.has(idOf({ name: emitter, prefix })))) {
       this.#outbox.event({ type: 'Emitted', name: emitter, eventName: nameOf(event), payload });
     }
   }

@@ -1,5 +1,6 @@
 // One call of a client that has no outcome yet.
 
+import { asFollow } from '../protocol/follow.js';
 import type { CallId } from '../protocol/messages.js';
 import { type Outcome, isTemporary, isTooFast } from '../protocol/outcome.js';
 import type { Index, Ticks, WireVariant } from '../protocol/wire.js';
@@ -82,6 +83,16 @@ export class Pending {
   closesSession(): boolean {
     const [method] = this.request.method;
     return method === 'CloseOwnSession';
+  }
+
+  followsBounds(): boolean {
+    const [method, follow] = this.request.method;
+    return method === 'Follow' && asFollow(follow).bounds !== undefined;
+  }
+
+  awaitsJob(): boolean {
+    const [method, query] = this.request.method;
+    return method === 'Read' && (query as WireVariant)[0] === 'JobResult';
   }
 
   hasEffect(): boolean {

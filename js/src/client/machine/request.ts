@@ -10,6 +10,8 @@ export interface Request {
   readonly shapes?: readonly NamedShape[];
   /** Whether it creates something that belongs to this client. */
   readonly needsLease?: boolean;
+  /** Whether it is a `set` that a later one may replace. */
+  readonly isReplaceable?: boolean;
   /** The values that it expects of keys that the client does not follow. */
   readonly comparisons?: readonly Comparison[];
 }

@@ -2,16 +2,24 @@
 
 import type { Change, Item } from '../protocol/changes.js';
 import type { Detail } from '../protocol/details.js';
-import { ALL_KEYS, type Key } from '../protocol/keys.js';
+import { type Follow, idOf, isWhole, keysOf } from '../protocol/follow.js';
+import type { Key } from '../protocol/keys.js';
+import { type Span, contains, spanOfKey } from '../protocol/spans.js';
 import { Details } from './details.js';
 import { SortedItems } from './sorted.js';
 
 /** Identifies one state of the items of a follow. No two states of any follows have the same one. */
 export type Version = number;
 
+/** A follow whose contents the client has, with its keys. */
+interface Followed extends Span {
+  readonly follow: Follow;
+  version: Version;
+}
+
 export class Table {
-  /** By their prefixes. */
-  readonly follows = new Map<Key, Version>();
+  /** By the result of `idOf`. */
+  readonly follows = new Map<string, Followed>();
   /** In the order of their insertion. The key of a queued value is its position, in decimal. */
   readonly items = new Map<Key, Item>();
   /** Whether the collection has another codec than `Cbor`. */
@@ -31,19 +39,27 @@ export class Table {
     this.#newVersion = newVersion;
   }
 
-  /** Returns whether a follow contains all keys with this prefix. */
-  covers(prefix: Key): boolean {
-    return this.versionOf(prefix) !== undefined;
+  /** Returns whether the follows have all these keys together. */
+  covers(keys: Span): boolean {
+    return this.versionOf(keys) !== undefined;
   }
 
-  /** Returns the version of the narrowest follow that contains all keys with this prefix. */
-  versionOf(prefix: Key): Version | undefined {
-    let longest: Key | undefined;
-    for (const followed of this.follows.keys()) {
-      if (!prefix.startsWith(followed)) continue;
-      if (longest === undefined || followed.length > longest.length) longest = followed;
+  /** Returns the latest version among some narrow follows that have all these keys together. */
+  versionOf(keys: Span): Version | undefined {
+    let version = 0;
+    let next = keys.start;
+    while (next < keys.end) {
+      let best: Followed | undefined;
+      for (const followed of this.follows.values()) {
+        if (!contains(followed, next)) continue;
+        if (!best || fitsBetter(followed, best, keys.end)) best = followed;
+      }
+      if (!best) return undefined;
+
+      version = Math.max(version, best.version);
+      next = best.end;
     }
-    return longest === undefined ? undefined : this.follows.get(longest);
+    return version;
   }
 
   sorted(): SortedItems {
@@ -58,17 +74,20 @@ export class Table {
   }
 
   /** Begins a follow, or continues it. Returns the items that it has so far. */
-  follow(prefix: Key): Map<Key, Item> {
-    if (!this.follows.has(prefix)) this.follows.set(prefix, this.#newVersion());
-    return this.#select((key) => key.startsWith(prefix));
+  follow(follow: Follow): Map<Key, Item> {
+    const id = idOf(follow);
+    const keys = keysOf(follow);
+    if (!this.follows.has(id)) this.follows.set(id, { ...keys, follow, version: this.#newVersion() });
+    return this.#select((key) => contains(keys, key));
   }
 
   /** Removes the items that no other follow covers, and returns them. */
-  unfollow(prefix: Key): Map<Key, Item> {
-    this.follows.delete(prefix);
-    if (prefix === ALL_KEYS) this.details = undefined;
+  unfollow(follow: Follow): Map<Key, Item> {
+    this.follows.delete(idOf(follow));
+    if (isWhole(follow)) this.details = undefined;
 
-    const removed = this.#select((key) => !this.covers(key));
+    const keys = keysOf(follow);
+    const removed = this.#select((key) => contains(keys, key) && !this.covers(spanOfKey(key)));
     for (const key of removed.keys()) this.items.delete(key);
     this.#sorted = undefined;
     return removed;
@@ -125,7 +144,7 @@ export class Table {
 
     // A change without a key concerns all follows.
     const key = 'key' in change ? change.key : undefined;
-    this.#markChanged((prefix) => key === undefined || key.startsWith(prefix));
+    this.#markChanged((keys) => key === undefined || contains(keys, key));
     if (!this.#sorted?.tryApply(change)) this.#sorted = undefined;
 
     switch (change.type) {
@@ -172,12 +191,18 @@ export class Table {
   }
 
   #markWholeChanged(): void {
-    this.#markChanged((prefix) => prefix === ALL_KEYS);
+    this.#markChanged(({ follow }) => isWhole(follow));
   }
 
-  #markChanged(isChanged: (prefix: Key) => boolean): void {
-    for (const prefix of this.follows.keys()) {
-      if (isChanged(prefix)) this.follows.set(prefix, this.#newVersion());
+  #markChanged(isChanged: (followed: Followed) => boolean): void {
+    for (const followed of this.follows.values()) {
+      if (isChanged(followed)) followed.version = this.#newVersion();
     }
   }
+}
+
+/** Prefers the span that gets closer to `end`. If both reach it, the narrower one has fewer other changes. */
+function fitsBetter(span: Span, other: Span, end: Key): boolean {
+  if (span.end < end || other.end < end) return span.end > other.end;
+  return span.start >= other.start && span.end <= other.end;
 }

@@ -3,7 +3,7 @@
 import type { Value } from '../../engine/values.js';
 import { asPeerId, describeFailure } from './changes.js';
 import { asJobValue } from './held.js';
-import { type Key, keyOf, nameOf } from './keys.js';
+import { type Key, asKey, nameOf } from './keys.js';
 import type { Index, Ticks } from './wire.js';
 import { asBytes, asFlag, asId, asInteger, asList, asOptional, asVariant } from './wire.js';
 
@@ -52,13 +52,13 @@ export function asDetail(value: unknown): Detail {
     case 'Request':
       return { type, request: asInteger(first), exists: second !== null };
     case 'Scheduled':
-      return { type, key: keyOf(asBytes(first)), exists: asFlag(second) };
+      return { type, key: asKey(first), exists: asFlag(second) };
     case 'LeaseEnded':
       return { type, key: asList(first).map(asId).join('-') };
     case 'Subscription':
       return { type, subscription: asSubscription(fields) };
     case 'Expires':
-      return { type, key: keyOf(asBytes(first)), deadline: asInteger(second) };
+      return { type, key: asKey(first), deadline: asInteger(second) };
     default:
       return { type: 'Unused' };
   }

@@ -2,7 +2,7 @@
 
 import { isForeignShape } from './shapes.js';
 import type { Index, Ticks } from './wire.js';
-import { asBytes, asId, asInteger, asList, asOptional, asVariant, malformed } from './wire.js';
+import { asAdded, asBytes, asId, asInteger, asList, asOptional, asText, asVariant, malformed } from './wire.js';
 
 /** A lock request or a claim. */
 export interface Held {
@@ -13,7 +13,14 @@ export interface Held {
   readonly job?: HeldJob | undefined;
 }
 
-export interface HeldJob {
+/** What a job records about its push. */
+export interface Origin {
+  /** In the form of `js/engine/src/results.rs`. */
+  readonly pusher: readonly [kind: string, user?: string | undefined];
+  readonly isAsked: boolean;
+}
+
+export interface HeldJob extends Origin {
   readonly id: string;
   readonly value: Uint8Array;
   /** Includes this attempt. */
@@ -57,11 +64,24 @@ function asClaim(claim: unknown, shape: unknown): Held {
 }
 
 function asJob(job: unknown, shape: unknown): HeldJob {
-  const [id, value, attempts, deadline] = asList(job);
+  const [id, value, attempts, deadline, origin] = asList(job);
   return {
     id: asId(id),
     value: asJobValue(value, shape),
     attempts: asInteger(attempts),
     deadline: asInteger(deadline),
+    ...(asAdded(origin, asOrigin) ?? NO_ORIGIN),
   };
 }
+
+function asOrigin(origin: unknown): Origin {
+  const [pusher, askedAt] = asList(origin);
+  const { name, fields } = asVariant(pusher);
+  const isAsked = asOptional(askedAt, asInteger) !== undefined;
+
+  if (name === 'Limited') return { pusher: ['limited', asText(fields[0])], isAsked };
+  if (name === 'Trusted') return { pusher: ['trusted', asOptional(fields[0], asText)], isAsked };
+  return { ...NO_ORIGIN, isAsked };
+}
+
+const NO_ORIGIN: Origin = { pusher: ['unknown'], isAsked: false };

@@ -1,5 +1,7 @@
 // Keys and names as strings. A `Map` compares strings by their contents, but arrays by their identity.
 
+import { asBytes } from './wire.js';
+
 /** A key or a prefix, with one character for each byte. Such strings sort like their bytes. */
 export type Key = string;
 
@@ -10,6 +12,10 @@ export function keyOf(bytes: Uint8Array): Key {
   let key = '';
   for (const byte of bytes) key += String.fromCharCode(byte);
   return key;
+}
+
+export function asKey(value: unknown): Key {
+  return keyOf(asBytes(value));
 }
 
 export function bytesOf(key: Key): Uint8Array {

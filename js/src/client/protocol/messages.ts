@@ -5,8 +5,9 @@ import { any } from '../../cbor/any.js';
 import { Reader } from '../../cbor/format.js';
 import { type Change, asChange } from './changes.js';
 import { type Detail, asDetail } from './details.js';
+import { type Follow, asFollow } from './follow.js';
 import { type Held, asHeldList } from './held.js';
-import { type Key, keyOf } from './keys.js';
+import { type Key, asKey } from './keys.js';
 import { type Explanation, type Outcome, asOutcome } from './outcome.js';
 import { isForeignShape } from './shapes.js';
 import { type Index, type Ticks, type Variant, malformed } from './wire.js';
@@ -86,11 +87,6 @@ export interface Renewal {
   readonly time: Ticks;
 }
 
-export interface Follow {
-  readonly name: string;
-  readonly prefix: Key;
-}
-
 export interface Emission {
   readonly emitter: string;
   readonly event: Uint8Array;
@@ -124,7 +120,7 @@ function asMessage(message: unknown): ToClient {
     case 'Holdings':
       return { type, name: asText(first), held: asOptional(second, asHeldList) };
     case 'Renewed':
-      return { type, name: asText(second), key: keyOf(asBytes(third)) };
+      return { type, name: asText(second), key: asKey(third) };
     case 'Detail':
       return { type, name: asText(first), detail: asDetail(second) };
     case 'Reply':
@@ -144,7 +140,7 @@ function asMessage(message: unknown): ToClient {
       return { type, pieces: asInteger(first) };
     case 'Admitted': {
       const validFor = asOptional(second, asInteger) ?? Infinity;
-      return { type, user: keyOf(asBytes(first)), validFor };
+      return { type, user: asKey(first), validFor };
     }
     case 'Addresses':
       return { type, addresses: asList(first).map(asText) };
@@ -177,11 +173,6 @@ function asChangeMessage(change: unknown): DataMessage {
     change: asChange(kind),
     isForeign: isForeignShape(shape),
   };
-}
-
-function asFollow(follow: unknown): Follow {
-  const [name, prefix] = asList(follow);
-  return { name: asText(name), prefix: keyOf(asBytes(prefix)) };
 }
 
 function asEmission(emission: unknown): Emission {

@@ -90,6 +90,15 @@ export function asOptional<T>(value: unknown, read: (value: unknown) => T): T | 
   return value === null ? undefined : read(value);
 }
 
+/** Reads a field that may be missing. Older versions ignore it whatever it is, so another type is no error. */
+export function asAdded<T>(value: unknown, read: (value: unknown) => T): T | undefined {
+  try {
+    return value === undefined ? undefined : read(value);
+  } catch {
+    return undefined;
+  }
+}
+
 /** Returns a text such as `too large (20, 16)`. It also serves the reasons that later servers add. */
 export function describe({ name, fields }: Variant): string {
   const words = name.replace(/\B[A-Z]/g, ' $&').toLowerCase();

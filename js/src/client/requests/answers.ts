@@ -3,6 +3,7 @@
 
 import { any } from '../../cbor/any.js';
 import type { Value } from '../../engine/values.js';
+import { nameOf } from '../protocol/keys.js';
 import { asBytes, asId, asKeyValue, asList, asVariant, malformed } from '../protocol/wire.js';
 
 type Entry = [key: Uint8Array, value: Uint8Array];
@@ -69,6 +70,30 @@ export function lease(field: unknown): string {
     shift = 0n;
   }
   return numbers.join('-');
+}
+
+/** Returns the ticket of a job. The answer has its two numbers in 64 bits each. */
+export function ticket(field: unknown): string {
+  const view = new DataView(new Uint8Array(asBytes(firstValue(field))).buffer);
+  return `${view.getBigUint64(0)}-${view.getBigUint64(8)}`;
+}
+
+/** Returns the state of an asked job, with its result or the reason of its failure. */
+export function jobResult(name: unknown, field: unknown): Value {
+  switch (name) {
+    case 'Flag':
+      return ['pending'];
+    case 'Values': {
+      const result = firstValue(field);
+      return result ? ['answered', result] : ['unanswered'];
+    }
+    case 'Keys':
+      return ['failed', nameOf(asBytes(firstValue(field)))];
+    case 'Nothing':
+      return ['gone'];
+    default:
+      throw malformed();
+  }
 }
 
 /** Returns the fields of the answer to one command of a transaction. */

@@ -7,7 +7,7 @@ import { asFlag, asId, asInteger } from '../protocol/wire.js';
 import * as answers from './answers.js';
 import type { CollectionCall } from './call.js';
 import type { ToTicks, TypedRequest } from './typed.js';
-import { command, entriesOf, forItems, jobOf, leaseOf, query, receiptOf } from './typed.js';
+import { command, entriesOf, forItems, jobOf, leaseOf, query, receiptOf, ticketOf } from './typed.js';
 
 export function queueRequest({ name, method, args }: CollectionCall): TypedRequest {
   switch (method) {
@@ -83,7 +83,8 @@ export function jobsRequest(
   toTicks: ToTicks,
 ): TypedRequest {
   switch (method) {
-    case 'push': {
+    case 'push':
+    case 'ask': {
       const value = args.bytes();
       const delay = toTicks(args.optional<number>() ?? 0);
       const priority = args.optional<number>() ?? 0;
@@ -91,7 +92,16 @@ export function jobsRequest(
       const orderingKey = args.optional<string>() ?? null;
 
       const options = [delay, priority, maxAttempts, orderingKey];
+      if (method === 'ask') return command(name, ['Jobs', ['Ask', value, options]], answers.ticket);
       return command(name, ['Jobs', ['Push', value, options]], asId);
+    }
+    case 'answer':
+      return command(name, ['Jobs', ['Answer', receiptOf(args.text()), args.bytes()]], asFlag);
+    case 'readResult': {
+      const ticket = ticketOf(args.text());
+      const wait = toTicks(args.number());
+      const read = query(['JobResult', name, [ticket, wait]], answers.jobResult);
+      return { ...read, decodesName: true, waitsForRate: true };
     }
     case 'complete':
       return command(name, ['Jobs', ['Complete', receiptOf(args.text())]], asFlag);

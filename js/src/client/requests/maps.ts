@@ -61,6 +61,8 @@ function writeRequest({ method, args }: CollectionCall, write: Write): TypedRequ
   switch (method) {
     case 'set':
       return write(['Set', [takeEntry(args)]], answers.entryValue);
+    case 'setLatest':
+      return { ...write(['Set', [takeEntry(args)]], answers.entryValue), isReplaceable: true };
     case 'setAll': {
       const entries = entriesOf(args.list());
       return forItems(entries.length, write(['Set', entries], answers.entries));

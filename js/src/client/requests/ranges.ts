@@ -1,25 +1,16 @@
 // The calls of prefixes and ranges. `js/engine/src/ranges.rs` reads the same arguments for a member.
 
 import { notForClients } from '../errors.js';
+import { bytesOf, keyOf } from '../protocol/keys.js';
+import type { Boundaries, Boundary } from '../protocol/spans.js';
 import { type WireVariant, asFlag } from '../protocol/wire.js';
 import * as answers from './answers.js';
-import type { CollectionCall } from './call.js';
+import type { Arguments, CollectionCall } from './call.js';
 import { type TypedRequest, command, query } from './typed.js';
 
-export interface RangeQuery {
-  /** The bytes with which all of its keys begin. */
-  readonly prefix: Uint8Array;
-  /** The lower boundary, also if the range is reversed. */
-  readonly start: Boundary;
-  readonly end: Boundary;
+export interface RangeQuery extends Boundaries {
   readonly isReversed: boolean;
   readonly window: Window;
-}
-
-/** The place before or after all keys that begin with some bytes. */
-export interface Boundary {
-  readonly side: 'Before' | 'After';
-  readonly prefix: Uint8Array;
 }
 
 /** The entries that are read. Ranks count from 0, in the direction of reading. */
@@ -38,22 +29,24 @@ export function rangeRequest(call: CollectionCall): TypedRequest {
   }
 
   const { start, end, isReversed, window } = rangeQueryOf(call);
-  const range = [[start.side, start.prefix], [end.side, end.prefix], isReversed];
+  const range = [encodeBoundary(start), encodeBoundary(end), isReversed];
   return query(['Map', call.name, ['Range', [range, encodeWindow(window)]]], answers.page);
 }
 
 export function rangeQueryOf(call: CollectionCall): RangeQuery {
-  const prefix = call.args.bytes();
-  const [first, includesFirst] = call.args.optional<Bound>() ?? UNBOUNDED;
-  const [last, includesLast] = call.args.optional<Bound>() ?? UNBOUNDED;
+  const boundaries = takeBoundaries(call.args);
   const isReversed = call.args.flag();
+  return { ...boundaries, isReversed, window: takeWindow(call) };
+}
+
+export function takeBoundaries(args: Arguments): Boundaries {
+  const prefix = keyOf(args.bytes());
+  const [first, includesFirst] = args.optional<Bound>() ?? UNBOUNDED;
+  const [last, includesLast] = args.optional<Bound>() ?? UNBOUNDED;
 
   return {
-    prefix,
-    start: { side: includesFirst ? 'Before' : 'After', prefix: concat(prefix, first) },
-    end: { side: includesLast ? 'After' : 'Before', prefix: concat(prefix, last) },
-    isReversed,
-    window: takeWindow(call),
+    start: { side: includesFirst ? 'Before' : 'After', prefix: prefix + keyOf(first) },
+    end: { side: includesLast ? 'After' : 'Before', prefix: prefix + keyOf(last) },
   };
 }
 
@@ -82,8 +75,8 @@ function encodeWindow(window: Window): WireVariant {
   }
 }
 
-function concat(prefix: Uint8Array, rest: Uint8Array): Uint8Array {
-  return Uint8Array.from([...prefix, ...rest]);
+function encodeBoundary({ side, prefix }: Boundary): WireVariant {
+  return [side, bytesOf(prefix)];
 }
 
 const UNBOUNDED: Bound = [new Uint8Array(), true];

@@ -4,10 +4,12 @@ import { utf8 } from '../../bytes.js';
 import type { Value } from '../../engine/values.js';
 import { HamokError } from '../../error.js';
 import type { Request } from '../machine/request.js';
-import type { Wire, WireVariant } from '../protocol/wire.js';
+import type { Variant, Wire, WireVariant } from '../protocol/wire.js';
 
 export interface TypedRequest extends Request {
   readonly decode: Decode;
+  /** Whether `decode` gets the name of the answer before its fields. */
+  readonly decodesName?: boolean;
   /** Whether it has nothing to do, so that it is not sent. Its answer is an empty list. */
   readonly isEmpty?: boolean;
   /** Whether it is repeated while its user exceeds the rate. Only calls whose order does not matter may be. */
@@ -28,6 +30,10 @@ export function command(name: string, variant: WireVariant, decode: Decode): Typ
 /** Takes a variant of `Query`. */
 export function query(variant: WireVariant, decode: Decode): TypedRequest {
   return { method: ['Read', variant], decode };
+}
+
+export function decodeAnswer(request: TypedRequest, { name, fields }: Variant): Value | void {
+  return request.decodesName ? request.decode(name, ...fields) : request.decode(...fields);
 }
 
 /** Marks a request as empty if it has no items. */
@@ -77,6 +83,15 @@ export function receiptOf(id: string): Wire {
 /** Returns the struct `Lease`. */
 export function leaseOf(id: string): Wire {
   return numbersOf(id, 2);
+}
+
+/** Returns the bytes of a `JobTicket`. */
+export function ticketOf(id: string): Wire {
+  const [job, askedAt] = numbersOf(id, 2);
+  const view = new DataView(new ArrayBuffer(16));
+  view.setBigUint64(0, job!);
+  view.setBigUint64(8, askedAt!);
+  return new Uint8Array(view.buffer);
 }
 
 function numbersOf(id: string, count: number): bigint[] {
