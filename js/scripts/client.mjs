@@ -16,11 +16,40 @@ export async function writeClient() {
     minify: true,
   });
   // Its output compresses 3 % better. Lines are short, since Node.js prints that of an uncaught error.
-  const options = { module: true, ecma: 2020, format: { max_line_len: 1000 } };
+  const mangle = { properties: { regex: new RegExp(`^(${internalNames().join('|')})$`) } };
+  const options = { module: true, ecma: 2020, mangle, format: { max_line_len: 1000 } };
   const { code } = await minify(outputFiles[0].text, options);
   const asCommonJs = await transform(code, { format: 'cjs', minify: true, lineLimit: 1000 });
   fs.writeFileSync('dist/client.mjs', code);
   fs.writeFileSync('dist/client.cjs', asCommonJs.code);
+}
+
+/**
+ * Returns the names that the minifier may shorten, even as properties. Only the client uses them, and no declaration
+ * contains them. The minifier keeps the names of the platform by itself.
+ *
+ * @returns {string[]}
+ */
+function internalNames() {
+  const isOfClient = (file) => file.startsWith('client');
+  const shared = namesIn('src', (file) => !isOfClient(file));
+  const declared = namesIn('dist/types', () => true);
+  return [...namesIn('src', isOfClient)].filter((name) => !shared.has(name) && !declared.has(name));
+}
+
+/**
+ * Returns the names in camel case. The protocol has none of those.
+ *
+ * @param {string} folder
+ * @param {(file: string) => boolean} isSelected
+ * @returns {Set<string>}
+ */
+function namesIn(folder, isSelected) {
+  let text = '';
+  for (const file of fs.readdirSync(folder, { recursive: true })) {
+    if (file.endsWith('.ts') && isSelected(file)) text += fs.readFileSync(`${folder}/${file}`, 'utf8');
+  }
+  return new Set(text.match(/\b[a-z]+[A-Z]\w*/g));
 }
 
 /**

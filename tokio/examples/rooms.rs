@@ -1,6 +1,6 @@
-//! A server for pages whose users are not trusted: rooms with live cursors, a chat and a leaderboard.
+//! A server for pages whose users are not trusted: rooms with live cursors, a chat, a leaderboard and to-dos.
 //!
-//! `npm run rooms` in the folder `js` starts three of them, and a web server for the page. That web server signs the
+//! `npm run rooms:rust` in the folder `js` starts three of them, and a web server for the page. That web server signs the
 //! tokens; see `js/examples/rooms/start.ts`. The environment variable `ROOMS_SECRET` contains the key.
 
 use std::error::Error;
@@ -8,27 +8,36 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use hamok_tokio::hamok::Config;
 use hamok_tokio::{
-    Ascending, AtMost, Cbor, ClientPort, Descending, Job, Jobs, Map, Node, Rights, Transaction,
+    Ascending, AtMost, Cbor, ClientPort, Descending, Job, Jobs, Map, Node, Rights, Service, Transaction,
 };
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 
 const ROOMS: [&str; 3] = ["lobby", "garden", "attic"];
-const MESSAGES_PER_ROOM: u64 = 50;
 const MESSAGE_CHARS: usize = 200;
 
-/// By room and guest. An entry ends with the lease of its page.
+/// By room, guest and tab. An entry ends with the lease of its page.
+const TABS: Map<(String, String, String), (), Cbor> = Map::new("tabs").owned();
+/// By room and guest.
 const CURSORS: Map<(String, String), Point, Cbor> = Map::new("cursors").owned();
 /// By room and number.
 const CHAT: Map<(String, Ascending<u64>), Message, Cbor> = Map::new("chat");
 /// By room, score and guest, so that the keys of a room are its leaderboard.
 const RANKING: Map<(String, Descending<u64>, String), (), Cbor> = Map::new("ranking");
+/// Each field of a to-do has its own map, so that a change of one never overwrites another.
+const TODOS: Map<TodoKey, String, Cbor> = Map::new("todos");
+const DONE: Map<TodoKey, bool, Cbor> = Map::new("done");
 /// Guests can push to it, but cannot read it.
-const INBOX: Jobs<Draft, Cbor> = Jobs::new("inbox");
+const INBOX: Service<Draft, Refusal, Cbor> = Service::new(Jobs::new("inbox"));
 /// By room and guest. Only the workers use it.
 const SCORES: Map<(String, String), u64> = Map::new("scores");
 /// The number of the next message of each room. Only the workers use it.
 const NUMBERS: Map<String, u64> = Map::new("numbers");
+
+/// The room, the time of creation, and a random id.
+type TodoKey = (String, Ascending<u64>, String);
+/// Why a message is not published, or `None` if it is.
+type Refusal = Option<String>;
 
 /// In thousandths of the board's width and height.
 #[derive(Serialize, Deserialize)]
@@ -47,9 +56,6 @@ struct Message {
 struct Draft {
     room: String,
     text: String,
-    author: String,
-    /// The web server's signature of `author`. It is needed, since a job does not record who has pushed it.
-    proof: String,
 }
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
@@ -63,8 +69,8 @@ async fn main() -> Result<()> {
     std::thread::spawn(exit_with_parent);
     let secret = std::env::var("ROOMS_SECRET").map_err(|_| "expected ROOMS_SECRET")?;
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
-    let (port_key, lease_time) = (key.clone(), Duration::from_secs(lease_seconds.parse()?));
-    let port = ClientPort::with_check(port, move |it| std::future::ready(rights(&port_key, &it)))
+    let lease_time = Duration::from_secs(lease_seconds.parse()?);
+    let port = ClientPort::with_check(port, move |it| std::future::ready(rights(&key, &it)))
         .configure(|settings| settings.lease_time = lease_time);
     let node = Node::builder(address).seeds(seeds).data_dir(folder).clients(port).start().await?;
     node.ready().await?;
@@ -74,11 +80,14 @@ async fn main() -> Result<()> {
         node.sleep(Duration::from_millis(50)).await;
     }
     // Guests follow prefixes of these maps, which needs an index.
+    while node.retry(TABS.build_index()).await? {}
     while node.retry(CURSORS.build_index()).await? {}
     while node.retry(CHAT.build_index()).await? {}
     while node.retry(RANKING.build_index()).await? {}
+    while node.retry(TODOS.build_index()).await? {}
+    while node.retry(DONE.build_index()).await? {}
     println!("ready");
-    Ok(node.work(&INBOX, |job| publish(&node, &key, job)).await?)
+    Ok(node.answer(&INBOX, |job| publish(&node, job)).await?)
 }
 
 /// Ends this process when its input ends, so that it does not outlast the one that has started it.
@@ -90,36 +99,45 @@ fn exit_with_parent() {
 /// Returns the rights for a token of the form `name:expiry:signature`. The expiry is in milliseconds since 1970.
 fn rights(key: &hmac::Key, token: &str) -> Option<Rights> {
     let [name, expiry, signature] = token.split(':').collect::<Vec<_>>()[..] else { return None };
-    verify(key, &format!("token:{name}:{expiry}"), signature)?;
+    let claim = format!("token:{name}:{expiry}");
+    hmac::verify(key, claim.as_bytes(), &hex::decode(signature).ok()?).ok()?;
+
     let expiry = Duration::from_millis(expiry.parse().ok()?);
     let mut rights = Rights::user(name)
         .valid_for(expiry.checked_sub(UNIX_EPOCH.elapsed().ok()?)?)
         .configure(|limits| limits.call_bytes = 2 << 10)
+        .read(&TABS)
         .read(&CURSORS)
         .read(&CHAT)
         .read(&RANKING)
         // With this key, the messages of a guest keep their order, although each server has a worker.
-        .push(&INBOX.with_ordering_key(name).ok()?, AtMost(10_000));
+        .push(&INBOX.jobs().clone().with_ordering_key(name).ok()?, AtMost(10_000));
     for room in ROOMS {
         rights = rights.write_key(&CURSORS, (room.to_owned(), name.to_owned())).ok()?;
+        rights = rights
+            .write(&TABS.prefix2(room, name).ok()?, AtMost(32))
+            .write(&TODOS.prefix(room).ok()?, AtMost(200))
+            .write(&DONE.prefix(room).ok()?, AtMost(200));
     }
     Some(rights)
 }
 
-/// Checks a hexadecimal signature.
-fn verify(key: &hmac::Key, text: &str, signature: &str) -> Option<()> {
-    hmac::verify(key, text.as_bytes(), &hex::decode(signature).ok()?).ok()
-}
-
 /// Adds a message to the chat, and gives its author a point. That happens once, even if the job runs twice.
-async fn publish(node: &Node, key: &hmac::Key, job: Job<Draft>) -> Result<()> {
-    let Draft { room, text, author, proof } = job.value;
+async fn publish(node: &Node, job: Job<Draft>) -> Result<Refusal> {
+    let Draft { room, text } = job.value;
     let text: String = text.trim().chars().take(MESSAGE_CHARS).collect();
-    let is_genuine = verify(key, &format!("author:{author}"), &proof).is_some();
-    if !is_genuine || !ROOMS.contains(&room.as_str()) || text.is_empty() {
-        // An error would keep the job in the queue.
-        return Ok(());
+
+    // A refusal is a result. After an error, the job would be tried again.
+    let Some(author) = job.pusher.user().map(str::to_owned) else {
+        return Ok(Some("Only guests can write.".into()));
+    };
+    if !ROOMS.contains(&room.as_str()) {
+        return Ok(Some("This room does not exist.".into()));
     }
+    if text.is_empty() {
+        return Ok(Some("The message is empty.".into()));
+    }
+
     let guest = (room.clone(), author.clone());
     let place = |number| (room.clone(), Ascending(number));
     let rank = |score| (room.clone(), Descending(score), author.clone());
@@ -130,12 +148,11 @@ async fn publish(node: &Node, key: &hmac::Key, job: Job<Draft>) -> Result<()> {
         let number = stored.unwrap_or(0);
 
         let mut change = Transaction::new();
-        change.require(INBOX.is_valid(job.receipt));
+        change.require(INBOX.jobs().is_valid(job.receipt));
         change.require(stored.map_or(NUMBERS.lacks(&room), |it| NUMBERS.has(&room, it)));
-        change.add(INBOX.complete(job.receipt));
+        change.add(INBOX.complete(job.receipt, Refusal::None));
         change.add(NUMBERS.set(&room, number + 1));
         change.add(CHAT.set(place(number), Message { author: author.clone(), text: text.clone() }));
-        change.add(CHAT.delete_all(number.checked_sub(MESSAGES_PER_ROOM).map(place)));
         change.add(SCORES.set(&guest, score + 1));
         change.add(RANKING.delete(rank(score)));
         change.add(RANKING.set(rank(score + 1), ()));
@@ -143,7 +160,7 @@ async fn publish(node: &Node, key: &hmac::Key, job: Job<Draft>) -> Result<()> {
             // Another worker has changed this room since the read.
             Err(failed) if failed.position == 1 => {}
             // The job is done, or another worker has it by now.
-            Ok(_) | Err(_) => return Ok(()),
+            Ok(_) | Err(_) => return Ok(None),
         }
     }
 }

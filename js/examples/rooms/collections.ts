@@ -11,6 +11,8 @@ export type Collections = ReturnType<typeof collectionsOf>;
 
 export function collectionsOf(node: Pick<HamokClient, 'createMap' | 'createJobs'>) {
   return {
+    /** By room, guest and tab. */
+    tabs: node.createMap({ mapId: 'tabs', keyCodec: cbor.tuple(string, string, string), valueCodec: cbor.unit }),
     /** By room and guest. A point is in thousandths of the board's width and height. */
     cursors: node.createMap({
       mapId: 'cursors',
@@ -32,10 +34,11 @@ export function collectionsOf(node: Pick<HamokClient, 'createMap' | 'createJobs'
     /** Each field of a to-do has its own map, so that a change of one never overwrites another. */
     todos: node.createMap({ mapId: 'todos', keyCodec: TODO_KEY, valueCodec: string }),
     done: node.createMap({ mapId: 'done', keyCodec: TODO_KEY, valueCodec: bool }),
-    /** A worker moves these messages to the chat. */
+    /** A worker moves these messages to the chat. Its result is the reason of a refusal. */
     inbox: node.createJobs({
       jobsId: 'inbox',
-      codec: cbor.struct({ room: string, text: string, author: string, proof: string }),
+      codec: cbor.struct({ room: string, text: string }),
+      resultCodec: cbor.option(string),
     }),
   };
 }

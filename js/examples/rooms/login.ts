@@ -9,14 +9,12 @@ export interface Login {
   name: string;
   /** Admits the guest to each server, until it expires. */
   token: string;
-  /** Shows the workers who has written a message. Other guests never receive it. */
-  proof: string;
 }
 
 /** The name must not contain a colon. */
 export function login(name: string, seconds: number): Login {
   const claim = `${name}:${Date.now() + seconds * 1000}`;
-  return { name, token: `${claim}:${sign(`token:${claim}`)}`, proof: sign(`author:${name}`) };
+  return { name, token: `${claim}:${sign(`token:${claim}`)}` };
 }
 
 /** Returns the guest of a valid token, and the time until the token expires. */
@@ -25,10 +23,6 @@ export function checkToken(token: string): { name: string; timeLeftInMs: number 
   const timeLeftInMs = Number(expiry) - Date.now();
   const isValid = isSigned(`token:${name}:${expiry}`, signature) && timeLeftInMs > 0;
   return isValid ? { name, timeLeftInMs } : undefined;
-}
-
-export function isAuthor(name: string, proof: string): boolean {
-  return isSigned(`author:${name}`, proof);
 }
 
 function isSigned(text: string, signature: string): boolean {

@@ -21,11 +21,11 @@ const hamok = await startServer({
   clients: { server: site, authorize, leaseTimeInMs: Number(leaseSeconds) * 1000 },
 });
 const collections = collectionsOf(hamok);
-const { cursors, chat, ranking, todos, done, inbox } = collections;
+const { tabs, cursors, chat, ranking, todos, done, inbox } = collections;
 
 await hamok.waitUntilReady();
 // Guests follow prefixes of these maps, which needs an index.
-for (const map of [cursors, chat, ranking, todos, done]) await map.buildIndex();
+for (const map of [tabs, cursors, chat, ranking, todos, done]) await map.buildIndex();
 
 await once(site.listen(Number(port), '127.0.0.1'), 'listening');
 console.log('ready');
@@ -38,6 +38,7 @@ function authorize(token: string): Rights | undefined {
   let rights = Rights.user(guest.name)
     .validFor(guest.timeLeftInMs)
     .limits({ callBytes: 2048 })
+    .read(tabs)
     .read(cursors)
     .read(chat)
     .read(ranking)
@@ -47,6 +48,7 @@ function authorize(token: string): Rights | undefined {
   for (const room of ROOMS) {
     rights = rights
       .writeKey(cursors, [room, guest.name], { owned: true })
+      .write(tabs.prefix(room, guest.name), { atMost: 32, owned: true })
       .write(todos.prefix(room), { atMost: 200 })
       .write(done.prefix(room), { atMost: 200 });
   }

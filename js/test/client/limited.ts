@@ -12,8 +12,17 @@ export function notesOf(node: Hamok | HamokClient) {
   return node.createMap({ mapId: 'notes', keyCodec: KEY, valueCodec: cbor.string });
 }
 
+export function chatOf(node: Hamok | HamokClient) {
+  const keyCodec = cbor.tuple(cbor.string, cbor.ascending(cbor.u32));
+  return node.createMap({ mapId: 'chat', keyCodec, valueCodec: cbor.u32 });
+}
+
+export function greetingsOf(node: Hamok | HamokClient) {
+  return node.createJobs({ jobsId: 'greetings', codec: cbor.string, resultCodec: cbor.string });
+}
+
 /** By default, a lease outlasts the patience of a test. So only a call can remove an owned entry. */
-export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE) {
+export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE, formatVersion = 5) {
   const [address, listen] = await world.addresses();
   const urls = [`ws://${listen}`];
   const access = { isGranted: true, isAvailable: true };
@@ -21,12 +30,14 @@ export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE) {
   function authorize(user: string): Rights {
     if (!access.isAvailable) return Rights.unavailable();
     if (!access.isGranted) return Rights.user(user);
-    return Rights.user(user).read(notes).write(notes.prefix(user), { atMost: 100 });
+    return Rights.user(user).read(notes).write(notes.prefix(user), { atMost: 100 }).read(chat.prefix('hall')).push(greetings, { atMost: 1000, maxAttempts: 1 });
   }
 
   const clients = { listen, authorize, leaseTimeInMs };
-  const { hamok } = await world.local({ address, clients, requestTimeoutInMs: PATIENCE });
+  const { hamok } = await world.local({ address, clients, formatVersion, requestTimeoutInMs: PATIENCE });
   const notes = notesOf(hamok);
+  const chat = chatOf(hamok);
+  const greetings = greetingsOf(hamok);
   await hamok.waitUntilReady();
 
   function open(config: Partial<HamokClientConfig> = {}): HamokClient {
@@ -41,5 +52,5 @@ export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE) {
     return client;
   }
 
-  return { notes, urls, access, open };
+  return { hamok, notes, chat, greetings, urls, access, open };
 }

@@ -47,6 +47,7 @@ const PROGRAMS: Record<string, Program> = {
     );
     await note(map.updateIf('b', 9, 5), map.updateIf('b', 10, 5), map.removeIf('c', 6));
     await note([...map], [...map.keys()], map.size, map.get('a'), map.has('c'), map.getAll(['b']));
+    await note(map.setLatest('b', 9), map.only('b').value, map.only('z').value);
     await note(map.read('b'), map.read('z'), map.readAll(['b', 'z']), map.readSize());
     await note(map.delete('d'), map.delete('d'), map.deleteAll(['a', 'z']), map.removeAll(['b']));
     await note(map.set('o', 1, { owned: true }), map.set('o', 2, { keepExpiry: true }));
@@ -216,6 +217,33 @@ const PROGRAMS: Record<string, Program> = {
     await (await second).release();
     await note(lock.withLock((guard) => guard.held, { value: 'third' }));
     await note(seen);
+  },
+
+  async results(node, note) {
+    const jobs = node.createJobs({ jobsId: 'lengths', codec: cbor.string, resultCodec: cbor.u8 });
+    const removed = await jobs.submit('removed');
+    await note(jobs.resultOf(removed), jobs.remove(removed.split('-')[0]!));
+    await note(jobs.resultOf('1'), jobs.resultOf('x'), jobs.resultOf('7-7'), jobs.ask(1 as never));
+
+    const stop = new AbortController();
+    const seen: unknown[] = [];
+    const worker = jobs.answer(
+      async ({ value, pusher, isAsked, completion, completionWith }) => {
+        seen.push([value.length, pusher.kind, isAsked]);
+        if (value === 'bad') throw new Error('it is bad');
+        if (value === 'silent') await node.transaction({ calls: [completion] });
+        if (value === 'together') await node.transaction({ calls: [completionWith(99)] });
+        return value.length;
+      },
+      { signal: stop.signal },
+    );
+
+    await jobs.push('pushed');
+    const values = ['four', 'bad', 'silent', 'together', 'x'.repeat(256)];
+    const asked = values.map((value) => jobs.ask(value, { maxAttempts: 1 }).catch(({ code }) => code));
+    assert.deepEqual(await Promise.all(asked), [4, 'JobFailed', 'Unanswered', 99, 'JobFailed']);
+    stop.abort();
+    await note(worker, seen);
   },
 
   async jobs(node, note, listen) {

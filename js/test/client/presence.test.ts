@@ -1,8 +1,10 @@
 // `test/react/provider.test.ts` has the events of a real page.
 
 import assert from 'node:assert/strict';
+import { test } from 'node:test';
 import { scenario, until } from '../servers/support.js';
 import { notesOf, startLimited } from './limited.js';
+import { Gateway, bytes, done } from './mock-gateway.js';
 import { becomes } from './support.js';
 
 scenario(
@@ -77,4 +79,23 @@ scenario('a presence recovers from a denial and from a lost lease', [], async (w
   await becomes(() => notes.size, 0);
   access.isAvailable = true;
   await becomes(() => notes.size, 1);
+});
+
+test('a presence waits for no reply, and a slow link delays only its latest entry', async (t) => {
+  const gateway = new Gateway(t);
+  gateway.window = 2;
+  const presence = gateway.client.presence(gateway.client.createMap({ mapId: 'map' }));
+  presence.set('cursor', 0);
+  await gateway.openLease();
+
+  for (let position = 1; position <= 9; position++) {
+    presence.set('cursor', position);
+    await gateway.runTimer(50);
+  }
+  const sent = await gateway.calls();
+  assert.equal(sent.length, 2);
+
+  await gateway.update(...sent.map(({ id }) => done(id, 'Entries', [])));
+  const method = await gateway.answer(['Entries', []]);
+  assert.deepEqual([method.flat(Infinity).at(-1), presence.getSnapshot()], [bytes(9), undefined]);
 });

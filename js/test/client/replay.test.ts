@@ -11,11 +11,14 @@ import { Reader, TEXT } from '../../src/cbor/format.js';
 import type { ClientEvent, ClientOutput } from '../../src/client/machine/io.js';
 import { Machine } from '../../src/client/machine/machine.js';
 import type { Timeout } from '../../src/client/machine/request.js';
+import { encodeFollow, followOfKey, followOfRange } from '../../src/client/protocol/follow.js';
+import { keyOf } from '../../src/client/protocol/keys.js';
 import { type Outcome, done } from '../../src/client/protocol/outcome.js';
 import { read } from '../../src/client/reads.js';
-import { collectionCall } from '../../src/client/requests/call.js';
+import { Arguments, collectionCall } from '../../src/client/requests/call.js';
+import { takeBoundaries } from '../../src/client/requests/ranges.js';
 import { requestOf } from '../../src/client/requests/requests.js';
-import type { TypedRequest } from '../../src/client/requests/typed.js';
+import { type TypedRequest, decodeAnswer } from '../../src/client/requests/typed.js';
 import type { Value } from '../../src/engine/values.js';
 import { nativeProgram, runs } from '../support/native.js';
 
@@ -99,14 +102,10 @@ class Replay {
   }
 
   #request(now: number, id: Value, timeout: Timeout, call: Item): void {
-    const [kind, needsLease, method] = call;
-    const request =
-      kind === 'method'
-        ? ({ method, needsLease, decode: () => {} } as unknown as TypedRequest)
-        : requestOf(collectionCall(call), (time) => time);
+    const request = recordedRequest(call);
 
     const onReply = (outcome: Outcome): void => {
-      if (outcome.type === 'Done') request.decode(...outcome.answer.fields);
+      if (outcome.type === 'Done') decodeAnswer(request, outcome.answer);
       const reason = outcome.type === 'Done' ? '' : outcome.reason.name;
       this.seen.add(`${outcome.type} ${reason}`);
       this.#replies.push(['reply', id, outcome.type, reason]);
@@ -188,6 +187,7 @@ class Replay {
       this.#read<Entry>('map', 'm', 'entries')?.map(entry),
       this.#prefix(0)?.map(entry),
       this.#prefix(1)?.map(entry),
+      [0, 1, 2, 3].map((key) => this.#read<Value>('map', 'm', 'has', any.encode([key >> 1, key & 1]))),
       this.#read<Value>('queue', 'q', 'values')?.map(lengthOf),
       this.#read<Item>('lock', 'lock', 'holders')?.map(([id]) => id),
       this.#read<Item>('leases', 'l', 'entries')?.map(([id]) => id),
@@ -197,7 +197,7 @@ class Replay {
       ]),
       own('j').map(({ index }) => {
         const job = mirror.shownJob(index, certainty);
-        return [index, job && [job.id, job.attempts, Math.max(job.deadline - time, 0)]];
+        return [index, job && [job.id, job.attempts, Math.max(job.deadline - time, 0), job.pusher, job.isAsked]];
       }),
       this.#details(),
     ];
@@ -233,8 +233,8 @@ class Replay {
         this.map.set(`${first}`, lengthOf(values.at(-1)));
       else this.map.delete(`${first}`);
     }
-    const entries = [0, 1].flatMap((first) => this.#prefix(first) ?? []);
-    const map = new Map(entries.map(([key, value]) => [`${key}`, lengthOf(value)]));
+    const items = this.machine.mirror.tables.get('m')?.items.values() ?? [];
+    const map = new Map(Array.from(items, ({ label, value }) => [`${label}`, lengthOf(value)]));
     const queue = this.#read<Value>('queue', 'q', 'values')?.map(lengthOf) ?? [];
     // The end of a follow has no events.
     if (events.some((event) => event.type === 'Unfollowed')) {
@@ -260,6 +260,23 @@ class Replay {
     for (const from = new Reader(frame); from.at + 1 < frame.length;) visit(any.read(from));
     return frame;
   }
+}
+
+/** `engine/examples/native/client_calls.rs` describes its calls in these three forms. */
+function recordedRequest(call: Item): TypedRequest {
+  const decode = (): void => {};
+  if (call[0] === 'method') {
+    const [, needsLease, method] = call;
+    return { method, needsLease, decode } as unknown as TypedRequest;
+  }
+  if (call[0] === 'follow') {
+    const [, isWanted, keys] = call as [string, boolean, Uint8Array | Value[]];
+    const follow = Array.isArray(keys)
+      ? followOfRange('m', takeBoundaries(new Arguments(keys)))
+      : followOfKey('m', keyOf(keys));
+    return { method: ['Follow', encodeFollow(follow), ['Map'], isWanted], decode };
+  }
+  return requestOf(collectionCall(call), (time) => time);
 }
 
 /** Returns the length of a string in CBOR. To decode the long ones in each step is slow. */
@@ -299,6 +316,7 @@ const CASES =
   `a reload, OwnershipLost, close Malformed, close TimedOut, close Unauthorized, close Expired,
   NotExecuted TimedOut, NotExecuted TooLarge, NotExecuted Denied, Unknown TimedOut, Unknown SessionExpired,
   Refused WrongKind, version 1, version 2, wss://c:1, close TokenTooLong, Reconnected, LeaseLost,
+  NotExecuted Replaced, NotExecuted GroupTooOld,
   NotExecuted ClientRefused, NotExecuted UserChanged, Unknown UserChanged`.split(/,\s+/);
 
 test(`the clients of ${RUNS} runs behave as those of Rust, and use the whole protocol`, async (t) => {

@@ -8,7 +8,7 @@ import { login } from '../../examples/rooms/login.js';
 import { type RealTab, startBrowser } from '../browser/devtools.js';
 import { PACKAGE, Program, scenario, until } from '../servers/support.js';
 import { program } from '../support/needs.js';
-import { type Example, HOUR, checkRights, startExample } from './rooms.js';
+import { ATTIC, type Example, HOUR, checkRights, startExample } from './rooms.js';
 import { becomes } from './support.js';
 
 const LEASE_SECONDS = 6;
@@ -22,12 +22,12 @@ const PYTHON = `
 import asyncio, json, sys
 from hamok_client import Client, cbor2, tuple_prefix
 
-async def main(token, proof, *ports):
+async def main(token, *ports):
     async with Client(list(ports), token, timeout=120) as client:
         copies = [await client.follow(name, tuple_prefix(["lobby"], 2)) for name in ("chat", "cursors")]
         while line := await asyncio.to_thread(sys.stdin.readline):
             if line.strip():
-                await client.push_job("inbox", dict(room="lobby", text=line, author="Python", proof=proof))
+                await client.push_job("inbox", dict(room="lobby", text=line))
             values = [[cbor2.loads(it.entries[key]) for key in sorted(it.entries)] for it in copies]
             print(json.dumps(values), flush=True)
 
@@ -64,9 +64,9 @@ scenario(
       await until(`${name} sees its cursor`, async () => name in (await cursorsOn(tab)));
       return tab;
     };
-    const { token, proof } = login('Python', HOUR);
+    const { token } = login('Python', HOUR);
     const env = { PYTHONPATH: join(PACKAGE, '../cli/examples'), PYTHONDONTWRITEBYTECODE: '1' };
-    const args = ['-c', PYTHON, token, proof, ...rooms.ports];
+    const args = ['-c', PYTHON, token, ...rooms.ports];
     const python = new Program(world, program('python3'), args, env);
     const [otter, heron] = [await enter('Otter'), await enter('Heron')];
 
@@ -124,12 +124,12 @@ scenario(
     await otter.run(`location.hash = 'attic'`);
     await becomes(async () => (await seenByPython())[1].length, 1);
     await becomes(() => texts(otter, '#ranking li'), ['Eve: 52']);
-    const kept = Array.from({ length: 50 }, (_, i) => `Eve: ${i + 2}`);
-    await becomes(() => texts(otter, '#chat li, section:not(#plans) [role=alert]'), kept);
-    await until('it shows that these servers have no to-dos', async () =>
-      (await texts(otter, '#plans [role=alert]'))[0]?.includes('NoRight'),
-    );
-    assert.deepEqual((await seenByPython())[0], chat, 'the lobby has no forged message');
+    await becomes(() => texts(otter, '#chat li, [role=alert]'), ATTIC.slice(-50));
+    await otter.run(`older.click(); plans.querySelector('input').value = 'Sweep';
+      plans.querySelector('form').requestSubmit()`);
+    await until('it has the to-do', () => otter.run(`todos.querySelector('[type=text]')?.value === 'Sweep'`));
+    await becomes(() => texts(otter, '#chat li, #older, .unsent, [role=alert]'), ATTIC);
+    assert.deepEqual((await seenByPython())[0], chat, 'the lobby has no refused message');
 
     await rooms.example.kill('SIGINT');
     assert.equal(await rooms.example.ended, 0);

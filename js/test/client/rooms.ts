@@ -9,6 +9,8 @@ import { SECRET, login } from '../../examples/rooms/login.js';
 import { type World, portOf } from '../servers/support.js';
 
 export const HOUR = 3600;
+/** The chat of the attic after {@link checkRights}. */
+export const ATTIC = Array.from({ length: 52 }, (_, i) => `Eve: ${i}`);
 
 export async function startExample(world: World, folder: string, flags: string[]) {
   const [[web, ...others], temporary] = [await world.addresses(), world.folder()];
@@ -41,22 +43,24 @@ export type Example = Awaited<ReturnType<typeof startExample>>;
 
 /** Eve tries what guests must not do, and fills the attic with messages. */
 export async function checkRights({ client }: Example): Promise<void> {
-  const { token, proof } = login('Eve', HOUR);
-  for (const refused of [token.replace('Eve', 'Otter'), login('Eve', -1).token, proof]) {
+  const { token } = login('Eve', HOUR);
+  for (const refused of [token.replace('Eve', 'Otter'), login('Eve', -1).token, 'Eve']) {
     await assert.rejects(client(refused), { code: 'Unauthorized' });
   }
-  const { cursors, chat, ranking, inbox } = collectionsOf(await client(token));
+  const { tabs, cursors, chat, ranking, inbox } = collectionsOf(await client(token));
   for (const write of [
     () => cursors.set(['lobby', 'Otter'], { x: 1, y: 1 }, { owned: true }),
     () => cursors.delete(['lobby', 'Otter']),
     () => cursors.set(['lobby', 'Eve'], { x: 1, y: 1 }), // It would outlast her.
+    () => tabs.set(['lobby', 'Otter', 'tab'], null, { owned: true }),
     () => chat.set(['lobby', 99], { author: 'Otter', text: 'forged' }),
     () => ranking.set(['lobby', 99, 'Eve'], null),
   ]) {
     await assert.rejects(write, { code: 'Denied' });
   }
-  // Her jobs run in order, so the later ones show that a worker has dropped this one.
-  await inbox.push({ room: 'lobby', text: 'forged', author: 'Otter', proof });
-  const push = (i: number) => inbox.push({ room: 'attic', text: `${i}`, author: 'Eve', proof });
-  await Promise.all(Array.from({ length: 52 }, (_, i) => push(i)));
+
+  assert.equal(await inbox.ask({ room: 'cellar', text: 'Hello?' }), 'This room does not exist.');
+  assert.equal(await inbox.ask({ room: 'lobby', text: ' ' }), 'The message is empty.');
+  const refusals = await Promise.all(ATTIC.map((_, i) => inbox.ask({ room: 'attic', text: `${i}` })));
+  assert.deepEqual(refusals.filter(Boolean), []);
 }

@@ -5,8 +5,9 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Page } from 'playwright-core';
+import { collectionsOf } from '../../examples/rooms/collections.js';
 import { login } from '../../examples/rooms/login.js';
-import { type Example, HOUR, checkRights, startExample } from '../client/rooms.js';
+import { ATTIC, type Example, HOUR, checkRights, startExample } from '../client/rooms.js';
 import { becomes } from '../client/support.js';
 import { PACKAGE, PATIENCE, type World, scenario } from '../servers/support.js';
 import { launch } from '../support/chromium.js';
@@ -47,13 +48,8 @@ scenario('two users lose and repeat nothing', ['chromium'], async (world) => {
   await takeScreenshots(scene, 'end');
 
   await checkRights(scene.rooms);
-  await desktop.click('text=attic');
-  await becomes(
-    () => rows(desktop, '#chat li'),
-    Array.from({ length: 50 }, (_, at) => `Eve: ${at + 2}`),
-  );
-  await becomes(() => rows(phone, '#cursors div'), ['Lynx']);
-  assert.deepEqual(await rows(phone, '#chat li'), scene.chat);
+  await openSecondTab(scene);
+  await readLongChat(scene);
   assert.deepEqual(
     scene.problems.filter((text) => !NETWORK_FAILURE.test(text)),
     [],
@@ -138,7 +134,7 @@ async function releaseNewField(scene: Scene): Promise<void> {
     'text: string',
     'text: string, mood: cbor.option(string)',
   );
-  replaceIn(join(folder, 'page/chat.tsx'), 'push({', `push({ mood: 'glad',`);
+  replaceIn(join(folder, 'page/chat.tsx'), 'ask({', `ask({ mood: 'glad',`);
   await restart(scene);
   await desktop.reload();
 
@@ -155,6 +151,45 @@ async function releaseNewField(scene: Scene): Promise<void> {
   );
   const moods = Array.from(stored.values(), ({ mood }) => mood);
   assert.deepEqual(moods.slice(-3), ['glad', null, 'glad']);
+}
+
+async function openSecondTab(scene: Scene): Promise<void> {
+  const watcher = await scene.rooms.client(login('Watcher', HOUR).token);
+  const tabs = await watcher.follow(collectionsOf(watcher).tabs.prefix('lobby', 'Otter'));
+  await becomes(() => tabs.size, 1);
+
+  const tab = await scene.desktop.context().browser()!.newPage();
+  await tab.goto(scene.desktop.url());
+  await becomes(() => tabs.size, 2);
+  await becomes(() => rows(tab, '#guests'), ['2 here']);
+
+  await tab.goto('about:blank');
+  await becomes(() => tabs.size, 1);
+  await bothShow(scene, ['Lynx', 'Otter'], LAST_TODOS);
+}
+
+async function readLongChat(scene: Scene): Promise<void> {
+  const { desktop, phone } = scene;
+  await desktop.click('text=attic');
+  await becomes(() => rows(phone, '#cursors div'), ['Lynx']);
+  assert.deepEqual(await rows(phone, '#chat li'), scene.chat);
+
+  await phone.click('text=attic');
+  for (const page of [desktop, phone]) {
+    await becomes(() => rows(page, '#chat li'), ATTIC.slice(-50));
+    await submit(page, '#talk', ' ');
+    await becomes(() => rows(page, '[role=alert]'), ['The message is empty.']);
+    await page.locator('#older').scrollIntoViewIfNeeded();
+  }
+  await takeScreenshots(scene, 'older');
+
+  // The row that the user reads remains the same element, at the same place.
+  const row = await phone.locator('#chat li').first().elementHandle();
+  const before = await row!.boundingBox();
+  await phone.dispatchEvent('#older', 'click');
+  await becomes(() => rows(phone, '#chat li, #older'), ATTIC);
+  const after = await row!.boundingBox();
+  assert(Math.abs(after!.y - before!.y) < 1, `it has moved from ${before!.y} to ${after!.y}`);
 }
 
 async function start(world: World): Promise<Scene> {

@@ -1,16 +1,18 @@
 //! The calls of the clients in `clients.rs`, and what their views show.
 
 use hamok::{
-    Call, Cbor, Codec, Collection, Emitter, Jobs, Leases, Lock, Map, NodeView, Queue, Record,
-    Request, Schedule, Ticks, end_process, remove_owned_entries,
+    Ascending, Call, Cbor, Codec, Collection, Emitter, Jobs, Leases, Lock, Map, NodeView, Queue, Record,
+    MapRange, Request, Schedule, Ticks, end_process, remove_owned_entries,
 };
 use hamok_js::{Value, list, request_of};
 
 pub(crate) const MAP: Map<(u8, u8), String, Cbor> = Map::new("m");
+/// The same map, for ranges. Its bounds lie behind all stored keys of a prefix.
+const SORTED: Map<(u8, Ascending<u64>), String, Cbor> = Map::new("m");
 pub(crate) const QUEUE: Queue<String, Cbor> = Queue::new("q");
 pub(crate) const EMITTER: Emitter<String, String, Cbor> = Emitter::new("e");
 const LOCK: Lock<String, Cbor> = Lock::new("lock");
-const JOBS: Jobs<String, Cbor> = Jobs::new("j");
+pub(crate) const JOBS: Jobs<String, Cbor> = Jobs::new("j");
 const LEASES: Leases<String, Cbor> = Leases::new("l");
 const RECORD: Record<()> = Record::new("r");
 const SCHEDULE: Schedule<String, Cbor> = Schedule::new("s");
@@ -24,18 +26,32 @@ pub(crate) fn choose(view: &NodeView, draw: &mut dyn FnMut(u64) -> u64) -> Made 
     // Some contents span frames, and some calls are too large.
     let length =
         [40_000, 40_000, 70_000].get(usize::from(small(40))).map_or(first.into(), |it| *it);
-    let mut all = match small(8) {
+    let mut all = match small(11) {
         0 => follows(first, second > 0),
         1 | 2 => holdings(view, second),
+        8 => follows_with_bounds(first, second, small(3) > 0),
+        9 | 10 => latest_values(first),
         group => {
             let (key, value) = (Value::Bytes(vec![0x82, first, second]), text(length));
             let mut calls =
                 if group < 6 { on_map(&key, &value, first) } else { on_others(view, &key, &value) };
-            let call = calls.swap_remove(usize::from(small(calls.len() as u64)));
-            return (call.clone(), request_of(call).expect("it is valid"));
+            return of_engine(calls.swap_remove(usize::from(small(calls.len() as u64))));
         }
     };
     all.swap_remove(usize::from(small(all.len() as u64)))
+}
+
+fn of_engine(call: Value) -> Made {
+    (call.clone(), request_of(call).expect("it is valid"))
+}
+
+/// They use only two keys, so that many are replaced.
+fn latest_values(first: u8) -> Vec<Made> {
+    let key = || Value::Bytes(vec![0x82, first, 0]);
+    vec![
+        of_engine(list!["map", "m", "setLatest", (), key(), text(2)]),
+        of_engine(list!["map", "m", "setLatest", "owned", key(), text(3)]),
+    ]
 }
 
 fn text(length: usize) -> Value {
@@ -106,6 +122,9 @@ fn on_others(view: &NodeView, key: &Value, value: &Value) -> Vec<Value> {
         list!["emitter", "e", "hasSubscribers", "event"],
         list!["jobs", "j", "push", small()],
         list!["jobs", "j", "push", small(), 2_u32, 1_u32, 1_u32, "key"],
+        list!["jobs", "j", "ask", small()],
+        list!["jobs", "j", "answer", "9-1", small()],
+        list!["jobs", "j", "readResult", "1-300", 5_u32],
         list!["jobs", "j", "complete", "9-1"],
         list!["jobs", "j", "remove", "1"],
         list!["jobs", "j", "retryFailed", "1"],
@@ -155,6 +174,27 @@ fn follows(first: u8, is_wanted: bool) -> Vec<Made> {
     ]
 }
 
+/// TypeScript computes their prefixes and bounds by itself.
+fn follows_with_bounds(first: u8, second: u8, is_wanted: bool) -> Vec<Made> {
+    let key = Value::Bytes(vec![0x82, first, second]);
+    let bound = |number: u64, is_included: bool| {
+        list![Value::Bytes(Cbor::encode(&Ascending(number)).expect("it is a number")), is_included]
+    };
+    let range = |start: Value, end: Value| list![Value::Bytes(vec![0x82, first]), start, end];
+
+    vec![
+        follow_range(&MAP.only((first, second)), key, is_wanted),
+        follow_range(&SORTED.prefix_range(first, ..=255), range(().into(), bound(255, true)), is_wanted),
+        follow_range(&SORTED.prefix_range(first, 7..), range(bound(7, true), ().into()), is_wanted),
+        follow_range(&SORTED.prefix_range(first, 7..9), range(bound(7, true), bound(9, false)), is_wanted),
+    ]
+}
+
+fn follow_range<K>(range: &MapRange<K, String, Cbor>, keys: Value, is_wanted: bool) -> Made {
+    let call = if is_wanted { range.follow() } else { range.unfollow() };
+    (list!["follow", is_wanted, keys], call.into_parts().expect("it is valid").0)
+}
+
 fn holdings(view: &NodeView, choice: u8) -> Vec<Made> {
     let lock = |command| list!["Command", "lock", list!["Lock", command]];
     let jobs = |command| list!["Command", "j", list!["Jobs", command]];
@@ -199,12 +239,15 @@ pub(crate) fn describe(view: &NodeView) -> Value {
     let holders = || lock.holders().map(|it| it.expect("it is readable").owner.peer.id);
     let leases = || view.leases(&LEASES).iter().map(|it| it.expect("it is readable").0);
     let claimed = |claim| {
-        jobs.claimed(claim).next().map(|it| list![it.receipt.job(), it.attempt, it.time_left])
+        let job = jobs.claimed(claim).next()?;
+        Some(list![job.receipt.job(), job.attempt, job.time_left, job.pusher, job.is_asked])
     };
+    let has = |key: (u8, u8)| view.map(&MAP).contains_key(key).ok();
     list![
         view.follows(&MAP).then(|| Value::list(view.map(&MAP).iter().map(entry))),
         prefix(0),
         prefix(1),
+        Value::list([(0, 0), (0, 1), (1, 0), (1, 1)].map(has)),
         view.follows(&QUEUE).then(|| Value::list(values())),
         view.follows(&LOCK).then(|| Value::list(holders())),
         view.follows(&LEASES).then(|| Value::list(leases())),

@@ -18,7 +18,7 @@ use hamok::{
 };
 use hamok_js::{Value, list};
 
-use crate::client_calls::{self, EMITTER, MAP, QUEUE};
+use crate::client_calls::{self, EMITTER, JOBS, MAP, QUEUE};
 
 const TICK: Duration = Duration::from_millis(50);
 const ROUNDS_PER_TICK: u32 = 5;
@@ -84,6 +84,9 @@ pub(crate) fn run(seed: u64) {
         let bootstrap = Bootstrap::Discover { peers: peers.clone() };
         let mut config = Config::latest(*id, Incarnation::new(7), bootstrap);
         config.max_entry_bytes = 60_000;
+        if seed % 16 == 6 {
+            config.newest_version = 4;
+        }
         if seed % 2 == 1 {
             (config.sessions.window, config.sessions.lifetime_entries) = (4, 6);
             config.max_pending_requests = 4;
@@ -353,7 +356,7 @@ impl World {
 
         let prefix = MAP.prefix(u8::from(self.draw(4) == 0)).expect("it is a number");
         let rights = Rights::user(token).write(&prefix, AtMost(2)).read(&QUEUE);
-        Some(rights.valid_for(validity))
+        Some(rights.push(&JOBS, AtMost(100)).valid_for(validity))
     }
 }
 

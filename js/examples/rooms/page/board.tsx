@@ -1,8 +1,11 @@
 // Presence: each guest in the room has a cursor. The tabs of a guest share it.
+// On a slow link, a later position replaces one that still waits, so the cursor does not delay the chat.
 
 import { type CSSProperties, type KeyboardEvent, type PointerEvent, memo, useState } from 'react';
 import { useCollections, usePresence, useWatch } from './hamok.js';
 import { Problem, colorOf } from './parts.js';
+
+const TAB = crypto.randomUUID();
 
 export function Board({ room, me }: { room: string; me: string }) {
   const { cursors } = useCollections();
@@ -35,7 +38,7 @@ export function Board({ room, me }: { room: string; me: string }) {
       onPointerMove={onPointer}
       onKeyDown={onKey}
     >
-      <p>{data && `${data.length} here`}</p>
+      <Guests room={room} me={me} />
       <Problem error={error ?? presenceError} />
       <p id="hint">Point, touch or use the arrow keys.</p>
       <div id="cursors">
@@ -45,6 +48,17 @@ export function Board({ room, me }: { room: string; me: string }) {
       </div>
     </section>
   );
+}
+
+/** A guest is present while any of its tabs is. */
+function Guests({ room, me }: { room: string; me: string }) {
+  const { tabs } = useCollections();
+  const presenceError = usePresence(tabs, [room, me, TAB], null);
+  const { data, error = presenceError } = useWatch(tabs.prefix(room));
+  if (error) return <Problem error={error} />;
+
+  const guests = new Set(data?.map(([[, name]]) => name));
+  return <p id="guests">{data && `${guests.size} here`}</p>;
 }
 
 interface CursorProps {

@@ -1,23 +1,32 @@
-// Data that only the server writes. The page pushes a job, and follows its effects.
+// Data that only the server writes. The page asks a worker for each change.
 
 import { memo } from 'react';
-import type { Login } from '../login.js';
-import { useCollections, useWatch } from './hamok.js';
-import { Composer, Missing, colorOf } from './parts.js';
+import { useCollections, useLatest, useWatch } from './hamok.js';
+import { Composer, Missing, Problem, colorOf } from './parts.js';
 
-export function Chat({ room, login }: { room: string; login: Login }) {
+export function Chat({ room, me }: { room: string; me: string }) {
   const { chat, inbox } = useCollections();
-  const { data, error } = useWatch(chat.prefix(room));
-  const send = (text: string) => inbox.push({ room, text, author: login.name, proof: login.proof });
+  const { data, error, hasOlder, isLoadingOlder, olderError, loadOlder } = useLatest(chat.prefix(room), 50);
+
+  async function send(text: string): Promise<void> {
+    const refusal = await inbox.ask({ room, text });
+    if (refusal) throw new Error(refusal);
+  }
 
   const rows = data?.map(([[, number], { author, text }]) => (
-    <Row key={number} name={author} text={text} me={login.name} />
+    <Row key={number} name={author} text={text} me={me} />
   ));
   return (
     <section id="talk">
       <h2>Chat</h2>
       <div id="log" role="log" tabIndex={0} aria-label="Messages">
         {rows ? <ul id="chat">{rows}</ul> : <Missing error={error} />}
+        <Problem error={olderError} />
+        {hasOlder && (
+          <button id="older" aria-disabled={isLoadingOlder} onClick={loadOlder}>
+            Show older messages
+          </button>
+        )}
       </div>
       <Composer label="Write a message" action="Send" send={send} />
     </section>

@@ -1,5 +1,5 @@
 import { createHamokContext } from 'hamok/react';
 import { collectionsOf } from '../collections.js';
 
-export const { HamokProvider, useClient, useCollections, useConnection, usePresence, useWatch } =
+export const { HamokProvider, useClient, useCollections, useConnection, useLatest, usePresence, useWatch } =
   createHamokContext(collectionsOf);

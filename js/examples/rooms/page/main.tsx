@@ -55,7 +55,7 @@ function App() {
       <main>
         <Board room={room} me={login.name} />
         <Ranking room={room} me={login.name} />
-        <Chat room={room} login={login} />
+        <Chat room={room} me={login.name} />
         <Todos room={room} />
       </main>
     </HamokProvider>
