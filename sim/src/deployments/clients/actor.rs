@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use hamok::{JobReceipt, Jobs, Lock, Queue};
+use hamok::{JobReceipt, JobTicket, Jobs, Lock, Queue};
 use hamok_app::{AppNode, LockGuard};
 
 use super::permits::Users;
@@ -40,6 +40,9 @@ pub(super) struct Ledger {
     pub(super) attempts: BTreeMap<Owner, JobAttempt>,
     pub(super) pushed: BTreeSet<(usize, u64)>,
     pub(super) executed: BTreeSet<(usize, u64)>,
+    pub(super) tickets: Vec<JobTicket>,
+    /// The processes that wait for the result of a job.
+    pub(super) asking: BTreeSet<Owner>,
     /// The number of each client's current connection.
     pub(super) connections: BTreeMap<Owner, u64>,
     /// Whether the tasks begin nothing new.
@@ -77,6 +80,7 @@ impl Ledger {
     pub(super) fn forget(&mut self, owner: Owner) {
         self.guards.remove(&owner);
         self.attempts.remove(&owner);
+        self.asking.remove(&owner);
     }
 }
 

@@ -10,6 +10,7 @@ use super::actor::{JobAttempt, Owner, SEAT, WORK};
 use super::changes::{COUNTS, FILES, LINE, PASSES, PROFILE, ROOM_COUNT, ROOMS};
 use super::fleet::Fleet;
 use super::permits::{FORGER, MAIL, NOTES, notes};
+use super::ranges;
 use super::rules::{BOUNDED, CAUSES, EXCLUSIVE, KEEPS, SLOW_LINKS, VIEWS};
 use crate::deployments::pid::Pid;
 use crate::deployments::world::World;
@@ -234,6 +235,7 @@ impl Views<'_> {
             self.same(&PASSES, |view| Vec::from_iter(view.leases(&PASSES).iter()))?;
         }
 
+        ranges::compare(self.client, self.member)?;
         self.compare_passes()?;
         self.compare_rooms()
     }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `links.rs`, `frames.rs` | their connections, with their latency and bandwidth |
 //! | `process.rs`, `steps.rs` | a client, its clock and its tasks |
-//! | `workload.rs`, `changes.rs` | the application, part of which also runs on the members |
+//! | `workload.rs`, `changes.rs`, `ranges.rs`, `cursors.rs`, `services.rs` | the application, part of which also runs on the members |
 //! | `checks.rs` | the rules that hold after every step |
 //! | `permits.rs`, `attempts.rs`, `forger.rs`, `users.rs` | limited clients: the model of their rights, their calls, their altered frames, and their rules |
 //! | `protocol/`, `gateways.rs` | what a client and a gateway may do with a connection, and when |
@@ -18,6 +18,7 @@ mod calm;
 mod changes;
 mod checks;
 mod costs;
+mod cursors;
 mod drills;
 mod faults;
 mod fleet;
@@ -31,8 +32,10 @@ mod parcels;
 mod permits;
 mod process;
 mod protocol;
+mod ranges;
 mod rules;
 mod run;
+mod services;
 mod steps;
 mod users;
 mod workload;

@@ -25,6 +25,11 @@ pub(super) const POPPED: Invariant = Invariant::new(
     "a value stays in its queue, or reaches the one client that has popped it",
 );
 
+pub(super) const ANSWERED: Invariant = Invariant::new(
+    "JR",
+    "a worker sees who has asked, and that process gets the result of its job",
+);
+
 pub(super) const EXCLUSIVE: Invariant =
     Invariant::new("MX", "a process is only certain of the locks, jobs and leases that it has");
 
@@ -72,9 +77,9 @@ pub(super) const SERVED: Invariant =
     Invariant::new("US", "a permitted call within the limits is not denied");
 
 /// The rules of both profiles with clients. All servers have a rule like [`BOUNDED`].
-pub(crate) const RULES_OF_CLIENTS: [Invariant; 12] = [
-    VIEWS, CONTINUES, FRESH, ONCE, POPPED, EXCLUSIVE, KEEPS, CAUSES, PROMPT, DRILLS, SLOW_LINKS,
-    INFORMED,
+pub(crate) const RULES_OF_CLIENTS: [Invariant; 13] = [
+    VIEWS, CONTINUES, FRESH, ONCE, POPPED, ANSWERED, EXCLUSIVE, KEEPS, CAUSES, PROMPT, DRILLS,
+    SLOW_LINKS, INFORMED,
 ];
 
 /// The further rules of the profile `rights`.

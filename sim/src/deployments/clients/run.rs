@@ -213,6 +213,10 @@ impl Fleet {
             return Some(format!("job {job:?} was not executed"));
         }
 
+        if let Some(owner) = book.asking.first() {
+            return Some(format!("{owner:?} has not got the result of its job"));
+        }
+
         let online = self.latest().map(&ONLINE);
         let stale = online.keys().flatten().find(|number| !self.clients[*number].is_running())?;
         Some(format!("the entry of client {stale} has outlasted it"))

@@ -10,6 +10,7 @@ use hamok_server::Input;
 use super::actor::{CALLS, SEAT, WORK};
 use super::changes::COUNTS;
 use super::checks::lease_of;
+use super::cursors::CURSORS;
 use super::fleet::Fleet;
 use super::links::Admission;
 use super::permits::{
@@ -18,6 +19,7 @@ use super::permits::{
 };
 use super::protocol::find;
 use super::rules::{CONFINED, HIDDEN, TYPED};
+use super::services::{ORDERS, SECRET};
 use super::workload::ONLINE;
 use crate::collections::Kind;
 use crate::deployments::pid::Pid;
@@ -55,7 +57,10 @@ impl Fleet {
             Some(admission) => admission.validity,
             None => Duration::from_secs(self.rng.magnitude(2, 20)),
         };
-        let rights = permit.add_to(Rights::user(&user.to_string()).valid_for(validity), &CALLS);
+        let mut rights = permit.add_to(Rights::user(&user.to_string()).valid_for(validity), &CALLS);
+        if user != FORGER {
+            rights = rights.read(ORDERS.jobs()).push(ORDERS.jobs(), MANY);
+        }
 
         if let Some(admission) = &mut link.admission {
             admission.next_permit = Some(permit);
@@ -140,6 +145,13 @@ impl Fleet {
             may_arrive,
             HIDDEN,
             format_args!("client {client} gets a frame after its rights have ended"),
+        );
+
+        let is_private = admission.user == POLITE || find(frame, SECRET.as_bytes()).is_none();
+        world.require(
+            is_private,
+            HIDDEN,
+            format_args!("client {client} gets the result of another user"),
         );
 
         // A call that was accepted under earlier rights still has its result.
@@ -244,6 +256,7 @@ fn permit_polite_tasks(rights: Rights) -> Rights {
         .work(&WORK, MANY)
         .push(&CALLS, MANY)
         .read(&COUNTS)
+        .write(&CURSORS, MANY)
         .push(&WORK.with_max_attempts(1_000), MANY)
         .write(&ONLINE, MANY);
     permit_recorded_calls(rights).configure(|limits| limits.rate = 2_000)

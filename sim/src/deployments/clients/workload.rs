@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use hamok::{Failure, Fence, Map, NotExecuted, Ticks, Unknown};
+use hamok::{Failure, Fence, Map, NotExecuted, Pusher, Ticks, Unknown};
 use hamok_app::{AppNode, Job};
 
 use super::actor::{Actor, Book, CALLS, JobAttempt, Owner, SEAT, Task, WORK};
 use super::attempts::Attempts;
 use super::changes::{self, NEWS};
-use super::parcels;
-use super::permits::POLITE;
+use super::permits::{FORGER, POLITE};
 use super::rules::{EXCLUSIVE, ONCE};
+use super::{cursors, parcels, ranges, services};
 use crate::deployments::calls::Calls;
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::setup::Rng;
@@ -29,6 +29,8 @@ pub(super) fn of_member(node: &AppNode, owner: Owner, book: &Book, rng: &mut Rng
         actor().lock().boxed_local(),
         changes::write(actor()).boxed_local(),
         subscribe.boxed_local(),
+        services::ask(actor(), Pusher::Trusted { user: None }).boxed_local(),
+        services::answer(actor()).boxed_local(),
     ];
     let has_users = !book.borrow().users.permits.is_empty();
     if has_users {
@@ -58,9 +60,17 @@ pub(super) fn of_client(
     let mut actor = || Actor { node: node.clone(), book: Rc::clone(book), rng: rng.fork(), owner };
     let chosen = match user {
         None => drawn,
-        // It may lock, work, push, call in order and observe.
-        Some(POLITE) => 0b100_1111,
-        Some(_) => return vec![Attempts::new(actor(), user).run().boxed_local()],
+        // It may lock, work, push, call in order, observe, move cursors and ask.
+        Some(POLITE) => 0b110_0100_1111,
+        Some(FORGER) => return vec![Attempts::new(actor(), user).run().boxed_local()],
+        Some(_) => {
+            let attempts = Attempts::new(actor(), user).run();
+            return vec![attempts.boxed_local(), services::pry(actor()).boxed_local()];
+        }
+    };
+    let pusher = match user {
+        Some(user) => Pusher::Limited { user: user.to_string() },
+        None => Pusher::Trusted { user: Some(String::new()) },
     };
 
     let all = [
@@ -73,6 +83,10 @@ pub(super) fn of_client(
         changes::observe(actor(), plan).boxed_local(),
         changes::listen(actor()).boxed_local(),
         parcels::exchange(actor(), plan).boxed_local(),
+        cursors::move_cursors(actor(), number, plan).boxed_local(),
+        services::ask(actor(), pusher).boxed_local(),
+        services::answer(actor()).boxed_local(),
+        ranges::follow(actor()).boxed_local(),
     ];
 
     let mut tasks = Vec::new();

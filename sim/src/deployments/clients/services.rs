@@ -1,0 +1,91 @@
+//! Processes ask for the results of jobs, members and clients answer, and other users try to read those results.
+
+use std::time::Duration;
+
+use hamok::{
+    Collection, Failure, JobFailure, JobResult, Jobs, NotExecuted, Pusher, Service, Ticks, Unknown,
+};
+use hamok_app::{AskError, Job};
+
+use super::actor::{Actor, Owner};
+use super::rules::{ANSWERED, HIDDEN};
+
+/// A job has a unique number, and the pusher that its worker must see.
+pub(super) const ORDERS: Service<(u64, Pusher), String> =
+    Service::new(Jobs::new("orders").with_max_attempts(2));
+
+/// Each result and each reason contains it.
+pub(super) const SECRET: &str = "for its pusher";
+
+pub(super) async fn ask(mut actor: Actor, pusher: Pusher) {
+    let is_member = matches!(actor.owner, Owner::Member(_));
+    let shortest_pause = if is_member { 5_000 } else { 300 };
+
+    while actor.pause(shortest_pause, 12_000).await {
+        let number = actor.rng.raw();
+        let ticket = match actor.node.retry(ORDERS.ask((number, pusher.clone()))).await {
+            Ok(ticket) => ticket,
+            Err(
+                Failure::NotExecuted(NotExecuted::GroupTooOld { .. })
+                | Failure::Unknown(Unknown::SessionExpired),
+            ) => continue,
+            Err(failure) => {
+                return actor.require(is_member, ANSWERED, format_args!("it cannot ask: {failure}"));
+            }
+        };
+
+        actor.book.borrow_mut().tickets.push(ticket);
+        actor.book.borrow_mut().asking.insert(actor.owner);
+        let result = actor.node.result_of(&ORDERS, ticket).await;
+        actor.book.borrow_mut().asking.remove(&actor.owner);
+
+        let of_group =
+            [JobFailure::TimedOut, JobFailure::ProcessEnded].map(|failure| failure.to_string());
+        let is_right = match result.clone() {
+            Ok(text) => Ok(text) == result_for(number),
+            Err(AskError::Failed(reason)) => {
+                of_group.contains(&reason) || Err(reason) == result_for(number)
+            }
+            // A member can stop, or be removed.
+            Err(AskError::Read(..)) => is_member,
+            Err(_) => false,
+        };
+        actor.require(is_right, ANSWERED, format_args!("it gets {result:?} for {number}"));
+    }
+}
+
+pub(super) async fn answer(mut actor: Actor) {
+    loop {
+        let execute = async |job: Job<(u64, Pusher)>| {
+            let (number, expected) = &job.value;
+            actor.require(job.pusher == *expected, ANSWERED, format_args!("it gets {job:?}"));
+            actor.node.sleep(Duration::from_millis(1 << (number % 11))).await;
+            result_for(*number)
+        };
+        // The worker of a member ends while that member is outside the group.
+        drop(actor.node.answer(&ORDERS, execute).await);
+        actor.pause(1_000, 2_000).await;
+    }
+}
+
+/// Follows the queue, and reads with the tickets of other users.
+pub(super) async fn pry(mut actor: Actor) {
+    drop(actor.node.retry(ORDERS.jobs().follow()).await);
+    while actor.pause(1_000, 6_000).await {
+        let tickets = actor.book.borrow().tickets.clone();
+        if tickets.is_empty() {
+            continue;
+        }
+
+        let read = ORDERS.read_result(*actor.rng.pick(&tickets), Ticks::new(20));
+        if let Ok(result) = actor.node.call(read).await {
+            actor.require(result == JobResult::Gone, HIDDEN, format_args!("it reads {result:?}"));
+        }
+    }
+}
+
+/// A quarter of the jobs fail in each attempt.
+fn result_for(number: u64) -> Result<String, String> {
+    let text = format!("{number} {SECRET}");
+    if number.is_multiple_of(4) { Err(text) } else { Ok(text) }
+}
