@@ -160,6 +160,7 @@ impl ReplicatedState {
             }
             Command::Create(_) | Command::Prefix(PrefixCommand::BuildIndex) => if_new(Limit),
             Command::RemoteMap(_) => if_new(Reserve),
+            Command::Jobs(JobsCommand::Answer { .. }) => Reserve,
             Command::Queue(QueueCommand::Push(_))
             | Command::Record(
                 RecordCommand::Set(_) | RecordCommand::Insert(_) | RecordCommand::UpdateIf { .. },

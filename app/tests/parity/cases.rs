@@ -248,3 +248,24 @@ fn a_lock_that_was_requested_offline_is_not_executed_after_a_change_of_the_user(
     let failure = group.wait(client.lock(&LOCK, 1)).unwrap_err();
     assert_eq!(failure, Failure::NotExecuted(NotExecuted::UserChanged));
 }
+
+#[test]
+fn the_stream_of_a_range_has_only_its_changes_and_its_own_end() {
+    let mut group = Group::new(HISTORY);
+    let client = group.connect(trusted());
+    let latest = RANKS.prefix_range(0, 2..);
+    let older = RANKS.prefix_range(0, ..2);
+    group.call(&client, latest.follow());
+    let mut streams = [&client, &group.member].map(|node| node.changes_in(&latest).unwrap());
+
+    group.call(&client, older.follow());
+    group.on_member(RANKS.set_all([((0, Ascending(1)), 1), ((0, Ascending(2)), 2)]));
+    group.call(&client, older.unfollow());
+    for stream in &mut streams {
+        let inserted = MapEvent::Insert { key: (0, Ascending(2)), value: 2 };
+        assert_eq!(Vec::from_iter(from_fn(|| stream.try_take())), [Ok(inserted)]);
+    }
+
+    group.call(&client, latest.unfollow());
+    assert_eq!(streams[0].try_take(), Some(Err(Missed::FollowEnded)));
+}

@@ -29,11 +29,10 @@ struct Stamp {
 }
 
 impl Holdings {
-    /// Adds the holdings that differ from those that the client has. Jobs have their origins from version 2 on.
+    /// Adds the holdings that differ from those that the client has.
     pub(super) fn update(
         &mut self,
         lease: Index,
-        has_origins: bool,
         queue: &mut Queue,
         node: &Serving<'_>,
         work: &mut Work,
@@ -51,10 +50,7 @@ impl Holdings {
 
             if before.remove(name).as_ref() != Some(&stamp) {
                 let queued = queue.bytes();
-                queue.reply(&ToClient::Holdings(
-                    name.clone(),
-                    Some(read(found, client, has_origins, work)),
-                ));
+                queue.reply(&ToClient::Holdings(name.clone(), Some(read(found, client, work))));
                 work.bytes += queue.bytes() - queued;
             }
             self.stamps.insert(name.clone(), stamp);
@@ -100,7 +96,7 @@ impl Stamp {
     }
 }
 
-fn read(found: CollectionRef<'_>, client: Identity, has_origins: bool, work: &mut Work) -> Held {
+fn read(found: CollectionRef<'_>, client: Identity, work: &mut Work) -> Held {
     if found.kind() == CollectionKind::Lock {
         // It reads all holders.
         let holders = found.len().min(lock::permits(found).map_or(0, u64::from));
@@ -108,7 +104,7 @@ fn read(found: CollectionRef<'_>, client: Identity, has_origins: bool, work: &mu
         work.bytes += found.bytes() / found.len().max(1) * holders;
         Held::Requests(lock::held_by(found, client))
     } else if found.kind() == CollectionKind::Jobs {
-        Held::Claims(found.shape().cloned(), jobs::held_by(found, client, has_origins))
+        Held::Claims(found.shape().cloned(), jobs::held_by(found, client))
     } else {
         Held::Entries(found.kind())
     }

@@ -281,14 +281,7 @@ impl Gateway {
         self.update_follows(id, connection, node);
         if let Some(lease) = connection.lease {
             let before = self.work.total();
-            let has_origins = connection.link.is_extended();
-            connection.holdings.update(
-                lease,
-                has_origins,
-                &mut connection.queue,
-                node,
-                &mut self.work,
-            );
+            connection.holdings.update(lease, &mut connection.queue, node, &mut self.work);
             self.count_overhead(connection, before);
         }
 

@@ -25,15 +25,11 @@ pub(crate) struct HeldJob {
     pub(crate) origin: Option<Origin>,
 }
 
-pub(crate) fn held_by(
-    jobs: CollectionRef<'_>,
-    owner: Identity,
-    has_origins: bool,
-) -> Vec<HeldClaim> {
+pub(crate) fn held_by(jobs: CollectionRef<'_>, owner: Identity) -> Vec<HeldClaim> {
     let job = |id| {
         let Job { value, attempts, origin, .. } = read::<Job>(jobs, &Key::Job(id))?;
         let deadline = jobs.lifetime(&Key::Job(id).encode())?.deadline()?;
-        Some(HeldJob { id, value, attempts, deadline, origin: origin.filter(|_| has_origins) })
+        Some(HeldJob { id, value, attempts, deadline, origin })
     };
     let held = |entry: &KeyValue| {
         let key = Key::decode(entry.key())?;

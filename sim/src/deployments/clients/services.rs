@@ -30,7 +30,11 @@ pub(super) async fn ask(mut actor: Actor, pusher: Pusher) {
                 | Failure::Unknown(Unknown::SessionExpired),
             ) => continue,
             Err(failure) => {
-                return actor.require(is_member, ANSWERED, format_args!("it cannot ask: {failure}"));
+                return actor.require(
+                    is_member,
+                    ANSWERED,
+                    format_args!("it cannot ask: {failure}"),
+                );
             }
         };
 

@@ -353,7 +353,7 @@ fn number(bytes: &[u8]) -> Option<u64> {
 }
 
 /// The collections that a trusted process or a right can create.
-const NAMES: &str = "notes seen tally vault mail bin tasks gate chat calls online work seat counts rooms line \
+const NAMES: &str = "orders cursors timeline notes seen tally vault mail bin tasks gate chat calls online work seat counts rooms line \
     profile passes news parcels \0clients \0relays";
 
 #[cfg(test)]
