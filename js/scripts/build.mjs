@@ -15,7 +15,7 @@ import { notices } from './notices.mjs';
 import { write, writeCode } from './parts.mjs';
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
-const { splitLocals } = await tsImport('../src/engine/locals.ts', import.meta.url);
+const { splitOperands } = await tsImport('../src/engine/operands.ts', import.meta.url);
 const { HAMOK_WASM, HAMOK_SERVER_WASM } = process.env;
 // An engine that is not optimized is several times as large, and is only used during development.
 const effort = (wasm, highest) => (wasm.length < 5e6 ? highest : 1);
@@ -51,14 +51,14 @@ function pack(name, file, compress) {
   const [wasm, copy, packed] = [
     fs.readFileSync(file),
     `build/${name}.wasm`,
-    `build/${name}.split.packed`,
+    `build/${name}.streams.packed`,
   ];
   if (!fs.existsSync(packed) || !wasm.equals(fs.readFileSync(copy))) {
     fs.mkdirSync('build', { recursive: true });
     fs.rmSync(packed, { force: true });
     // The test that replays simulated runs reads it, too.
     fs.writeFileSync(copy, wasm);
-    fs.writeFileSync(packed, compress(splitLocals(wasm)));
+    fs.writeFileSync(packed, compress(splitOperands(wasm)));
   }
   return fs.readFileSync(packed);
 }
@@ -78,7 +78,9 @@ function compile(profile, ...features) {
   );
   const env = { CARGO_TARGET_DIR: target, CARGO_ENCODED_RUSTFLAGS: flags };
   // Cargo omits link-time optimization if it also builds the `rlib`, which only the example needs.
-  run('cargo', ['rustc', '--lib', '--crate-type=cdylib', ...options, ...features], env);
+  const command = ['rustc', '--lib', '--crate-type=cdylib', ...options, ...features];
+  // By default, the linker pads each index and address to five bytes.
+  run('cargo', [...command, '--', '-Clink-arg=--compress-relocations'], env);
   return path.join(target, `wasm32-unknown-unknown/${profile}/hamok_js.wasm`);
 }
 

@@ -25,31 +25,36 @@ export async function writeClient() {
 }
 
 /**
- * Returns the names that the minifier may shorten, even as properties. Only the client uses them, and no declaration
+ * Returns the properties that the minifier may shorten. Only the client uses them, and no declaration or string
  * contains them. The minifier keeps the names of the platform by itself.
  *
  * @returns {string[]}
  */
 function internalNames() {
-  const isOfClient = (file) => file.startsWith('client');
-  const shared = namesIn('src', (file) => !isOfClient(file));
-  const declared = namesIn('dist/types', () => true);
-  return [...namesIn('src', isOfClient)].filter((name) => !shared.has(name) && !declared.has(name));
+  const ofClient = codeIn('src', (file) => file.startsWith('client'));
+  const ofOthers = codeIn('src', (file) => !/^(client|node|browser|group)/.test(file));
+  const declared = codeIn('dist/types', () => true);
+  const quoted = ofClient.match(/'\w+'/g).join();
+
+  const reserved = new Set([ofOthers, declared, quoted].join().match(/\w+/g));
+  const properties = new Set(ofClient.match(/(?<=\.)[a-z]\w*/g));
+  return [...properties].filter((name) => !reserved.has(name));
 }
 
 /**
- * Returns the names in camel case. The protocol has none of those.
+ * Returns the TypeScript in a folder, without the lines of comments.
  *
  * @param {string} folder
  * @param {(file: string) => boolean} isSelected
- * @returns {Set<string>}
+ * @returns {string}
  */
-function namesIn(folder, isSelected) {
-  let text = '';
+function codeIn(folder, isSelected) {
+  let code = '';
   for (const file of fs.readdirSync(folder, { recursive: true })) {
-    if (file.endsWith('.ts') && isSelected(file)) text += fs.readFileSync(`${folder}/${file}`, 'utf8');
+    if (file.endsWith('.ts') && isSelected(file))
+      code += fs.readFileSync(`${folder}/${file}`, 'utf8');
   }
-  return new Set(text.match(/\b[a-z]+[A-Z]\w*/g));
+  return code.replace(/^ *(\/\/|\/\*|\* ).*/gm, '');
 }
 
 /**

@@ -379,7 +379,10 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   }
 
   /** Like {@link getOrCreateMap}, with {@link createJobs}. */
-  getOrCreateJobs<T, R = unknown>(config: HamokJobsConfig<T, R>, callback?: OnExists): HamokJobs<T, R> {
+  getOrCreateJobs<T, R = unknown>(
+    config: HamokJobsConfig<T, R>,
+    callback?: OnExists,
+  ): HamokJobs<T, R> {
     return this.#registry.getOrCreate(HamokJobs<T, R>, config, 'jobsId', callback);
   }
 

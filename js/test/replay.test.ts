@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { brotliDecompressSync } from 'node:zlib';
 import { Instance } from '../src/engine/instance.js';
-import { joinLocals } from '../src/engine/locals.js';
+import { joinOperands } from '../src/engine/operands.js';
 import { Lzma } from '../src/engine/lzma.js';
 import type { Value } from '../src/engine/values.js';
 import { nativeProgram, runs } from './support/native.js';
@@ -19,8 +19,8 @@ function shippedModules(): WebAssembly.Module[] {
     Buffer.from(/const ENGINE = `([^`]*)`/.exec(`${read(name)}`)![1]!, 'base64');
   const lzma = new Lzma(packedIn('dist/engine.js'));
   lzma.decode(Infinity);
-  const small = joinLocals(lzma.output);
-  const server = joinLocals(brotliDecompressSync(packedIn('dist/server-engine.js')));
+  const small = joinOperands(lzma.output);
+  const server = joinOperands(brotliDecompressSync(packedIn('dist/server-engine.js')));
   assert(read('build/engine.wasm').equals(small) && read('build/server.wasm').equals(server));
   return [new WebAssembly.Module(small), new WebAssembly.Module(server)];
 }

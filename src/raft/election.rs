@@ -17,7 +17,7 @@ use super::roles::{AdminQueue, Candidate, Follower, Leader, PreCandidate};
 use super::state::{Core, Raft, Role};
 use crate::interface::{Event, VoteRefusal};
 use crate::log::{Entry, Payload};
-use crate::types::{EntryId, GroupId, Identity, Index, Peer, SortedSet, Term};
+use crate::types::{EntryId, GroupId, Identity, Index, Peer, SortedSet, Term, small_map};
 use crate::wire::Message;
 
 /// A request for a vote or a pre-vote.
@@ -226,7 +226,7 @@ impl Leader {
         let uncommitted_bytes = core.log.after(core.commit_index).map(Entry::size).sum();
         let others = core.configurations.others();
         let progress =
-            others.iter().map(|&peer| (peer, Progress::new(last, core.clock.elapsed))).collect();
+            small_map(others.iter().map(|&peer| (peer, Progress::new(last, core.clock.elapsed))));
         Self {
             progress,
             seen_proposals: LiteMap::new(),

@@ -40,7 +40,7 @@ use alloc::vec::Vec;
 use super::ownership::{Owners, PendingRound, PostponedEnd};
 use super::roles::Leader;
 use super::state::{Core, Raft, Role};
-use crate::types::{Bytes, Identity, Index, Owner, Peer};
+use crate::types::{Bytes, Identity, Index, Owner, Peer, small_map};
 use crate::wire::Proposal;
 
 /// The leader's side.
@@ -91,7 +91,7 @@ impl Leader {
             round: self.round,
             started: core.clock.now,
             commit: core.commit_index,
-            replies: replies.collect(),
+            replies: small_map(replies),
         });
     }
 

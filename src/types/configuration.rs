@@ -19,6 +19,7 @@ use super::limits::{MAX_MEMBERS, MAX_METADATA_BYTES, OLDEST_VERSION};
 use super::member::{Member, MemberRole, NextRole};
 use super::member_change::{ChangeRefusal, MEMBER_BYTES, MemberChange};
 use super::quorum::reached_by_majority;
+use super::small_map::small_map;
 use super::versions::Versions;
 
 /// The members of a group and their roles.
@@ -38,7 +39,7 @@ impl Configuration {
         let voter = || Member { role: MemberRole::Voter, metadata: Bytes::default() };
         Self {
             versions: Versions { format: OLDEST_VERSION, schema: 0 },
-            members: voters.into_iter().map(|peer| (peer, voter())).collect(),
+            members: small_map(voters.into_iter().map(|peer| (peer, voter()))),
             absent: AbsentPeers::default(),
         }
     }
@@ -236,7 +237,7 @@ impl Configuration {
             };
             Some((peer, Member { role, metadata: member.metadata.clone() }))
         });
-        let members = members.collect();
+        let members = small_map(members);
         Self { members, absent, ..*self }
     }
 
@@ -297,7 +298,7 @@ impl Configuration {
             let metadata = known(peer).unwrap_or_default();
             (peer, Member { role: MemberRole::Voter, metadata })
         };
-        let members = voters.into_iter().map(voter).collect();
+        let members = small_map(voters.into_iter().map(voter));
         Self { members, absent: AbsentPeers::default(), ..*self }
     }
 
@@ -455,7 +456,7 @@ impl<'de> Deserialize<'de> for Configuration {
         }
         let short_metadata =
             members.iter().all(|(_, member)| member.metadata.len_u64() <= MAX_METADATA_BYTES);
-        let members = members.into_iter().collect();
+        let members = small_map(members);
         let configuration = Self { versions, members, absent };
         let is_valid = configuration.old_voters().next().is_some()
             && configuration.validate().is_ok()

@@ -8,7 +8,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use hamok_tokio::hamok::Config;
 use hamok_tokio::{
-    Ascending, AtMost, Cbor, ClientPort, Descending, Job, Jobs, Map, Node, Rights, Service, Transaction,
+    Ascending, AtMost, Cbor, ClientPort, Descending, Job, Jobs, Map, Node, Rights, Service,
+    Transaction,
 };
 use ring::hmac;
 use serde::{Deserialize, Serialize};

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
-use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
 use hamok::{
-    Call, Collection, Condition, ConditionFailed, Export, Failure, Incarnation, Index, LockRequest,
-    MemberChange, Peer, Request, Results, Ticks, Transaction, UncheckedRecord,
+    Call, Collection, Condition, ConditionFailed, EncodeError, Export, Failure, Incarnation, Index,
+    LockRequest, MemberChange, Peer, Reply, Request, Results, Ticks, Transaction, UncheckedRecord,
 };
 use hamok_app::AppNode;
 use serde::ser::{Serialize, SerializeStruct, SerializeTuple, Serializer};
@@ -35,7 +34,7 @@ pub(crate) type Made = Result<Box<dyn AnyCall>, Error>;
 
 impl<R: Into<Value> + 'static> AnyCall for Call<R> {
     fn run(self: Box<Self>, node: AppNode, timeout: Option<Ticks>) -> Running {
-        async move { Ok(run(&node, *self, timeout).await?.into()) }.boxed_local()
+        run(node, untyped(*self, |result| Ok(result.into())), timeout)
     }
 
     fn add_to(self: Box<Self>, transaction: &mut Transaction) -> Part {
@@ -48,11 +47,29 @@ impl<R: Into<Value> + 'static> AnyCall for Call<R> {
     }
 }
 
-async fn run<R>(node: &AppNode, call: Call<R>, timeout: Option<Ticks>) -> Result<R, Failure> {
-    match timeout {
-        Some(timeout) => node.call(call.with_timeout(timeout)).await,
-        None => node.retry(call).await,
-    }
+/// A call without the type of its result, so that the module has only one copy of the future that runs it.
+struct Untyped {
+    request: Request,
+    redeem: Box<dyn FnOnce(Reply) -> Result<Value, Failure>>,
+}
+
+fn untyped<R: 'static>(
+    call: Call<R>,
+    convert: impl FnOnce(R) -> Result<Value, Failure> + 'static,
+) -> Result<Untyped, EncodeError> {
+    let (request, ticket) = call.into_parts()?;
+    Ok(Untyped { request, redeem: Box::new(move |reply| convert(ticket.redeem(reply)?)) })
+}
+
+fn run(node: AppNode, call: Result<Untyped, EncodeError>, timeout: Option<Ticks>) -> Running {
+    Box::pin(async move {
+        let Untyped { request, redeem } = call?;
+        let reply = match timeout {
+            Some(timeout) => node.call_raw(request.with_timeout(timeout)).await,
+            None => node.retry_raw(request).await,
+        };
+        Ok(redeem(reply?)?)
+    })
 }
 
 /// Its result is a list with those of its calls, or the position of the condition that failed.
@@ -61,14 +78,14 @@ struct Committed(Call<Result<Results, ConditionFailed>>, Vec<Part>);
 impl AnyCall for Committed {
     fn run(self: Box<Self>, node: AppNode, timeout: Option<Ticks>) -> Running {
         let Self(call, parts) = *self;
-        Box::pin(async move {
-            Ok(match run(&node, call, timeout).await? {
-                Ok(results) => Value::List(
-                    parts.into_iter().map(|part| part(&results)).collect::<Result<_, _>>()?,
-                ),
-                Err(failed) => failed.position.into(),
-            })
-        })
+        let call = untyped(call, |outcome| match outcome {
+            Ok(results) => {
+                let values = parts.into_iter().map(|part| part(&results));
+                Ok(Value::List(values.collect::<Result<_, _>>()?))
+            }
+            Err(failed) => Ok(failed.position.into()),
+        });
+        run(node, call, timeout)
     }
 
     // The library refuses a transaction within another one.

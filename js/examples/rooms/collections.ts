@@ -12,7 +12,11 @@ export type Collections = ReturnType<typeof collectionsOf>;
 export function collectionsOf(node: Pick<HamokClient, 'createMap' | 'createJobs'>) {
   return {
     /** By room, guest and tab. */
-    tabs: node.createMap({ mapId: 'tabs', keyCodec: cbor.tuple(string, string, string), valueCodec: cbor.unit }),
+    tabs: node.createMap({
+      mapId: 'tabs',
+      keyCodec: cbor.tuple(string, string, string),
+      valueCodec: cbor.unit,
+    }),
     /** By room and guest. A point is in thousandths of the board's width and height. */
     cursors: node.createMap({
       mapId: 'cursors',

@@ -80,7 +80,9 @@ export interface HamokClientEvents {
 
 /** A collection, or a key, a prefix or a range of a map. */
 export type Followable =
-  HamokCollection | MapKey<unknown> | Pick<MapRange<unknown, unknown>, 'size' | 'readSize' | 'readFrom'>;
+  | HamokCollection
+  | MapKey<unknown>
+  | Pick<MapRange<unknown, unknown>, 'size' | 'readSize' | 'readFrom'>;
 
 /** The snapshot of a store: the fields of a record, the holders of a lock, the value of a key, or else all items. */
 export type SnapshotOf<T> = T extends { instance: infer Fields }
@@ -89,7 +91,9 @@ export type SnapshotOf<T> = T extends { instance: infer Fields }
     ? readonly Holder[]
     : T extends Iterable<infer Item>
       ? readonly Item[]
-      : T extends MapKey<infer Value> ? Value | undefined : never;
+      : T extends MapKey<infer Value>
+        ? Value | undefined
+        : never;
 
 /**
  * Uses a group through one of its servers, without being a member. It gets only the data that it follows.
@@ -176,7 +180,9 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
     requireInteger('count', count, 1, Number.MAX_SAFE_INTEGER);
 
     const sourceOf = this.#exactSourceOf as SourceOf;
-    return createLatest(range as MapRange<unknown, unknown>, count, sourceOf) as Store<Latest<K, V>>;
+    return createLatest(range as MapRange<unknown, unknown>, count, sourceOf) as Store<
+      Latest<K, V>
+    >;
   }
 
   /**

@@ -11,7 +11,15 @@ import { StoreUser } from './follows.js';
 import { read } from './reads.js';
 import { type CollectionCall, collectionCall } from './requests/call.js';
 import { requestOf } from './requests/requests.js';
-import { Contents, type Store, type StoreSource, type Watched, isSame, observe, watched } from './store.js';
+import {
+  Contents,
+  type Store,
+  type StoreSource,
+  type Watched,
+  isSame,
+  observe,
+  watched,
+} from './store.js';
 
 /** The snapshot of {@link HamokClient.watchLatest}. It remains `ready` while older entries load. */
 export type Latest<K, V> = Watched<readonly [K, V][]> & {
@@ -168,7 +176,10 @@ class Pages {
   #size(): number {
     if (!this.#loaded) return 0;
 
-    const [, , total] = read(this.#source.connection.machine, callFrom(this.#loaded.range, 0)) as Page;
+    const [, , total] = read(
+      this.#source.connection.machine,
+      callFrom(this.#loaded.range, 0),
+    ) as Page;
     return total;
   }
 
@@ -195,7 +206,10 @@ function callFrom({ id, selection }: AnyRange, rank: number): CollectionCall {
 }
 
 /** Divides a range after a key, in the direction of the range. Without a key, all entries are later ones. */
-function split(range: AnyRange, key: Uint8Array | undefined): { earlier?: AnyRange; later: AnyRange } {
+function split(
+  range: AnyRange,
+  key: Uint8Array | undefined,
+): { earlier?: AnyRange; later: AnyRange } {
   if (!key) return { later: range };
 
   const [prefix, first, last, isReversed] = range.selection;

@@ -125,13 +125,17 @@ function follow(
 
 /** @internal Compares the fields of two snapshots. Each attempt has another error, so their messages decide. */
 export function isSame<T extends object>(next: T, former: T): boolean {
-  const comparable = (field: unknown): unknown => (field instanceof HamokError ? field.message : field);
+  const comparable = (field: unknown): unknown =>
+    field instanceof HamokError ? field.message : field;
   const names = Object.keys(next) as (keyof T)[];
   return names.every((name) => Object.is(comparable(next[name]), comparable(former[name])));
 }
 
 /** @internal */
-export function watched<T>(contents: Contents<T> | undefined, failure: HamokError | undefined): Watched<T> {
+export function watched<T>(
+  contents: Contents<T> | undefined,
+  failure: HamokError | undefined,
+): Watched<T> {
   try {
     if (contents?.version() !== undefined) return { status: 'ready', data: contents.read() as T };
   } catch (error) {

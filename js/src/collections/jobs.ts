@@ -206,7 +206,10 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
    *
    * Jobs run in the context of `AsyncLocalStorage` of this call. It fails if the node is removed from the group.
    */
-  async work(execute: (job: ClaimedJob<T, R>) => unknown, options: WorkOptions = {}): Promise<void> {
+  async work(
+    execute: (job: ClaimedJob<T, R>) => unknown,
+    options: WorkOptions = {},
+  ): Promise<void> {
     this.requireOpen();
     const { concurrency = 1, signal } = optionsOf('options', options, ['concurrency', 'signal']);
     requireFunction('execute', execute);
@@ -283,7 +286,12 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   };
 
   #add(method: string, value: T, options?: JobOptions, known = JOB_OPTIONS): Call<string> {
-    const { delayInMs = 0, priority = 0, maxAttempts, orderingKey } = optionsOf('options', options, known);
+    const {
+      delayInMs = 0,
+      priority = 0,
+      maxAttempts,
+      orderingKey,
+    } = optionsOf('options', options, known);
     const args = [
       this.#value.encode(value),
       this.driver.ticks('delayInMs', delayInMs) || undefined,
@@ -321,7 +329,8 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
       signal,
       condition: this.condition('valid', receipt),
       completion: end('complete'),
-      completionWith: (result) => (isAsked ? end('answer', this.#result.encode(result)) : end('complete')),
+      completionWith: (result) =>
+        isAsked ? end('answer', this.#result.encode(result)) : end('complete'),
       pusher: { kind, user } as Pusher,
       isAsked: isAsked === true,
     };

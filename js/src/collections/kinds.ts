@@ -83,7 +83,8 @@ export function checkConfig(kind: Kind, given: object): string {
   for (const name of options.filter((name) => config[name] != null)) {
     const subject = `${name} of "${id}"`;
     if (FUNCTIONS.includes(name)) requireFunction(subject, config[name]);
-    else if (/^(codec|(key|value|metadata|result)Codec)$/.test(name)) optionalCodec(subject, config[name]);
+    else if (/^(codec|(key|value|metadata|result)Codec)$/.test(name))
+      optionalCodec(subject, config[name]);
   }
   return id;
 }

@@ -30,7 +30,8 @@ export class Results<R> {
   async wait(ticket: string, signal: AbortSignal | undefined): Promise<R> {
     let result: JobResult = ['pending'];
     try {
-      while (result[0] === 'pending') result = await unlessAborted(signal, () => this.#poll(ticket));
+      while (result[0] === 'pending')
+        result = await unlessAborted(signal, () => this.#poll(ticket));
     } catch (error) {
       const { code, message, cause } = error as HamokError;
       if (code === 'InvalidArgument') throw error;
@@ -88,7 +89,10 @@ export class Results<R> {
 }
 
 /** Waits for an action until the signal is aborted. An action that has begun continues. */
-export function unlessAborted<T>(signal: AbortSignal | undefined, action: () => Promise<T>): Promise<T> {
+export function unlessAborted<T>(
+  signal: AbortSignal | undefined,
+  action: () => Promise<T>,
+): Promise<T> {
   return new Promise((resolve, reject) => {
     const aborted = (outcome: Outcome): HamokError =>
       new HamokError('Aborted', 'the wait was aborted', outcome, { cause: signal?.reason });

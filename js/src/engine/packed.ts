@@ -1,4 +1,4 @@
-import { joinLocals } from './locals.js';
+import { joinOperands } from './operands.js';
 
 /** A WebAssembly module that is compiled once, when it is first needed. */
 export interface PackedEngine {
@@ -6,7 +6,7 @@ export interface PackedEngine {
   compileInBackground(): Promise<WebAssembly.Module>;
 }
 
-/** Both functions return what `splitLocals` has made of the module. */
+/** Both functions return what `splitOperands` has made of the module. */
 export function packedEngine(
   unpack: () => Uint8Array,
   unpackInBackground: () => Promise<Uint8Array>,
@@ -15,11 +15,11 @@ export function packedEngine(
   let compiling: Promise<WebAssembly.Module> | undefined;
   const compileLater = async (): Promise<WebAssembly.Module> => {
     const bytes = await unpackInBackground();
-    const module = compiled ?? (await WebAssembly.compile(joinLocals(bytes)));
+    const module = compiled ?? (await WebAssembly.compile(joinOperands(bytes)));
     return (compiled ??= module);
   };
   return {
-    compile: () => (compiled ??= new WebAssembly.Module(joinLocals(unpack()))),
+    compile: () => (compiled ??= new WebAssembly.Module(joinOperands(unpack()))),
     compileInBackground: async () => compiled ?? (compiling ??= compileLater()),
   };
 }

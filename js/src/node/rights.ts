@@ -157,7 +157,10 @@ export class Rights {
   }
 
   /** Permits to push to a queue or a job queue. Jobs get these options, and not those of the client. */
-  push<T, R = unknown>(queue: HamokQueue<T> | HamokJobs<T, R>, options: Quota & JobOptions): Rights {
+  push<T, R = unknown>(
+    queue: HamokQueue<T> | HamokJobs<T, R>,
+    options: Quota & JobOptions,
+  ): Rights {
     const grant = grantOf('push', queue, ['queue', 'jobs']);
     const quota = quotaOf(options, grant.of.kind === 'jobs' ? JOB_OPTIONS : []);
     const { delayInMs = 0, priority, maxAttempts, orderingKey } = options;

@@ -2,7 +2,7 @@
 
 import type { Hamok } from 'hamok';
 import { HamokClient, type HamokClientConfig, cbor } from 'hamok/client';
-import { Rights } from 'hamok/node';
+import { type HamokServer, Rights } from 'hamok/node';
 import WebSocket from 'ws';
 import { PATIENCE, type World } from '../servers/support.js';
 
@@ -30,11 +30,20 @@ export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE, f
   function authorize(user: string): Rights {
     if (!access.isAvailable) return Rights.unavailable();
     if (!access.isGranted) return Rights.user(user);
-    return Rights.user(user).read(notes).write(notes.prefix(user), { atMost: 100 }).read(chat.prefix('hall')).push(greetings, { atMost: 1000, maxAttempts: 1 });
+    return Rights.user(user)
+      .read(notes)
+      .write(notes.prefix(user), { atMost: 100 })
+      .read(chat.prefix('hall'))
+      .push(greetings, { atMost: 1000, maxAttempts: 1 });
   }
 
   const clients = { listen, authorize, leaseTimeInMs };
-  const { hamok } = await world.local({ address, clients, formatVersion, requestTimeoutInMs: PATIENCE });
+  const { hamok } = await world.local({
+    address,
+    clients,
+    formatVersion,
+    requestTimeoutInMs: PATIENCE,
+  });
   const notes = notesOf(hamok);
   const chat = chatOf(hamok);
   const greetings = greetingsOf(hamok);
@@ -52,5 +61,5 @@ export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE, f
     return client;
   }
 
-  return { hamok, notes, chat, greetings, urls, access, open };
+  return { hamok: hamok as HamokServer, notes, chat, greetings, urls, access, open };
 }

@@ -240,7 +240,9 @@ const PROGRAMS: Record<string, Program> = {
 
     await jobs.push('pushed');
     const values = ['four', 'bad', 'silent', 'together', 'x'.repeat(256)];
-    const asked = values.map((value) => jobs.ask(value, { maxAttempts: 1 }).catch(({ code }) => code));
+    const asked = values.map((value) =>
+      jobs.ask(value, { maxAttempts: 1 }).catch(({ code }) => code),
+    );
     assert.deepEqual(await Promise.all(asked), [4, 'JobFailed', 'Unanswered', 99, 'JobFailed']);
     stop.abort();
     await note(worker, seen);

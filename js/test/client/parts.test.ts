@@ -5,8 +5,10 @@ import { type World, scenario, until } from '../servers/support.js';
 import { chatOf, notesOf, startLimited } from './limited.js';
 import { becomes } from './support.js';
 
-const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, at) => from + at);
-const valuesOf = ({ data }: { data?: readonly [unknown, number][] | undefined }) => data?.map(([, value]) => value);
+const numbers = (from: number, to: number) =>
+  Array.from({ length: to - from }, (_, at) => from + at);
+const valuesOf = ({ data }: { data?: readonly [unknown, number][] | undefined }) =>
+  data?.map(([, value]) => value);
 
 /** The hall has 600 messages. `received` lists those that the client has got. */
 async function startChat(world: World, formatVersion?: number) {
@@ -43,7 +45,10 @@ scenario('the latest entries load first, and all older ones on demand', [], asyn
   await chat.delete(['hall', 0]);
   await becomes(() => valuesOf(getSnapshot()), numbers(1, 601));
   assert(getSnapshot().data!.includes(first));
-  assert.deepEqual([received.length, statuses.filter((status) => status !== 'ready')], [601, ['loading']]);
+  assert.deepEqual(
+    [received.length, statuses.filter((status) => status !== 'ready')],
+    [601, ['loading']],
+  );
 
   stopLoading();
   unsubscribe();
@@ -67,7 +72,10 @@ scenario('the latest entries return after their removal, and after a denial', []
   await becomes(() => valuesOf(getSnapshot()), [257, 256]);
 });
 
-for (const [version, loaded] of [[4, 600], [5, 6]]) {
+for (const [version, loaded] of [
+  [4, 600],
+  [5, 6],
+]) {
   scenario(`stores load ${loaded} entries in format version ${version}`, [], async (world) => {
     const { hamok, client, map, hall, received } = await startChat(world, version);
     const range = client.watch(hall.range({ above: 254, max: 257 }));

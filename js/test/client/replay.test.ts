@@ -187,7 +187,9 @@ class Replay {
       this.#read<Entry>('map', 'm', 'entries')?.map(entry),
       this.#prefix(0)?.map(entry),
       this.#prefix(1)?.map(entry),
-      [0, 1, 2, 3].map((key) => this.#read<Value>('map', 'm', 'has', any.encode([key >> 1, key & 1]))),
+      [0, 1, 2, 3].map((key) =>
+        this.#read<Value>('map', 'm', 'has', any.encode([key >> 1, key & 1])),
+      ),
       this.#read<Value>('queue', 'q', 'values')?.map(lengthOf),
       this.#read<Item>('lock', 'lock', 'holders')?.map(([id]) => id),
       this.#read<Item>('leases', 'l', 'entries')?.map(([id]) => id),
@@ -197,7 +199,10 @@ class Replay {
       ]),
       own('j').map(({ index }) => {
         const job = mirror.shownJob(index, certainty);
-        return [index, job && [job.id, job.attempts, Math.max(job.deadline - time, 0), job.pusher, job.isAsked]];
+        return [
+          index,
+          job && [job.id, job.attempts, Math.max(job.deadline - time, 0), job.pusher, job.isAsked],
+        ];
       }),
       this.#details(),
     ];

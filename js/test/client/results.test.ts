@@ -23,22 +23,34 @@ scenario('only its user gets a result, also after a reconnection', [], async (wo
     { concurrency: 16 },
   );
 
-  assert.deepEqual(await asked, texts.map((text) => `${text} limited ada`));
+  assert.deepEqual(
+    await asked,
+    texts.map((text) => `${text} limited ada`),
+  );
   assert.equal(await greetingsOf(open()).resultOf(ticket), 'later limited ada');
   assert.equal(await greetings.resultOf(ticket), 'later limited ada');
   await assert.rejects(greetingsOf(open({ token: 'eve' })).resultOf(ticket), { code: 'JobGone' });
-  await assert.rejects(ada.ask('bad'), { code: 'JobFailed', result: /it is bad/, message: /^ask\(\) on/ });
+  await assert.rejects(ada.ask('bad'), {
+    code: 'JobFailed',
+    result: /it is bad/,
+    message: /^ask\(\) on/,
+  });
 });
 
 scenario('a wait that ends early returns its ticket, and leaves the job', [], async (world) => {
   const { greetings, open } = await startLimited(world);
   const client = open();
   const ada = greetingsOf(client);
-  await assert.rejects(ada.ask('never', { signal: AbortSignal.abort() }), { code: 'Aborted', outcome: 'not-executed' });
+  await assert.rejects(ada.ask('never', { signal: AbortSignal.abort() }), {
+    code: 'Aborted',
+    outcome: 'not-executed',
+  });
 
   const stop = new AbortController();
   const waits = [ada.ask('Aborted', { signal: stop.signal }), ada.ask('Closed')];
-  const errors = Promise.all(waits.map((wait) => wait.then(assert.fail, (error: HamokError) => error)));
+  const errors = Promise.all(
+    waits.map((wait) => wait.then(assert.fail, (error: HamokError) => error)),
+  );
   await client.waitUntilCommitHead();
   stop.abort();
 
@@ -53,18 +65,22 @@ scenario('a wait that ends early returns its ticket, and leaves the job', [], as
   }
 });
 
-scenario('a member gets each result at once, also in a new queue with the same name', [], async (world) => {
-  const { greetings } = await startLimited(world);
+scenario(
+  'a member gets each result at once, also in a new queue with the same name',
+  [],
+  async (world) => {
+    const { greetings } = await startLimited(world);
 
-  for (const text of ['first', 'second']) {
-    const stop = new AbortController();
-    const asked = greetings.ask(text, { maxAttempts: 1, signal: AbortSignal.timeout(9000) });
-    await until('it has the job', () => greetings.counts().ready === 1);
-    const worker = greetings.answer((job) => job.value, { signal: stop.signal });
+    for (const text of ['first', 'second']) {
+      const stop = new AbortController();
+      const asked = greetings.ask(text, { maxAttempts: 1, signal: AbortSignal.timeout(9000) });
+      await until('it has the job', () => greetings.counts().ready === 1);
+      const worker = greetings.answer((job) => job.value, { signal: stop.signal });
 
-    assert.equal(await asked, text);
-    stop.abort();
-    await worker;
-    await greetings.drop();
-  }
-});
+      assert.equal(await asked, text);
+      stop.abort();
+      await worker;
+      await greetings.drop();
+    }
+  },
+);

@@ -127,7 +127,9 @@ scenario(
     await becomes(() => texts(otter, '#chat li, [role=alert]'), ATTIC.slice(-50));
     await otter.run(`older.click(); plans.querySelector('input').value = 'Sweep';
       plans.querySelector('form').requestSubmit()`);
-    await until('it has the to-do', () => otter.run(`todos.querySelector('[type=text]')?.value === 'Sweep'`));
+    await until('it has the to-do', () =>
+      otter.run(`todos.querySelector('[type=text]')?.value === 'Sweep'`),
+    );
     await becomes(() => texts(otter, '#chat li, #older, .unsent, [role=alert]'), ATTIC);
     assert.deepEqual((await seenByPython())[0], chat, 'the lobby has no refused message');
 

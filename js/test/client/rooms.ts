@@ -61,6 +61,8 @@ export async function checkRights({ client }: Example): Promise<void> {
 
   assert.equal(await inbox.ask({ room: 'cellar', text: 'Hello?' }), 'This room does not exist.');
   assert.equal(await inbox.ask({ room: 'lobby', text: ' ' }), 'The message is empty.');
-  const refusals = await Promise.all(ATTIC.map((_, i) => inbox.ask({ room: 'attic', text: `${i}` })));
+  const refusals = await Promise.all(
+    ATTIC.map((_, i) => inbox.ask({ room: 'attic', text: `${i}` })),
+  );
   assert.deepEqual(refusals.filter(Boolean), []);
 }

@@ -1,8 +1,8 @@
 //! The calls of the clients in `clients.rs`, and what their views show.
 
 use hamok::{
-    Ascending, Call, Cbor, Codec, Collection, Emitter, Jobs, Leases, Lock, Map, NodeView, Queue, Record,
-    MapRange, Request, Schedule, Ticks, end_process, remove_owned_entries,
+    Ascending, Call, Cbor, Codec, Collection, Emitter, Jobs, Leases, Lock, Map, MapRange, NodeView,
+    Queue, Record, Request, Schedule, Ticks, end_process, remove_owned_entries,
 };
 use hamok_js::{Value, list, request_of};
 
@@ -184,9 +184,17 @@ fn follows_with_bounds(first: u8, second: u8, is_wanted: bool) -> Vec<Made> {
 
     vec![
         follow_range(&MAP.only((first, second)), key, is_wanted),
-        follow_range(&SORTED.prefix_range(first, ..=255), range(().into(), bound(255, true)), is_wanted),
+        follow_range(
+            &SORTED.prefix_range(first, ..=255),
+            range(().into(), bound(255, true)),
+            is_wanted,
+        ),
         follow_range(&SORTED.prefix_range(first, 7..), range(bound(7, true), ().into()), is_wanted),
-        follow_range(&SORTED.prefix_range(first, 7..9), range(bound(7, true), bound(9, false)), is_wanted),
+        follow_range(
+            &SORTED.prefix_range(first, 7..9),
+            range(bound(7, true), bound(9, false)),
+            is_wanted,
+        ),
     ]
 }
 

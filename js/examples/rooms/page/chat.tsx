@@ -6,7 +6,10 @@ import { Composer, Missing, Problem, colorOf } from './parts.js';
 
 export function Chat({ room, me }: { room: string; me: string }) {
   const { chat, inbox } = useCollections();
-  const { data, error, hasOlder, isLoadingOlder, olderError, loadOlder } = useLatest(chat.prefix(room), 50);
+  const { data, error, hasOlder, isLoadingOlder, olderError, loadOlder } = useLatest(
+    chat.prefix(room),
+    50,
+  );
 
   async function send(text: string): Promise<void> {
     const refusal = await inbox.ask({ room, text });

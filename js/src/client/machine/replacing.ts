@@ -3,7 +3,14 @@
 
 import { asFollow, keysOf } from '../protocol/follow.js';
 import { type Key, asKey } from '../protocol/keys.js';
-import { type Boundary, type Span, WHOLE, contains, spanOfPrefix, spanOfRange } from '../protocol/spans.js';
+import {
+  type Boundary,
+  type Span,
+  WHOLE,
+  contains,
+  spanOfPrefix,
+  spanOfRange,
+} from '../protocol/spans.js';
 import { asList } from '../protocol/wire.js';
 import type { Pending } from './pending.js';
 
@@ -78,7 +85,9 @@ export class Replaceable {
     const calls = this.#calls.get(name);
     if (!calls) return;
 
-    const used = Array.isArray(keys) ? keys : [...calls.keys()].filter((key) => contains(keys, key));
+    const used = Array.isArray(keys)
+      ? keys
+      : [...calls.keys()].filter((key) => contains(keys, key));
     for (const key of used) calls.delete(key);
     if (calls.size === 0) this.#calls.delete(name);
   }

@@ -77,7 +77,8 @@ export class Table {
   follow(follow: Follow): Map<Key, Item> {
     const id = idOf(follow);
     const keys = keysOf(follow);
-    if (!this.follows.has(id)) this.follows.set(id, { ...keys, follow, version: this.#newVersion() });
+    if (!this.follows.has(id))
+      this.follows.set(id, { ...keys, follow, version: this.#newVersion() });
     return this.#select((key) => contains(keys, key));
   }
 

@@ -1,7 +1,15 @@
 // What a client can follow, as in `src/interface/follow.rs`.
 
 import { ALL_KEYS, type Key, asKey, bytesOf } from './keys.js';
-import { type Boundaries, NO_END, type Span, WHOLE, firstAfter, spanOfKey, spanOfRange } from './spans.js';
+import {
+  type Boundaries,
+  NO_END,
+  type Span,
+  WHOLE,
+  firstAfter,
+  spanOfKey,
+  spanOfRange,
+} from './spans.js';
 import { type Wire, asAdded, asList, asOptional, asText } from './wire.js';
 
 /** A collection, some keys of a map, or an event of an emitter. */

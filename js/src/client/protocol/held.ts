@@ -2,7 +2,17 @@
 
 import { isForeignShape } from './shapes.js';
 import type { Index, Ticks } from './wire.js';
-import { asAdded, asBytes, asId, asInteger, asList, asOptional, asText, asVariant, malformed } from './wire.js';
+import {
+  asAdded,
+  asBytes,
+  asId,
+  asInteger,
+  asList,
+  asOptional,
+  asText,
+  asVariant,
+  malformed,
+} from './wire.js';
 
 /** A lock request or a claim. */
 export interface Held {

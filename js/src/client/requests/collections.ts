@@ -7,7 +7,16 @@ import { asFlag, asId, asInteger } from '../protocol/wire.js';
 import * as answers from './answers.js';
 import type { CollectionCall } from './call.js';
 import type { ToTicks, TypedRequest } from './typed.js';
-import { command, entriesOf, forItems, jobOf, leaseOf, query, receiptOf, ticketOf } from './typed.js';
+import {
+  command,
+  entriesOf,
+  forItems,
+  jobOf,
+  leaseOf,
+  query,
+  receiptOf,
+  ticketOf,
+} from './typed.js';
 
 export function queueRequest({ name, method, args }: CollectionCall): TypedRequest {
   switch (method) {
