@@ -103,3 +103,41 @@ impl Change {
         Some(job)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use alloc::boxed::Box;
+
+    use super::*;
+    use crate::commands::{
+        CollectionCommand, JobClaim, JobOptions, JobReceipt, JobsCommand, Operation,
+    };
+    use crate::types::{Bytes, Name};
+
+    #[test]
+    fn the_commands_keep_their_bytes_and_need_version_5() {
+        let value = || Bytes::copy_from(b"v");
+        let options =
+            || Box::new(JobOptions { delay: 1, priority: 2, max_attempts: 3, ordering_key: None });
+        let limited = Box::new(Pusher::Limited { user: "u".into() });
+        let trusted = Box::new(Pusher::Trusted { user: Some("u".into()) });
+        let receipt = JobReceipt { claim: JobClaim(Index::new(9)), job: JobId(7) };
+
+        let all: [(JobsCommand, &[u8]); 3] = [
+            (
+                JobsCommand::PushAs { value: value(), options: options(), pusher: limited },
+                b"\x08\x01v\x01\x02\x03\x00\x02\x01u",
+            ),
+            (
+                JobsCommand::Ask { value: value(), options: options(), pusher: Some(trusted) },
+                b"\x09\x01v\x01\x02\x03\x00\x01\x01\x01\x01u",
+            ),
+            (JobsCommand::Answer { receipt, result: value() }, b"\x0a\x09\x07\x01v"),
+        ];
+        for (command, bytes) in all {
+            assert_eq!(postcard::to_allocvec(&command).expect("it is small"), bytes);
+            let command = CollectionCommand::Jobs(command);
+            assert_eq!(Operation::Collection { name: Name::default(), command }.first_version(), 5);
+        }
+    }
+}
