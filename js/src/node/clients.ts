@@ -33,11 +33,14 @@ export interface ClientStatus {
   denied: number;
 }
 
-interface Connection {
-  readonly socket: ClientSocket;
+interface Peer {
   /** The host and port of the client, for the log. */
   readonly address: string;
   readonly types: TypeChecks;
+}
+
+interface Connection extends Peer {
+  readonly socket: ClientSocket;
   readonly authorize: Accepted['authorize'];
 }
 
@@ -51,8 +54,8 @@ const FORBIDDEN = 'HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\nConnection: cl
 export class ClientPort {
   readonly #listener: ClientListener;
   readonly #open = new Map<number, Connection>();
-  /** The addresses of the latest connections that have ended. The gateway may still have a notice about them. */
-  readonly #ended = new Map<number, string>();
+  /** The latest connections that have ended. The gateway may still check their last calls, or report them. */
+  readonly #ended = new Map<number, Peer>();
   /** The calls of `authorize` whose results the gateway waits for, by their connections. */
   readonly #checks = new Map<number, Promise<unknown>>();
   #lastId = 0;
@@ -105,7 +108,7 @@ export class ClientPort {
         this.#warn((content as string[])[1]!);
         break;
       case 'notice': {
-        const from = connection?.address ?? this.#ended.get(id) ?? 'a closed connection';
+        const from = this.#peer(id)?.address ?? 'a closed connection';
         this.report(new HamokError('Warning', `${content as string}; from ${from}`));
         break;
       }
@@ -113,7 +116,7 @@ export class ClientPort {
   }
 
   accepts(id: number, position: number, isKey: boolean, bytes: Uint8Array): boolean {
-    return this.#open.get(id)?.types.accepts(position, isKey, bytes) ?? false;
+    return this.#peer(id)?.types.accepts(position, isKey, bytes) ?? false;
   }
 
   /** Serves clients while the node runs. The address remains reserved. */
@@ -134,7 +137,7 @@ export class ClientPort {
 
     this.#lastId += 1;
     const id = this.#lastId;
-    const address = addressOf(stream);
+    const peer: Peer = { address: addressOf(stream), types: new TypeChecks() };
     const limit = limitOf(this.driver.ask('anonymousLimit'));
 
     const socket = new ClientSocket(stream, limit, {
@@ -145,9 +148,9 @@ export class ClientPort {
       onProbe: () => this.#pass('probed', id),
       onFailedHandshake: (reason) => this.#pass('failed', id, reason),
       onMessage: (message) => this.#pass('received', id, message),
-      onClosed: () => this.#onClosed(id, address),
+      onClosed: () => this.#onClosed(id, peer),
     });
-    this.#open.set(id, { socket, address, types: new TypeChecks(), authorize });
+    this.#open.set(id, { ...peer, socket, authorize });
 
     // So the limits of the gateway include the handshakes.
     this.#pass('opened', id);
@@ -161,9 +164,13 @@ export class ClientPort {
     return described === undefined ? undefined : requestOf(described);
   }
 
-  #onClosed(id: number, address: string): void {
+  #peer(id: number): Peer | undefined {
+    return this.#open.get(id) ?? this.#ended.get(id);
+  }
+
+  #onClosed(id: number, peer: Peer): void {
     this.#open.delete(id);
-    this.#ended.set(id, address);
+    this.#ended.set(id, peer);
     if (this.#ended.size > MAX_ENDED) this.#ended.delete(this.#ended.keys().next().value!);
 
     this.#pass('closed', id);

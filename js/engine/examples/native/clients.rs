@@ -134,7 +134,8 @@ impl Member {
         node.keep_history(10_000);
         let mut settings = GatewaySettings::default();
         settings.lease_time = Duration::from_secs(3);
-        let gateway = Gateway::new(settings, &config, TICK);
+        let mut gateway = Gateway::new(settings, &config, TICK);
+        gateway.accept(Duration::ZERO, GatewayInput::Advertise(addresses(MEMBERS)));
         let (inputs, isolated_until) = Default::default();
         Self { config, node, gateway, inputs, disk: disk.unwrap_or_default(), isolated_until }
     }
