@@ -88,7 +88,7 @@ class Pages {
   readonly #sourceOf: SourceOf;
   readonly #source: StoreSource<Entries>;
   readonly #user = new StoreUser(true, nothing);
-  #loop: Promise<void> | undefined;
+  #isStarted = false;
   #loaded: Loaded | undefined;
   #wantsOlder = false;
   #error: HamokError | undefined;
@@ -101,8 +101,11 @@ class Pages {
   }
 
   start(): void {
+    if (this.#isStarted) return;
+
+    this.#isStarted = true;
     // The loop only fails once the client is closed.
-    this.#loop ??= this.#keep().catch(nothing);
+    this.#keep().catch(nothing);
   }
 
   end(): void {
