@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::{Either, join_all, select};
 use hamok::clients::{AtMost, Rights};
-use hamok::{Collection, Jobs, Service, Transaction};
+use hamok::{Collection, Denial, Failure, Jobs, NotExecuted, Service, Transaction};
 use hamok_app::{AskError, Job};
 
 use crate::group::Group;
@@ -64,6 +64,15 @@ fn a_client_gets_the_result_of_one_job_whenever_its_connection_ends() {
             "pushed, claimed and completed"
         );
     }
+}
+
+#[test]
+fn a_user_without_the_right_pushes_nothing() {
+    let mut group = Group::new(0);
+    let client = group.connect(Rights::user("bob"));
+
+    let denied = Failure::NotExecuted(NotExecuted::Denied(Denial::NoRight));
+    assert_eq!(group.wait(client.ask(&TEXTS, 3)), Err(AskError::Push(denied)));
 }
 
 #[test]

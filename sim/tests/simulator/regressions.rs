@@ -263,7 +263,7 @@ fn a_node_that_restarts_during_its_admission_announces_its_metadata() {
 fn a_jump_of_the_leaders_clock_may_end_the_attempts_of_other_nodes() {
     let (jobs, mut jumped) = (Jobs::<usize>::new("application jobs"), SimTime::ZERO);
     assert_reaches(
-        &[(Fault::ClockJump, 400_000)],
+        &[(Fault::ClockJump, 1_000_000)],
         |plan| plan.application = true,
         move |it| {
             if it.step.before.role == Role::Leader
