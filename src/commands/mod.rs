@@ -24,6 +24,7 @@ mod remote_operation;
 mod schedule;
 mod size;
 mod span;
+mod ticket;
 mod transaction;
 mod versions;
 
@@ -56,7 +57,7 @@ pub use self::answer::Answer;
 pub use self::change::Change;
 pub use self::jobs::{JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState};
 pub use self::kind::CollectionKind;
-pub use self::origin::{JobTicket, Pusher};
+pub use self::origin::Pusher;
 pub use self::refusal::Refusal;
 pub use self::remote_call::{
     RemoteAction, RemoteCall, RemoteFence, RemoteRefusal, RemoteResult, RemoteRow, RemoteVerdict,
@@ -66,3 +67,4 @@ pub use self::remote_operation::{
 };
 pub use self::schedule::ScheduleFailure;
 pub use self::span::KeySpan;
+pub use self::ticket::JobTicket;

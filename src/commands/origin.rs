@@ -1,11 +1,9 @@
-//! Who has pushed a job, and how the pusher finds its result.
+//! Who has pushed a job.
 
 use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, ChangeKind};
-use super::jobs::{JobId, JobsChange};
 use crate::types::Index;
 
 /// Who has pushed a job. The servers record it, so a client cannot forge it.
@@ -25,15 +23,6 @@ pub enum Pusher {
         /// The name in its rights.
         user: String,
     },
-}
-
-/// Identifies a job whose pusher awaits a result. Unlike a [`JobId`], it is never used again in a queue of this name.
-///
-/// Store it to read the result after a restart. It is no secret.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct JobTicket {
-    pub(crate) job: JobId,
-    pub(crate) asked_at: Index,
 }
 
 /// What a job records about its push.
@@ -60,57 +49,13 @@ impl Pusher {
     }
 }
 
-impl JobTicket {
-    /// Returns the id of the job.
-    #[must_use]
-    pub fn job(self) -> JobId {
-        self.job
-    }
-
-    /// Returns the form that clients in other languages use.
-    #[must_use]
-    pub fn to_bytes(self) -> [u8; 16] {
-        (u128::from(self.job.0) << 64 | u128::from(self.asked_at.get())).to_be_bytes()
-    }
-
-    /// Reads the result of [`to_bytes`](Self::to_bytes). Returns `None` for other bytes.
-    #[must_use]
-    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let (job, index) = bytes.split_first_chunk()?;
-        let asked_at = u64::from_be_bytes(index.try_into().ok()?).try_into().ok()?;
-        Some(Self { job: JobId(u64::from_be_bytes(*job)), asked_at })
-    }
-
-    /// Returns whether a change of its queue may have ended the job. Only for `hamok-app`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn may_end_with(self, change: &Change) -> bool {
-        change.ended_job() == Some(self.job) || matches!(change.kind, ChangeKind::Dropped(_))
-    }
-}
-
-impl Change {
-    /// Returns the job that gets no further attempt after this change.
-    pub(crate) fn ended_job(&self) -> Option<JobId> {
-        let ChangeKind::Jobs(
-            JobsChange::Completed { job }
-            | JobsChange::Failed { job, .. }
-            | JobsChange::Removed { job },
-        ) = self.kind
-        else {
-            return None;
-        };
-        Some(job)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use alloc::boxed::Box;
 
     use super::*;
     use crate::commands::{
-        CollectionCommand, JobClaim, JobOptions, JobReceipt, JobsCommand, Operation,
+        CollectionCommand, JobClaim, JobId, JobOptions, JobReceipt, JobsCommand, Operation,
     };
     use crate::types::{Bytes, Name};
 

@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use futures_util::future::LocalBoxFuture;
 use hamok::{
     Ascending, Call, Collection, Condition, Failure, Map, MemberChange, Node, NodeId, Queue,
-    RequestId, Sequence, Transaction,
+    RequestId, Sequence, Ticks, Transaction,
 };
 use hamok_app::AppNode;
 
@@ -73,6 +73,7 @@ fn map(&Context { dice, ids, view }: &Context<'_>) -> Option<Drawn> {
     one_of!(
         dice,
         map.set(dice.key(), dice.player()),
+        map.set_latest(dice.key(), dice.player()),
         map.set_all(entries()),
         map.insert(dice.key(), dice.player()),
         map.insert_all(entries()),
@@ -132,6 +133,8 @@ fn ranks(&Context { dice, .. }: &Context<'_>) -> Option<Drawn> {
         range.read_around(key, count),
         range.read_rank(key),
         range.read_len(),
+        PARTS.only(dice.key()).follow(),
+        PARTS.only(dice.key()).unfollow(),
     )
 }
 
@@ -242,6 +245,9 @@ fn jobs(&Context { dice, ids, view }: &Context<'_>) -> Option<Drawn> {
         JOBS.try_claim(1, dice.ticks()),
         JOBS.release(dice.recent(&ids.claims)?),
         JOBS.complete(receipt()?),
+        SERVICE.ask(dice.key()),
+        SERVICE.complete(receipt()?, dice.key()),
+        SERVICE.read_result(dice.recent(&ids.tickets)?, Ticks::ZERO),
         JOBS.retry(receipt()?, dice.ticks(), "failed"),
         JOBS.extend(receipt()?, dice.ticks()),
         JOBS.remove(dice.recent(&ids.jobs)?),

@@ -3,8 +3,9 @@
 use std::cell::Cell;
 
 use hamok::{
-    Ascending, Cbor, Emitter, Field, JobClaim, JobId, Jobs, Lease, Leases, Lock, LockRequest, Map,
-    MapPrefix, Queue, Record, RemoteMap, Schedule, SessionId, StoredValue, Ticks,
+    Ascending, Cbor, Emitter, Field, JobClaim, JobId, JobTicket, Jobs, Lease, Leases, Lock,
+    LockRequest, Map, MapPrefix, Queue, Record, RemoteMap, Schedule, Service, SessionId,
+    StoredValue, Ticks,
 };
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +24,9 @@ pub(crate) const NEWS: Emitter<u64, u64> = Emitter::new("news");
 /// Only the program of the member subscribes to it.
 pub(crate) const TOPICS: Emitter<u64, u64> = Emitter::new("topics");
 pub(crate) const JOBS: Jobs<u64> = Jobs::new("jobs");
+pub(crate) const SERVICE: Service<u64, u64> = Service::new(JOBS);
+/// No stream observes it, since those compare whole collections and prefixes.
+pub(crate) const PARTS: Map<u64, u64> = Map::new("parts");
 pub(crate) const LOCK: Lock<u64> = Lock::new("lock").with_permits(2);
 pub(crate) const LEASES: Leases<u64> = Leases::new("leases");
 pub(crate) const SCHEDULE: Schedule<u64> = Schedule::new("schedule");
@@ -50,6 +54,7 @@ pub(crate) struct Ids {
     pub(crate) requests: Vec<LockRequest>,
     pub(crate) claims: Vec<JobClaim>,
     pub(crate) jobs: Vec<JobId>,
+    pub(crate) tickets: Vec<JobTicket>,
     pub(crate) leases: Vec<Lease>,
     pub(crate) sessions: Vec<SessionId>,
     pub(crate) stored: Vec<StoredValue<u64>>,

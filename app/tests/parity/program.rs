@@ -298,6 +298,7 @@ impl Side {
         let is_index = any.is::<Index>()
             || remember(any, &mut self.ids.requests)
             || remember(any, &mut self.ids.claims)
+            || remember(any, &mut self.ids.tickets)
             || remember(any, &mut self.ids.leases)
             || remember(any, &mut self.ids.sessions);
         if is_index { "an index".to_owned() } else { format!("{result:?}") }

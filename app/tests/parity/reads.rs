@@ -87,8 +87,17 @@ pub(crate) fn jobs(view: &Node, ids: &Ids) -> Reads {
     // A client also subtracts the time since its last ping from what is left of an attempt.
     let claimed = |claim| {
         let jobs = jobs.claimed(claim);
-        all(jobs
-            .map(|job| (job.receipt, job.fence, job.attempt, job.value, job.time_left.get() > 99)))
+        all(jobs.map(|job| {
+            (
+                job.receipt,
+                job.fence,
+                job.attempt,
+                job.value,
+                job.pusher,
+                job.is_asked,
+                job.time_left.get() > 99,
+            )
+        }))
     };
     reads![
         jobs.counts(),

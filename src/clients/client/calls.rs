@@ -10,6 +10,7 @@
 
 mod lookups;
 mod openings;
+mod others;
 mod replacing;
 
 use alloc::collections::VecDeque;
@@ -22,7 +23,7 @@ use super::outbox::Outbox;
 use super::pending::Pending;
 use super::request::{Class, Shapes, needs_lease};
 use crate::clients::ids::CallId;
-use crate::clients::limits::{MAX_PENDING_CALLS, ticks};
+use crate::clients::limits::MAX_PENDING_CALLS;
 use crate::commands::{Answer, AnswerData, RESULT_LIMITS_FROM_VERSION};
 use crate::interface::{CommandId, Follow, NotExecuted, Outcome, Request, Unknown};
 use crate::protocol::{Method, Moment, Terms};
@@ -180,6 +181,7 @@ impl Calls {
             deadline,
             has_default_timeout,
             needs_lease,
+            is_marked,
             comparison,
             is_sent: false,
             may_have_run: false,
@@ -448,7 +450,7 @@ impl Calls {
         };
         let sequence = session.next;
         let first = self.numbered.first_key().unwrap_or(sequence);
-        if sequence.get() - first.get() >= terms.window.min(MAX_PENDING_CALLS) {
+        if sequence.get() - first.get() >= self.usable_window(terms.window.min(MAX_PENDING_CALLS)) {
             return Sending::Stops;
         }
         if self.lacks_lease(id, moment) {
@@ -479,49 +481,6 @@ impl Calls {
 
         pending.call.session = Some(CommandId { session: session.id, sequence, answered_below });
         pending.is_sent = true;
-        outbox.call(&pending.call);
-    }
-
-    /// Sends the other calls that no pending command precedes.
-    fn send_others(&mut self, now: Duration, terms: &Terms, moment: &Moment, outbox: &mut Outbox) {
-        let first_command = match self.numbered.first_key() {
-            Some(sequence) => self.numbered.get(&sequence).copied(),
-            None => self.first_unnumbered(),
-        };
-
-        while self.sent_others < MAX_PENDING_CALLS
-            && !outbox.sender.is_full()
-            && let Some(&id) = self.others.first()
-            && first_command.is_none_or(|command| id < command)
-            && !self.awaits_lookups(id)
-        {
-            if self.lacks_lease(id, moment) {
-                self.open(Method::OpenOwnLease, id);
-                return;
-            }
-            self.others.pop_first();
-            match self.pending.get(&id).and_then(|call| call.too_new_for(moment.version)) {
-                Some(reason) => self.finish(id, Outcome::NotExecuted(reason), outbox),
-                None => self.send_other(id, now, terms, outbox),
-            }
-        }
-    }
-
-    fn send_other(&mut self, id: CallId, now: Duration, terms: &Terms, outbox: &mut Outbox) {
-        if let Some(reason) = self.too_large(id, terms.max_read_bytes) {
-            self.finish(id, Outcome::NotExecuted(reason), outbox);
-            return;
-        }
-        // An urgent call stays listed when it ends.
-        let Some(pending) = self.pending.get_mut(&id) else { return };
-
-        // An opening or a lookup has no deadline, and gets the default timeout of the group.
-        if pending.request.is_some() {
-            let time_left = pending.ends_at(self.earliest_default).saturating_sub(now);
-            pending.call.timeout = Some(ticks(time_left, Duration::from_nanos(terms.tick_nanos)));
-        }
-        pending.is_sent = true;
-        self.sent_others += 1;
         outbox.call(&pending.call);
     }
 

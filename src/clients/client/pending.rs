@@ -22,6 +22,8 @@ pub(super) struct Pending {
     pub(super) deadline: Duration,
     pub(super) has_default_timeout: bool,
     pub(super) needs_lease: bool,
+    /// Whether it is a `set_latest`.
+    pub(super) is_marked: bool,
     /// Until the stored forms of the values that it compares are known.
     pub(super) comparison: Option<Box<Comparison>>,
     /// Whether a copy is under way on this connection.
@@ -42,6 +44,7 @@ impl Pending {
             deadline: Duration::MAX,
             has_default_timeout: false,
             needs_lease: false,
+            is_marked: false,
             comparison: None,
             is_sent: false,
             may_have_run: false,

@@ -10,19 +10,21 @@ const CHAT: Queue<u8> = Queue::new("chat");
 const REPLACED: Result<Option<u64>, Failure> = Err(Failure::NotExecuted(NotExecuted::Replaced));
 
 #[test]
-fn only_a_window_of_values_and_the_latest_one_are_sent() {
+fn values_leave_room_for_another_command_and_only_the_latest_one_waits() {
     let mut world = World::new();
     let client = world.guest("ada", Rights::user("ada").write(&CURSORS, AtMost(9)));
     world.call(client, CURSORS.set(0, 0)).unwrap();
 
-    world.held_calls.insert(world.link(client));
+    world.held_updates.insert(world.link(client));
     let moves = Vec::from_iter((1..=100).map(|x| world.request(client, CURSORS.set_latest(0, x))));
-    world.held_calls.clear();
+    world.request(client, CURSORS.set(1, 1));
+    assert_eq!(world.members[0].node.map(&CURSORS).get(1), Ok(Some(1)), "it waits for no reply");
+    world.held_updates.clear();
 
     for (x, pending) in (1..).zip(moves) {
         let expected = match x {
-            ..=16 => Ok(Some(x - 1)),
-            100 => Ok(Some(16)),
+            ..=12 => Ok(Some(x - 1)),
+            100 => Ok(Some(12)),
             _ => REPLACED,
         };
         assert_eq!(world.result(pending), expected);

@@ -19,6 +19,13 @@ use crate::types::{Bytes, Name, SortedMap};
 pub(super) struct Replaceable(SortedMap<(Name, Bytes), CallId>);
 
 impl Calls {
+    /// Marked calls leave a quarter of the window free until another command follows them. A page that closes could
+    /// otherwise not send its last command.
+    pub(super) fn usable_window(&self, window: u64) -> u64 {
+        let last = self.unnumbered.back().and_then(|id| self.pending.get(id));
+        if last.is_some_and(|call| call.is_marked) { window - window / 4 } else { window }
+    }
+
     /// Ends the call that this marked one replaces, if there is one.
     pub(super) fn replace_with(&mut self, call: &Call, outbox: &mut Outbox) {
         let key = key_of_set(call).expect("only the set of one key is marked");
