@@ -58,7 +58,10 @@ fn a_client_that_returns_gets_each_missed_change_of_its_ranges_once() {
         events.len() == 5 && events.iter().all(|it| matches!(it, Event::Changed(_))),
         "{events:?}"
     );
-    let keys = Vec::from_iter(world.view(client).map(&CHAT).keys().flatten().map(|key| key.1.0));
+    let view = world.view(client);
+    let is_stored =
+        |number: &u32| view.map(&CHAT).contains_key((1, Ascending(*number))) == Ok(true);
+    let keys = Vec::from_iter((0..99).filter(is_stored));
     assert_eq!(keys, [10, 15, 25, 39, 50]);
 }
 
