@@ -4,6 +4,20 @@ import fs from 'node:fs';
 import { build, transform } from 'esbuild';
 import { minify } from 'terser';
 
+/** Collections use these on their driver, which is always in the same bundle. So the minifier may shorten them. */
+const HOST_MEMBERS = [
+  'afterWaiting',
+  'awaitsResults',
+  'expectUnfollowed',
+  'isWindingDown',
+  'nextTask',
+  'ownedKeys',
+  'receivers',
+  'requireOpen',
+  'withCompletion',
+  'withdrawsCalls',
+];
+
 /** @returns {Promise<void>} */
 export async function writeClient() {
   const { outputFiles } = await build({
@@ -16,8 +30,10 @@ export async function writeClient() {
     minify: true,
   });
   // Its output compresses 3 % better. Lines are short, since Node.js prints that of an uncaught error.
-  const mangle = { properties: { regex: new RegExp(`^(${internalNames().join('|')})$`) } };
-  const options = { module: true, ecma: 2020, mangle, format: { max_line_len: 1000 } };
+  const names = [...internalNames(), ...HOST_MEMBERS];
+  const mangle = { properties: { regex: new RegExp(`^(${names.join('|')})$`) } };
+  const compress = { passes: 2, sequences: false };
+  const options = { module: true, ecma: 2020, compress, mangle, format: { max_line_len: 1000 } };
   const { code } = await minify(outputFiles[0].text, options);
   const asCommonJs = await transform(code, { format: 'cjs', minify: true, lineLimit: 1000 });
   fs.writeFileSync('dist/client.mjs', code);

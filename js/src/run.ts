@@ -1,4 +1,5 @@
 import type { Host } from './engine/driver.js';
+import type { TaskOptions } from './engine/task.js';
 import type { Value } from './engine/values.js';
 import { HamokError } from './error.js';
 import type { Call } from './transaction.js';
@@ -8,7 +9,7 @@ export function run<R>(
   driver: Host,
   timeout: number | undefined,
   make: () => Call<R>,
-  origin?: number,
+  options?: TaskOptions,
 ): Promise<R> {
   return new Promise((resolve, failed) => {
     // The closures must not keep the request, since very many calls may wait.
@@ -23,7 +24,7 @@ export function run<R>(
     const after = prepare?.();
     // If `begin` throws, nothing else handles its failure.
     after?.catch(() => {});
-    driver.begin('call', [timeout, request], { done, failed, after, origin });
+    driver.begin('call', [timeout, request], { done, failed, after, ...options });
   });
 }
 

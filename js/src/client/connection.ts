@@ -3,6 +3,7 @@
 // Browsers delay the timers of a hidden tab, but not its messages. The gateway sends updates regularly, and each
 // one causes a step. So pings, and everything else that is due, do not depend on the timer.
 
+import { aborted } from '../collections/results.js';
 import { Clock } from '../engine/time.js';
 import type { Value } from '../engine/values.js';
 import type { HamokError } from '../error.js';
@@ -167,7 +168,19 @@ export class Connection {
   }
 
   #attempt(request: TypedRequest, timeout: Timeout): Promise<Outcome> {
-    return new Promise((onReply) => this.#accept({ type: 'Request', request, timeout, onReply }));
+    const { signal } = request;
+    if (signal?.aborted) throw aborted(signal, 'not-executed');
+
+    return new Promise((resolve) => {
+      const onReply = (outcome: Outcome): void => {
+        signal?.removeEventListener('abort', onAbort);
+        resolve(outcome);
+      };
+      const onAbort = (): void => this.#accept({ type: 'Abort', onReply });
+
+      signal?.addEventListener('abort', onAbort);
+      this.#accept({ type: 'Request', request, timeout, onReply });
+    });
   }
 
   #accept(input: ClientInput, now = this.now()): void {
@@ -176,7 +189,11 @@ export class Connection {
   }
 
   #step(): void {
-    if (!this.#isStarted && !this.#isClosed) return;
+    if (!this.#isStarted && !this.#isClosed) {
+      // An aborted or a replaced call ends even before the start.
+      for (const output of this.machine.outbox.take()) this.#carryOut(output);
+      return;
+    }
 
     const now = this.now();
     let nextStep = this.#isClosed ? Infinity : this.machine.advance(now);

@@ -2,6 +2,7 @@
 
 import { utf8 } from '../bytes.js';
 import { nothing } from '../collections/collection.js';
+import { aborted } from '../collections/results.js';
 import type { ExpectedValue, Host, Receiver } from '../engine/driver.js';
 import type { Task } from '../engine/task.js';
 import type { Value } from '../engine/values.js';
@@ -32,6 +33,7 @@ export class ClientDriver implements Host, Recipients {
   /** The server checks the size of a call. */
   readonly maxEntryBytes = Infinity;
   readonly awaitsResults = true;
+  readonly withdrawsCalls = true;
   readonly listener: ClientListener;
   readonly receivers = new Map<string, Receiver>();
   readonly connection: Connection;
@@ -183,6 +185,7 @@ export class ClientDriver implements Host, Recipients {
     if (report.type === 'Refused' && this.#timeout !== undefined) this.#keeper.onRefused();
 
     for (const presence of this.presences) {
+      if (report.type === 'UserChanged') presence.onUserChanged();
       if (report.type === 'LeaseLost') presence.writeAgain();
       if (report.type === 'OwnershipLost' && presence.handlesLossIn(report.name)) return;
     }
@@ -191,9 +194,16 @@ export class ClientDriver implements Host, Recipients {
 
   #beginCall(args: Arguments, task: Task): void {
     const timeout = timeoutOf(args.optional());
-    const start = this.#prepare(collectionCall(args.list()), timeout);
+    const start = this.#prepare(collectionCall(args.list()), timeout, task);
+
+    // Once the call has started, the connection handles its signal.
+    const { signal } = task;
+    const onAbort = (): void => task.failed(aborted(signal, 'not-executed'));
+    if (signal?.aborted) throw aborted(signal, 'not-executed');
+    signal?.addEventListener('abort', onAbort);
 
     const run = (): void => {
+      signal?.removeEventListener('abort', onAbort);
       start().then((result) => task.done(result as Value), task.failed);
     };
     this.afterWaiting(run, task.after, task.failed);
@@ -222,7 +232,7 @@ export class ClientDriver implements Host, Recipients {
   }
 
   /** Throws at once if the call is invalid, even if it has to wait for earlier ones. */
-  #prepare(call: CollectionCall, timeout: Timeout): Start {
+  #prepare(call: CollectionCall, timeout: Timeout, { signal, overtakes }: Task): Start {
     if (call.kind === 'emitter' && SUBSCRIPTION_METHODS.includes(call.method)) {
       return this.#prepareSubscription(call);
     }
@@ -232,7 +242,7 @@ export class ClientDriver implements Host, Recipients {
     const requireSameUser = this.connection.bindToUser();
     return async () => {
       requireSameUser();
-      return await this.connection.call({ ...request, comparisons }, timeout);
+      return await this.connection.call({ ...request, comparisons, signal, overtakes }, timeout);
     };
   }
 

@@ -1,14 +1,19 @@
 // The errors that a client gives to the application.
 
+import { aborted } from '../collections/results.js';
 import { HamokError } from '../error.js';
 import type { Request } from './machine/request.js';
 import { type Goodbye, MAX_TOKEN_BYTES } from './protocol/messages.js';
 import { type Explanation, type Failure, denialOf } from './protocol/outcome.js';
 import { type Variant, type Wire, describe } from './protocol/wire.js';
+import type { TypedRequest } from './requests/typed.js';
 
 export const OTHER_SHAPE = 'its types are of Rust; give it the codec Cbor there';
 
-export function errorOf({ type, reason, explanation }: Failure, request?: Request): HamokError {
+export function errorOf(
+  { type, reason, explanation }: Failure,
+  request?: TypedRequest,
+): HamokError {
   const { collection, advice } = explanation ?? explain(reason, request);
 
   let message = `${OUTCOMES[type]}: ${describe(reason)}`;
@@ -16,6 +21,7 @@ export function errorOf({ type, reason, explanation }: Failure, request?: Reques
   if (advice !== undefined) message += `; ${advice}`;
 
   const outcome = type === 'Unknown' ? 'unknown' : 'not-executed';
+  if (reason.name === 'Aborted') return aborted(request?.signal, outcome);
   return new HamokError(reason.name, message, outcome, { collection });
 }
 

@@ -4,19 +4,24 @@ import { Coder, type HamokCodec } from '../codec.js';
 import { nothing } from '../collections/collection.js';
 import type { HamokMap } from '../collections/map.js';
 import type { Host } from '../engine/driver.js';
+import type { TaskOptions } from '../engine/task.js';
 import type { HamokError } from '../error.js';
 import { callListener } from '../events.js';
 import { run } from '../run.js';
-import { Call } from '../transaction.js';
+import { Call, callOf } from '../transaction.js';
 import { Backoff } from './backoff.js';
 import type { Connection } from './connection.js';
+import { errorOf } from './errors.js';
 import { type Key, keyOf } from './protocol/keys.js';
+import { notExecuted } from './protocol/outcome.js';
 import { spanOfKey } from './protocol/spans.js';
 import { type Store, observe } from './store.js';
 
 /**
  * One owned entry. It is removed when the user leaves the page, and written again when the page returns or has
  * lost its lease. The snapshot is the error of the last write. Without a listener, the client emits that error.
+ *
+ * After a change of the user, the snapshot is `UserChanged`, and nothing is written until `leave` or another key.
  */
 export interface Presence<K, V> extends Store<HamokError | undefined> {
   /** Replaces the entry, also one with another key. Only the latest entry is sent, at most 20 times per second. */
@@ -80,7 +85,7 @@ export class PresenceState {
   /** The entry that the group may have. Its key is that of `#wanted`. */
   #sent: Entry | undefined;
   #isOutdated = false;
-  #pendingWrites = 0;
+  readonly #pendingWrites = new Set<AbortController>();
   /** Whether the page is being unloaded, or is in the back-forward cache. */
   #isAway = false;
 
@@ -110,6 +115,12 @@ export class PresenceState {
   writeAgain(): void {
     this.#isOutdated = true;
     this.#host.connection.stepSoon();
+  }
+
+  /** The new user neither writes nor removes the entry. It ends with the lease of the former user. */
+  onUserChanged(): void {
+    this.#release();
+    if (this.#wanted) this.error = errorOf(notExecuted('UserChanged'));
   }
 
   /** Returns whether `OwnershipLost` would only reach the console, although this presence repairs the loss. */
@@ -147,61 +158,86 @@ export class PresenceState {
   #isDue({ key }: Entry): boolean {
     const { connection, isRunning } = this.#host;
     if (this.#isAway || !isRunning || !connection.isReady) return false;
+    if (this.error?.code === 'UserChanged') return false;
 
     // Another tab with the same key may have owned the entry, and ended.
     const table = connection.machine.mirror.tables.get(this.#map.id);
     const isMissing = table !== undefined && table.covers(spanOfKey(key)) && !table.items.has(key);
-    return this.#isOutdated || (isMissing && this.#pendingWrites === 0);
+    return this.#isOutdated || (isMissing && this.#pendingWrites.size === 0);
   }
 
   async #write(entry: Entry): Promise<void> {
     this.#isOutdated = false;
     this.#sent = entry;
-    this.#pendingWrites += 1;
+    const write = new AbortController();
+    const { signal } = write;
+    this.#pendingWrites.add(write);
 
     try {
-      await this.#call(entry.write);
+      await this.#call(entry.write, { signal });
       this.error = undefined;
     } catch (thrown) {
       const error = thrown as HamokError;
-      if (error.code === 'Replaced') return;
+      if (signal.aborted || error.code === 'Replaced') return;
 
       this.#isOutdated = true;
-      if (this.#sent?.key !== entry.key || error.message === this.error?.message) return;
+      if (error.message === this.error?.message) return;
 
       this.error = error;
       this.#onError(error);
     } finally {
-      this.#pendingWrites -= 1;
+      this.#pendingWrites.delete(write);
       this.#host.connection.stepSoon();
     }
   }
 
   /** It does not wait for a pending write, since an unloading page gets no reply. Calls keep their order. */
   #remove(): void {
+    const removal = this.#release();
+    // It fails if the client has lost its right or is closed. Both end the lease, and with it the entry.
+    if (removal) this.#call(removal).catch(nothing);
+  }
+
+  /** Withdraws the pending writes. Returns the removal of the entry, unless another presence has the same key. */
+  #release(): Call<unknown> | undefined {
+    for (const write of this.#pendingWrites) write.abort();
+
     const sent = this.#sent;
     this.#sent = undefined;
-    if (!sent) return;
+    if (!sent) return undefined;
 
     for (const other of this.#host.presences) {
       if (other.#map === this.#map && other.#sent?.key === sent.key) {
         other.writeAgain();
-        return;
+        return undefined;
       }
     }
+    return sent.removal;
+  }
 
-    // It fails if the client has lost its right or is closed. Both end the lease, and with it the entry.
-    this.#call(sent.removal).catch(nothing);
+  /** The window may have room for only one command. So that command removes the entries of all presences. */
+  #leavePage(): void {
+    const calls: Call<unknown>[] = [];
+    for (const presence of this.#host.presences) {
+      presence.#isAway = true;
+      // A denied removal would fail the whole transaction.
+      if (presence.error) presence.#remove();
+
+      const removal = presence.#release();
+      if (removal) calls.push(removal);
+    }
+
+    if (calls.length > 0) this.#call(callOf({ calls }), { overtakes: true }).catch(nothing);
   }
 
   /** It has no timeout. Otherwise a short outage could lose a removal, while the lease continues. */
-  #call({ request, prepare }: Call<unknown>): Promise<void> {
-    return run(this.#host, undefined, () => new Call(request, nothing, prepare));
+  #call({ request, prepare }: Call<unknown>, options?: TaskOptions): Promise<void> {
+    return run(this.#host, undefined, () => new Call(request, nothing, prepare), options);
   }
 
   readonly #onPageEvent = ({ type }: Event): void => {
     this.#isAway = type === 'pagehide';
-    if (this.#isAway) this.#remove();
+    if (this.#isAway) this.#leavePage();
     else this.writeAgain();
   };
 }

@@ -234,7 +234,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   /** @internal Returns {@link run} for a method with several calls. Closing the node waits for all. */
   protected series(): <R>(make: () => Call<R>) => Promise<R> {
     const origin = this.driver.nextTask;
-    return (make) => run(this.driver, this.timeout, make, origin);
+    return (make) => run(this.driver, this.timeout, make, { origin });
   }
 
   /** @internal Executes one call for each `limit` items, and returns their results. */

@@ -155,10 +155,11 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
    */
   async ask(value: T, options?: JobOptions & ResultOptions): Promise<R> {
     const known = [...JOB_OPTIONS, 'signal'];
-    const push = () => this.#retry(() => this.#add('ask', value, options, known));
-
     const signal = optionalSignal(options?.signal);
-    return this.resultOf(await unlessAborted(signal, push), { signal });
+    const push = () => this.#retry(() => this.#add('ask', value, options, known), signal);
+
+    const ticket = await (this.driver.withdrawsCalls ? push() : unlessAborted(signal, push));
+    return this.resultOf(ticket, { signal });
   }
 
   /** Adds a job whose result the group keeps, and returns a ticket for {@link resultOf}. It is no secret. */
@@ -305,8 +306,8 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   }
 
   /** Repeats a call until its outcome is known. */
-  #retry<Result>(make: () => Call<Result>): Promise<Result> {
-    return run(this.driver, undefined, make);
+  #retry<Result>(make: () => Call<Result>, signal?: AbortSignal): Promise<Result> {
+    return run(this.driver, undefined, make, { signal });
   }
 
   #job(

@@ -35,8 +35,9 @@ export class Results<R> {
     } catch (error) {
       const { code, message, cause } = error as HamokError;
       if (code === 'InvalidArgument') throw error;
-      // The job exists, so it is not safe to ask again.
-      const text = `the job was pushed, but the wait for its result has failed: ${message}`;
+      // The job exists, so it is not safe to ask again. The outcome of the read is irrelevant.
+      const reason = message.replace('not executed: ', '');
+      const text = `the job was pushed, but the wait for its result has failed: ${reason}`;
       throw new HamokError(code, text, 'unknown', { cause, result: ticket });
     }
     return this.#decode(result);
@@ -94,16 +95,18 @@ export function unlessAborted<T>(
   action: () => Promise<T>,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const aborted = (outcome: Outcome): HamokError =>
-      new HamokError('Aborted', 'the wait was aborted', outcome, { cause: signal?.reason });
-    if (signal?.aborted) throw aborted('not-executed');
+    if (signal?.aborted) throw aborted(signal, 'not-executed');
 
-    const onAbort = (): void => reject(aborted('unknown'));
+    const onAbort = (): void => reject(aborted(signal, 'unknown'));
     signal?.addEventListener('abort', onAbort);
     action()
       .finally(() => signal?.removeEventListener('abort', onAbort))
       .then(resolve, reject);
   });
+}
+
+export function aborted(signal: AbortSignal | undefined, outcome: Outcome): HamokError {
+  return new HamokError('Aborted', 'the wait was aborted', outcome, { cause: signal?.reason });
 }
 
 const WAIT = 10_000;

@@ -44,6 +44,8 @@ export interface Adapter {
 export interface Host extends Readonly<Pick<Driver, HostFields | HostMethods>> {
   /** Whether the read of a result waits for the end of its job, as it does in a gateway. */
   readonly awaitsResults?: boolean;
+  /** Whether it ends a call when the signal of its task is aborted. */
+  readonly withdrawsCalls?: boolean;
   /** The data of a client has no owners. Its driver reports the end of its lease instead. */
   ownedKeys?(source: Source): OwnedKeys;
   /** Lets a client read the stored form of a value before it sends a command with these bytes. */

@@ -2,7 +2,7 @@ import type { HamokError } from '../error.js';
 import type { Value } from './values.js';
 
 /** Something that the engine does for a while, such as a call. */
-export interface Task {
+export interface Task extends TaskOptions {
   done(result: Value): void;
   failed(error: HamokError): void;
   progress?(report: Value[]): void;
@@ -10,6 +10,13 @@ export interface Task {
   outlastsStop?: boolean;
   /** A call waits for this promise, and fails with its error. Later calls wait, too. */
   after?: Promise<void> | undefined;
+}
+
+export interface TaskOptions {
   /** If one method makes several calls in turn: the id of its first call. */
   origin?: number | undefined;
+  /** On a client: withdraws the call. */
+  signal?: AbortSignal | undefined;
+  /** On a client: whether the call precedes the commands that wait to be sent. */
+  overtakes?: boolean;
 }

@@ -1,5 +1,5 @@
 import { type ReactElement, createContext, createElement } from 'react';
-import { useContext, useEffect, useMemo, useSyncExternalStore } from 'react';
+import { useContext, useEffect, useMemo, useState, useSyncExternalStore } from 'react';
 import { HamokError } from '../client/index.js';
 import type { Followable, HamokClient, HamokMap, MapRange } from '../client/index.js';
 import type { Latest, SnapshotOf, Watched } from '../client/index.js';
@@ -20,7 +20,7 @@ export interface HamokContext<Collections> {
   readonly useWatch: <T extends Followable>(target: T) => Watched<SnapshotOf<T>>;
   /** Follows the end of a prefix or a range with {@link HamokClient.watchLatest}. */
   readonly useLatest: <K, V>(range: MapRange<K, V>, count: number) => Latest<K, V>;
-  /** Keeps an entry with {@link HamokClient.presence}. Returns the error of the last write. */
+  /** Keeps an entry with {@link HamokClient.presence}. Returns the error of its encoding or of the last write. */
   readonly usePresence: <K, V>(map: HamokMap<K, V>, key: K, value: V) => HamokError | undefined;
 }
 
@@ -63,7 +63,7 @@ export function createHamokContext<Collections>(
     useConnection: () => useConnection(useNearest()),
     useWatch: (target) => useWatch(useNearest().client, target),
     useLatest: (range, count) => useLatest(useNearest().client, range, count),
-    usePresence: (map, key, value) => usePresence(useNearest().client, map, key, value),
+    usePresence: (map, key, value) => usePresence(useNearest(), map, key, value),
   };
 }
 
@@ -94,18 +94,36 @@ function useStable<T>(client: HamokClient, target: T): T {
 }
 
 function usePresence<K, V>(
-  client: HamokClient,
+  provided: Provided<unknown>,
   map: HamokMap<K, V>,
   key: K,
   value: V,
 ): HamokError | undefined {
+  const { client, subscribe } = provided;
   const presence = useMemo(() => client.presence(map), [client, map]);
+  const [invalid, setInvalid] = useState<HamokError>();
 
-  useEffect(() => presence.leave, [presence]);
+  // A change of the user stops a presence. If the page has made that change, its entry is that of the new user.
+  const logins = useSyncExternalStore(
+    subscribe,
+    () => provided.logins,
+    () => 0,
+  );
+  useEffect(() => presence.leave, [presence, logins]);
+
   useEffect(() => {
-    if (!map.closed) presence.set(key, value);
-  }, [presence, map, key, value]);
-  return useSyncExternalStore(presence.subscribe, presence.getSnapshot, () => undefined);
+    let error: HamokError | undefined;
+    try {
+      if (!map.closed) presence.set(key, value);
+    } catch (thrown) {
+      error = thrown as HamokError;
+    }
+    // An inline key runs this effect after each render, so storing each error would never end.
+    if (error?.code !== invalid?.code) setInvalid(error);
+  }, [presence, logins, map, key, value, invalid]);
+
+  const failure = useSyncExternalStore(presence.subscribe, presence.getSnapshot, () => undefined);
+  return invalid ?? failure;
 }
 
 const LOADING: Watched<never> = { status: 'loading' };

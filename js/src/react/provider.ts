@@ -47,8 +47,11 @@ export class Provided<Collections> {
   readonly client: HamokClient;
   readonly collections: Collections;
   connection = CONNECTING;
+  /** How often the page has changed the user by passing another string as its token. */
+  logins = 0;
   readonly #listeners = new Set<() => void>();
   #token: HamokClientConfig['token'];
+  #isTokenNew = false;
   #retainers = 0;
 
   constructor(config: HamokClientConfig, collectionsOf: (client: HamokClient) => Collections) {
@@ -56,7 +59,13 @@ export class Provided<Collections> {
     this.client = new HamokClient({ ...config, token: () => this.#nextToken(), autoStart: false });
     this.collections = collectionsOf(this.client);
 
-    this.client.on('connected', () => this.#setConnection({ status: 'connected' }));
+    this.client.on('connected', () => {
+      this.#isTokenNew = false;
+      this.#setConnection({ status: 'connected' });
+    });
+    this.client.on('user-changed', () => {
+      if (this.#isTokenNew) this.logins += 1;
+    });
     this.client.on('refused', (error) => this.#setConnection({ status: 'refused', error }));
     this.client.on('disconnected', (error) => {
       if (this.connection.status !== 'refused')
@@ -86,6 +95,7 @@ export class Provided<Collections> {
   setToken(token: HamokClientConfig['token']): void {
     const isOtherString = typeof token === 'string' && token !== this.#token;
     this.#token = requireToken(token);
+    this.#isTokenNew ||= isOtherString;
     if (isOtherString) this.client.reconnect();
   }
 

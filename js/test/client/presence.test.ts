@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { scenario, until } from '../servers/support.js';
 import { notesOf, startLimited } from './limited.js';
 import { Gateway, bytes, done } from './mock-gateway.js';
@@ -98,4 +99,67 @@ test('a presence waits for no reply, and a slow link delays only its latest entr
   await gateway.update(...sent.map(({ id }) => done(id, 'Entries', [])));
   const method = await gateway.answer(['Entries', []]);
   assert.deepEqual([method.flat(Infinity).at(-1), presence.getSnapshot()], [bytes(9), undefined]);
+});
+
+test('a busy page that leaves sends all removals, and then the values that fit', async (t) => {
+  const page = new EventTarget();
+  globalThis.addEventListener = page.addEventListener.bind(page);
+  t.after(() => Reflect.deleteProperty(globalThis, 'addEventListener'));
+
+  const gateway = new Gateway(t);
+  const map = gateway.client.createMap({ mapId: 'map' });
+  const keys = [0, 1, 2, 3, 4];
+  const presences = keys.map(() => gateway.client.presence(map));
+  const sentParts = async () =>
+    (await gateway.calls()).map(({ method }) =>
+      method.flat(Infinity).filter((part) => part instanceof Uint8Array),
+    );
+
+  void map.setLatest('first', 0, { owned: true });
+  await gateway.openLease();
+  for (let position = 0; position < 5; position++) {
+    for (const key of keys) presences[key]!.set(key, position);
+    await gateway.runTimer(50);
+  }
+  for (const key of keys) void map.setLatest(10 + key, 'draft');
+  assert.equal((await gateway.calls()).length, 12);
+
+  page.dispatchEvent(new Event('pagehide'));
+  const drafts = [10, 11, 12].map((key) => [bytes(key), bytes('draft')]);
+  assert.deepEqual(await sentParts(), [keys.map((key) => bytes(key)), ...drafts]);
+});
+
+test('marked sets use the whole window if the last command has ended', async (t) => {
+  const gateway = new Gateway(t);
+  const map = gateway.client.createMap({ mapId: 'map' });
+  const hasty = gateway.client.createMap({ mapId: 'hasty', requestTimeoutInMs: 10 });
+  for (let key = 0; key < 20; key++) void map.setLatest(key, 0, { owned: true });
+  const last = assert.rejects(hasty.setLatest(0, 0), { code: 'TimedOut' });
+  await gateway.openLease();
+  assert.equal((await gateway.calls()).length, 12);
+
+  await gateway.runTimer(10);
+  await last;
+  assert.equal((await gateway.calls()).length, 4);
+});
+
+scenario('a presence does not write its key as another user', [], async (world) => {
+  const { notes, open } = await startLimited(world);
+  await notes.buildIndex();
+  let user = 'ada';
+  const client = open({ token: () => user });
+  const presence = client.presence(notesOf(client));
+  presence.set(['ada', 'hall'], 'here');
+  await becomes(() => notes.size, 1);
+
+  user = 'bob';
+  client.reconnect();
+  await until('it has stopped', presence.getSnapshot);
+  presence.set(['ada', 'hall'], 'moved');
+  await sleep(100);
+  await client.waitUntilCommitHead();
+  assert.equal(presence.getSnapshot()?.code, 'UserChanged');
+
+  presence.set(['bob', 'hall'], 'here');
+  await becomes(() => [notes.get(['bob', 'hall']), presence.getSnapshot()], ['here', undefined]);
 });

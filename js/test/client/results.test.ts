@@ -1,9 +1,11 @@
 // Limited users ask a server in Node.js. `parity.test.ts` has the other ends of a job.
 
 import assert from 'node:assert/strict';
+import { test } from 'node:test';
 import type { HamokError } from 'hamok/client';
 import { scenario, until } from '../servers/support.js';
 import { greetingsOf, startLimited } from './limited.js';
+import { Gateway } from './mock-gateway.js';
 
 scenario('only its user gets a result, also after a reconnection', [], async (world) => {
   const { greetings, open } = await startLimited(world);
@@ -60,7 +62,8 @@ scenario('a wait that ends early returns its ticket, and leaves the job', [], as
 
   assert.equal(greetings.counts().ready, 2);
   void greetings.answer((job) => job.value);
-  for (const { code, outcome, result } of await errors) {
+  for (const { code, outcome, result, message } of await errors) {
+    assert.doesNotMatch(message, /not executed/);
     assert.deepEqual([code, outcome], [await greetings.resultOf(result as string), 'unknown']);
   }
 });
@@ -84,3 +87,29 @@ scenario(
     }
   },
 );
+
+test('an aborted ask is withdrawn, and is only unknown if it was sent', async (t) => {
+  const gateway = new Gateway(t);
+  gateway.window = 1;
+  const greetings = greetingsOf(gateway.client);
+  const stop = new AbortController();
+  const ask = (outcome: string, signal: AbortSignal) =>
+    assert.rejects(greetings.ask('', { signal }), { code: 'Aborted', outcome, cause: 'late' });
+
+  const offline = new AbortController();
+  const asks = [ask('not-executed', offline.signal)];
+  offline.abort('late');
+
+  // The second waits for the window, and the third for the initial contents of a map.
+  asks.push(ask('unknown', stop.signal), ask('not-executed', stop.signal));
+  await gateway.connect();
+  await gateway.update();
+  await gateway.answer(['Session', 5]);
+  assert.equal((await gateway.calls()).length, 1);
+  void gateway.client.createMap({ mapId: 'map', baseMap: new Map([[1, 1]]) }).set(2, 2);
+  asks.push(ask('not-executed', stop.signal));
+
+  stop.abort('late');
+  await Promise.all(asks);
+  assert.doesNotMatch(JSON.stringify(await gateway.calls()), /greetings/);
+});

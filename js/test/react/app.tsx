@@ -33,13 +33,16 @@ export function evaluate(version: number) {
   function Notes({ user }: { user: string }) {
     const { notes } = useCollections();
     const { status, data } = useWatch(notes.prefix(user));
-    const [text, setText, error] = useDraft<string>('', (next) => notes.set([user, 'draft'], next));
+    const [text, setText, error] = useDraft<string>(user, '', (next) =>
+      notes.set([user, 'draft'], next),
+    );
     const connection = useConnection();
-    usePresence(notes, [user, TAB], `${user} ${version}`);
+    const value = text === 'unencodable' ? (Math.random() as never) : `${user} ${version}`;
+    const presenceError = usePresence(notes, [user, TAB], value);
 
     return (
       <>
-        <p>{`${connection.status} ${status}`}</p>
+        <p title={presenceError?.code}>{`${connection.status} ${status}`}</p>
         <input
           value={text}
           title={error?.message}

@@ -170,3 +170,24 @@ scenario(
     assert.deepEqual(await tab.run('page.problems'), []);
   },
 );
+
+scenario(
+  'a presence returns a bad value as its error, and a draft stays with its key',
+  ['chromium'],
+  async (world) => {
+    const { access, openTab } = await startSite(world);
+    access.isGranted = false;
+    const tab = await openTab();
+    const state = () => tab.run(`[${INPUT}.value, document.querySelector('p').title]`);
+    await becomes(state, ['', 'Denied']);
+
+    await type(tab, 'unencodable');
+    await becomes(state, ['unencodable', 'Unencodable']);
+
+    access.isGranted = true;
+    await tab.run(`page.render('bob')`);
+    await shows(tab, 'bob 0');
+    await becomes(state, ['', '']);
+    assert.deepEqual(await tab.run('page.problems'), []);
+  },
+);

@@ -39,10 +39,10 @@ const Todo = memo(function Todo(stored: { id: TodoKey; text: string; isDone: boo
   // Without the condition, a late edit would restore a to-do that another guest has removed.
   const change = (...calls: Call<unknown>[]) =>
     client.transaction({ conditions: [todos.conditions.has(id)], calls });
-  const [text, setText, textError] = useDraft(stored.text, (next) =>
+  const [text, setText, textError] = useDraft(id, stored.text, (next) =>
     change(todos.calls.set(id, next)),
   );
-  const [isDone, setDone, doneError] = useDraft(stored.isDone, (next) =>
+  const [isDone, setDone, doneError] = useDraft(id, stored.isDone, (next) =>
     change(done.calls.set(id, next)),
   );
 

@@ -31,6 +31,8 @@ export class Calls {
   #lastId: CallId = 0;
   /** The commands without a number, in their order. */
   #unnumbered = new Set<Pending>();
+  /** The last of those. If it ends without a number, it remains the last one until its turn. */
+  #lastUnnumbered: Pending | undefined;
   readonly #replaceable = new Replaceable();
   /** In the order of their numbers. */
   readonly #numbered = new Set<Pending>();
@@ -177,6 +179,13 @@ export class Calls {
     }
   }
 
+  /** Ends the call with this callback, if it is pending. No further copy is sent. */
+  abort(onReply: OnReply): void {
+    for (const call of this.#pending.values()) {
+      if (call.onReply === onReply) this.#giveUp(call, 'Aborted');
+    }
+  }
+
   endAll(reason: string): void {
     for (const call of this.#pending.values()) this.#giveUp(call, reason);
     this.#openingFor = undefined;
@@ -193,9 +202,15 @@ export class Calls {
 
   #enqueue(call: Pending): void {
     const isUrgent = call.class === 'Renewal' || call.class === 'Opening' || call.lookup;
-    if (call.class === 'Command') this.#unnumbered.add(call);
+    if (call.class === 'Command') this.#enqueueCommand(call);
     else if (isUrgent) this.#urgent.add(call);
     else this.#others.add(call);
+  }
+
+  #enqueueCommand(call: Pending): void {
+    if (call.request.overtakes) this.#unnumbered = new Set([call, ...this.#unnumbered]);
+    else this.#unnumbered.add(call);
+    this.#lastUnnumbered = call;
   }
 
   /** Sends the held commands up to the first gap in their numbers. The group would skip the later ones. */
@@ -219,11 +234,20 @@ export class Calls {
 
   #sendUnnumbered(terms: Terms, moment: Moment): void {
     for (const call of this.#unnumbered) {
-      if (this.#outbox.sender.isFull()) break;
+      if (this.#outbox.sender.isFull()) return;
 
       const sending = this.#sendNextCommand(call, terms, moment);
-      if (sending === 'Stops') break;
+      if (sending === 'Stops') return;
     }
+    if (!this.#outbox.sender.isFull()) this.#lastUnnumbered = undefined;
+  }
+
+  /** Marked calls leave a quarter of the window free until another command follows them. */
+  #usableWindow(terms: Terms): number {
+    const window = Math.min(terms.window, MAX_PENDING_CALLS);
+    const last = this.#lastUnnumbered;
+    const isMarked = last?.request.isReplaceable && this.#pending.has(last.id);
+    return isMarked ? window - Math.floor(window / 4) : window;
   }
 
   /** Numbers and sends the first command without a number, or ends it. */
@@ -255,7 +279,7 @@ export class Calls {
 
     const sequence = session.next;
     const first = oldest?.sequence ?? sequence;
-    if (sequence - first >= Math.min(terms.window, MAX_PENDING_CALLS)) return 'Stops';
+    if (sequence - first >= this.#usableWindow(terms)) return 'Stops';
     if (lacksLease(call, moment)) {
       this.#open('OpenOwnLease', call);
       return 'Stops';
@@ -267,6 +291,7 @@ export class Calls {
     }
 
     session.next += 1;
+    if (call === this.#lastUnnumbered) this.#lastUnnumbered = undefined;
     this.#unnumbered.delete(call);
     this.#numbered.add(call);
     this.#sendCommand(call, sequence, first);
@@ -306,6 +331,8 @@ export class Calls {
   /** Sends the other calls that no pending command precedes. */
   #sendOthers(now: number, terms: Terms, { version }: Moment): void {
     const firstCommand = firstOf(this.#numbered) ?? firstOf(this.#unnumbered);
+    // Earlier commands may be behind it.
+    if (firstCommand?.request.overtakes) return;
 
     for (const call of this.#others) {
       if (this.#sentOthers >= MAX_PENDING_CALLS || this.#outbox.sender.isFull()) break;
@@ -365,6 +392,7 @@ export class Calls {
 
   /** Continues in a new session with the commands of which no copy may have run. */
   #leaveSession(): void {
+    this.#lastUnnumbered ??= [...this.#numbered].pop();
     for (const call of this.#numbered) {
       call.sequence = undefined;
       if (call.mayHaveRun) this.#finish(call, unknown('SessionExpired'));

@@ -16,6 +16,8 @@ export type ClientInput =
   /** The connection has failed or ended. */
   | { type: 'Closed'; reason: string }
   | { type: 'Request'; request: Request; timeout: Timeout; onReply: OnReply }
+  /** The program withdraws the request with this callback. */
+  | { type: 'Abort'; onReply: OnReply }
   /** The process was suspended for a time that its clock has not counted. */
   | { type: 'Resumed' }
   /** The program asks for a new connection at once. */

@@ -90,6 +90,8 @@ export class Machine {
         return this.#onClosed(now, input.reason);
       case 'Request':
         return this.calls.add(input.request, this.deadlineOf(now, input.timeout), input.onReply);
+      case 'Abort':
+        return this.calls.abort(input.onReply);
       case 'Resumed':
         return this.certainty.reset();
       case 'Reconnect':

@@ -12,6 +12,8 @@ export interface Request {
   readonly needsLease?: boolean;
   /** Whether it is a `set` that a later one may replace. */
   readonly isReplaceable?: boolean;
+  /** Whether it precedes the commands without a number. Only a page that leaves needs that, so Rust lacks it. */
+  readonly overtakes?: boolean | undefined;
   /** The values that it expects of keys that the client does not follow. */
   readonly comparisons?: readonly Comparison[];
 }

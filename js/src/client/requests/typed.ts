@@ -14,6 +14,8 @@ export interface TypedRequest extends Request {
   readonly isEmpty?: boolean;
   /** Whether it is repeated while its user exceeds the rate. Only calls whose order does not matter may be. */
   readonly waitsForRate?: boolean;
+  /** Withdraws it. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Converts the fields of an answer to the result that an engine would return. Throws for another answer. */
