@@ -17,10 +17,10 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use self::replacing::Replaceable;
 use super::comparison::Comparison;
 use super::outbox::Outbox;
 use super::pending::Pending;
+use super::replaceable::Replaceable;
 use super::request::{Class, Shapes, needs_lease};
 use crate::clients::ids::CallId;
 use crate::clients::limits::MAX_PENDING_CALLS;

@@ -19,6 +19,7 @@ mod random;
 mod receive;
 mod refusals;
 mod renewal;
+mod replaceable;
 mod request;
 mod view;
 
