@@ -8,23 +8,13 @@ use core::mem::{replace, take};
 use core::time::Duration;
 
 use super::Gateway;
-use super::inbox::Read;
+use super::inbox::{Read, WaitingRead};
 use crate::clients::ids::ConnectionId;
 use crate::clients::limits::duration;
 use crate::collections::jobs::results::PENDING;
 use crate::commands::{JobId, Query};
 use crate::interface::{NotExecuted, Outcome};
-use crate::types::{Name, SortedMap, Ticks};
-
-/// The waiting reads, by their queues and jobs.
-pub(super) type Awaited = SortedMap<(Name, JobId), Vec<WaitingRead>>;
-
-#[derive(Debug)]
-pub(super) struct WaitingRead {
-    connection: ConnectionId,
-    read: Read,
-    until: Duration,
-}
+use crate::types::{Name, Ticks};
 
 impl Read {
     /// Returns whether it waits instead of returning this outcome.

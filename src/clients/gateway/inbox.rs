@@ -1,13 +1,14 @@
 //! The calls of a connection that wait in the gateway.
 
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::clients::ids::CallId;
-use crate::commands::Query;
+use crate::clients::ids::{CallId, ConnectionId};
+use crate::commands::{JobId, Query};
 use crate::interface::Request;
 use crate::protocol::Call;
-use crate::types::Shape;
+use crate::types::{Name, Shape, SortedMap};
 
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
@@ -46,6 +47,16 @@ pub(super) struct Read {
     pub(super) shape: Option<Shape>,
     /// The size of the result for which it has found no room.
     pub(super) needed_bytes: u64,
+}
+
+/// The reads that wait for the end of a job, by their queues and jobs.
+pub(super) type Awaited = SortedMap<(Name, JobId), Vec<WaitingRead>>;
+
+#[derive(Debug)]
+pub(super) struct WaitingRead {
+    pub(super) connection: ConnectionId,
+    pub(super) read: Read,
+    pub(super) until: Duration,
 }
 
 impl Inbox {

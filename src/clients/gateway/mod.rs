@@ -62,10 +62,10 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::arrivals::Arrivals;
-use self::awaited::Awaited;
 use self::batch::Batch;
 use self::connection::Connection;
 use self::holdings::Holdings;
+use self::inbox::Awaited;
 pub use self::io::{GatewayInput, GatewayOutput, ReadLimit};
 pub use self::notices::Notice;
 use self::notices::NoticeRate;
