@@ -43,7 +43,7 @@ impl Replaceable {
                 }
             }
             Method::Read(Query::Map { name, query }) => match query {
-                MapQuery::Get(keys) => keys.iter().for_each(|key| self.keep(name, key)),
+                MapQuery::Get(keys) => self.keep_all(name, keys),
                 MapQuery::Range(query) => self.keep_span(name, &KeySpan::of_range(&query.range, 0)),
                 MapQuery::Len => self.keep_span(name, &KeySpan::default()),
             },
@@ -83,10 +83,12 @@ impl Replaceable {
     fn on_map_command(&mut self, name: &Name, command: &MapCommand) {
         match command {
             MapCommand::Set(entries) | MapCommand::Insert(entries) => {
-                entries.iter().for_each(|entry| self.keep(name, entry.key()));
+                for entry in entries.iter() {
+                    self.keep(name, entry.key());
+                }
             }
             MapCommand::Remove(keys) | MapCommand::Delete(keys) => {
-                keys.iter().for_each(|key| self.keep(name, key));
+                self.keep_all(name, keys);
             }
             MapCommand::UpdateIf { entry, .. }
             | MapCommand::UpdateIfVersion { entry, .. }
@@ -115,6 +117,12 @@ impl Replaceable {
 
     fn keep(&mut self, name: &Name, key: &[u8]) {
         self.0.remove(&(name.clone(), key.into()));
+    }
+
+    fn keep_all(&mut self, name: &Name, keys: &[Bytes]) {
+        for key in keys {
+            self.keep(name, key);
+        }
     }
 
     fn keep_span(&mut self, name: &Name, keys: &KeySpan) {

@@ -129,7 +129,7 @@ impl Rights {
     /// Permits to push to a queue or a job queue, while it has `at_most` values or jobs.
     ///
     /// Jobs get the delay, the priority and the other options of this handle. The user can also
-    /// [ask](crate::Service::ask), and read the results of its own jobs.
+    /// [ask](crate::Service::ask), and read the results of the jobs that it has asked.
     pub fn push<T, C: Codec<T>>(self, queue: &impl Pushable<T, C>, at_most: AtMost) -> Self {
         let right = Right::Push(queue.jobs().map(|jobs| jobs.options.clone()));
         self.with(Grant::new(queue, right, Types::of_queue::<T, C>(), at_most))
