@@ -332,8 +332,10 @@ pub(super) fn types_of_queue<T, C: Codec<T>>() -> HandleTypes {
 
 /// Returns an error if a collection with this shape contains other types.
 pub(super) fn check_types(stored: Option<&Shape>, expected: HandleTypes) -> Result<(), ValueError> {
-    match stored.and_then(|stored| Some((stored.clone(), expected.unless(stored)?))) {
-        Some((stored, expected)) => Err(ValueError::OtherShape { stored, expected }),
+    match stored.and_then(|stored| Some((stored, expected.unless(stored)?))) {
+        Some((stored, expected)) => {
+            Err(ValueError::OtherShape { stored: stored.clone(), expected })
+        }
         None => Ok(()),
     }
 }

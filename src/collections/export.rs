@@ -9,7 +9,7 @@ use core::fmt;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::commands::{CollectionKind, Contents, Expiry};
-use crate::types::{HandleTypes, Shape};
+use crate::types::{HandleTypes, Shape, Writer};
 
 /// A copy of the contents of one map, queue or record.
 ///
@@ -66,8 +66,7 @@ impl Export {
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::from(MAGIC);
         bytes.push(VERSION);
-        let mut bytes = postcard::to_extend(&(&self.contents, &self.shape), bytes)
-            .expect("contents serialise into memory");
+        Writer(&mut bytes).data(&(&self.contents, &self.shape));
         let sum = xxh3_64(&bytes);
         bytes.extend(sum.to_le_bytes());
         bytes

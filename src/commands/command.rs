@@ -133,9 +133,9 @@ impl Command {
 
     /// Encodes the command in the format version that the group uses.
     pub(crate) fn encode(&self, version: u8) -> Bytes {
-        postcard::to_extend(self, Vec::from([version]))
-            .expect("a command serialises into memory")
-            .into()
+        let mut bytes = Vec::from([version]);
+        Writer(&mut bytes).data(self);
+        bytes.into()
     }
 
     /// Encodes the execution of an operation, like [`encode`](Self::encode). `buffer` is reused

@@ -11,7 +11,7 @@ use serde::{Deserialize as DeriveDeserialize, Serialize as DeriveSerialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::config::{RemoteQueueLimits, SessionLimits};
-use crate::types::{Bytes, Configuration, EntryId, GroupId, Index, List, Malformed, Term};
+use crate::types::{Bytes, Configuration, EntryId, GroupId, Index, List, Malformed, Term, Writer};
 
 /// An entry of the replicated log.
 #[derive(Debug, PartialEq)]
@@ -94,8 +94,8 @@ impl Entry {
     /// Returns a digest of the index, term and content.
     #[must_use]
     pub fn digest(&self) -> u64 {
-        let bytes = postcard::to_extend(&(self.id, &self.payload), Vec::with_capacity(128))
-            .expect("serialization into memory does not fail");
+        let mut bytes = Vec::with_capacity(128);
+        Writer(&mut bytes).data(&(self.id, &self.payload));
         xxh3_64(&bytes)
     }
 

@@ -35,7 +35,7 @@ use serde::{Deserialize, Serialize};
 use super::entries::LogSlice;
 use super::restore_error::RestoreError;
 use super::snapshot::SnapshotHead;
-use crate::types::{Bytes, EntryId, FILE_VERSION, GroupId, Index, Peer, Term, checksum};
+use crate::types::{Bytes, EntryId, FILE_VERSION, GroupId, Index, Peer, Term, Writer, checksum};
 
 /// The content of a frame. Append-only: the position of a variant is its code on disk.
 ///
@@ -209,7 +209,7 @@ pub(crate) fn frame(record: &Record, mut bytes: Vec<u8>) -> Vec<u8> {
         bytes.reserve(2 * HEADER + chunk.len());
     }
     bytes.resize(start + HEADER, 0);
-    bytes = postcard::to_extend(record, bytes).expect("serialization into memory does not fail");
+    Writer(&mut bytes).data(record);
     let length =
         u32::try_from(bytes.len() - start - HEADER).expect("a record is smaller than 4 GiB");
     let body_sum = checksum(FILE_VERSION, &bytes[start + HEADER..]);

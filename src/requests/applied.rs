@@ -136,6 +136,13 @@ impl Requests {
     fn on_executed(&mut self, command: CommandId, outcome: Outcome) -> Option<u64> {
         let own = self.own_key_of(command);
         if let Some(keys) = self.by_command.get(&(command.session, command.sequence)) {
+            // The usual command of a client needs no copy of its outcome.
+            if own.is_none()
+                && let [key] = keys[..]
+            {
+                self.finish_executed(key, command, outcome);
+                return None;
+            }
             for key in keys.clone() {
                 self.finish_executed(key, command, outcome.clone());
             }

@@ -252,6 +252,11 @@ impl<'a> CollectionRef<'a> {
         let slots = self.0.keyed().into_iter();
         slots.flat_map(move |slots| slots.with_prefix(prefix.clone())).map(Slot::from)
     }
+
+    /// Returns the first key of [`with_prefix`](Self::with_prefix), without reading its slot.
+    pub(crate) fn first_key(self, prefix: &[u8]) -> Option<&'a [u8]> {
+        self.0.keyed()?.first_key(prefix)
+    }
 }
 
 impl CollectionMut<'_> {

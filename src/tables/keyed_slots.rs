@@ -154,6 +154,11 @@ impl KeyedSlots {
         found.map(|(key, ())| &self.slots[at(self.find(key).expect("each listed key has a slot"))])
     }
 
+    pub(super) fn first_key(&self, prefix: &[u8]) -> Option<&[u8]> {
+        let (key, ()) = self.ordered.as_ref()?.first_from(prefix)?;
+        key.starts_with(prefix).then_some(key)
+    }
+
     pub(super) fn prefixes(&self) -> Option<&PrefixIndex> {
         self.prefixes.as_deref()
     }
@@ -217,7 +222,7 @@ impl KeyedSlots {
             }
             debug_assert_eq!(slot.entry, entry, "a position and a version determine an entry");
             if let Some(keys) = &mut self.ordered {
-                keys.insert(entry.to_bytes().0, ());
+                keys.insert(entry.key_bytes(), ());
             }
             slot.entry = entry;
         }
@@ -230,7 +235,7 @@ impl KeyedSlots {
             Place::try_from(self.slots.len()).expect("a collection has fewer than 2^32 keys");
         self.index.insert(entry.key(), place);
         if let Some(keys) = &mut self.ordered {
-            keys.insert(entry.to_bytes().0, ());
+            keys.insert(entry.key_bytes(), ());
         }
         self.lifetimes.set(position, place, lifetime);
         if let Some(prefixes) = &mut self.prefixes {

@@ -7,6 +7,7 @@ use core::ops::Range;
 
 use serde::de::{Deserialize, Deserializer};
 use serde::ser::{Serialize, Serializer};
+use smallvec::SmallVec;
 
 use super::bytes::Bytes;
 use super::varint;
@@ -23,12 +24,13 @@ pub(crate) struct KeyValue(
 impl KeyValue {
     /// Copies a key and its value.
     pub(crate) fn new(key: &[u8], value: &[u8]) -> Self {
-        let mut encoded = Vec::with_capacity(key.len() + value.len() + 2 * LONGEST_LENGTH);
+        let mut encoded = SmallVec::<[u8; STACK_BYTES]>::new();
+        encoded.reserve_exact(key.len() + value.len() + 2 * LONGEST_LENGTH);
         for part in [key, value] {
-            varint::write(part.len() as u64, &mut encoded);
+            varint::write_with(part.len() as u64, |byte| encoded.push(byte));
             encoded.extend_from_slice(part);
         }
-        Self(encoded.into())
+        Self(Bytes::copy_from(&encoded))
     }
 
     /// Creates an entry from functions that add the key and the value to a buffer.
@@ -72,6 +74,11 @@ impl KeyValue {
         &self.0[self.value_place()]
     }
 
+    /// Returns the key, which shares the memory.
+    pub(crate) fn key_bytes(&self) -> Bytes {
+        self.0.slice(self.key_place())
+    }
+
     /// Returns the value, which shares the memory.
     pub(crate) fn value_bytes(&self) -> Bytes {
         self.0.slice(self.value_place())
@@ -79,7 +86,7 @@ impl KeyValue {
 
     /// Returns key and value, which share the memory.
     pub(crate) fn to_bytes(&self) -> (Bytes, Bytes) {
-        (self.0.slice(self.key_place()), self.value_bytes())
+        (self.key_bytes(), self.value_bytes())
     }
 
     /// Returns the length of the encoding.
@@ -174,6 +181,8 @@ impl<'de> Deserialize<'de> for KeyValue {
 
 /// Enough for most entries. Allocators have a much slower path for a kilobyte or more.
 const USUAL_LENGTH: usize = 1000;
+/// An entry up to this size is assembled without an allocation.
+const STACK_BYTES: usize = 512;
 /// The maximum number of bytes that a length takes.
 const LONGEST_LENGTH: usize = 5;
 

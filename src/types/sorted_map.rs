@@ -183,6 +183,15 @@ impl<K: Ord, V, P: Page<(K, V)>> SortedMap<K, V, P> {
         Some(&mut self.pages[self.recent.0].edit()[self.recent.1].1)
     }
 
+    /// Returns the first entry with this key or a greater one.
+    pub(crate) fn first_from<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&(K, V)>
+    where
+        K: Borrow<Q>,
+    {
+        let (page, Ok(at) | Err(at)) = self.search(key);
+        self.pages.get(page)?.borrow().get(at)
+    }
+
     /// Iterates from a lower bound to the end.
     pub(crate) fn iter_from(&self, start: Bound<&K>) -> Iter<'_, K, V, P> {
         let (number, at) = match start.map(|key| self.search(key)) {
@@ -386,6 +395,8 @@ mod tests {
                 }
                 prop_assert_eq!((paged.len(), paged.get(&key)), (plain.len(), plain.get(&key)));
                 prop_assert!(paged.pages.iter().all(|page| (1..=PAGE).contains(&page.len())));
+                let first = paged.first_from(&key).map(|(key, value)| (key, value));
+                prop_assert_eq!(first, plain.range(key..).next());
                 for start in [Bound::Included(&key), Bound::Excluded(&key)] {
                     let expected = plain.range::<u8, _>((start, Bound::Unbounded));
                     prop_assert!(paged.iter_from(start).eq(expected));

@@ -30,12 +30,17 @@ pub(super) fn read_place(bytes: &[u8], at: usize) -> Option<Range<usize>> {
 }
 
 #[inline]
-pub(super) fn write(mut number: u64, buffer: &mut Vec<u8>) {
+pub(super) fn write(number: u64, buffer: &mut Vec<u8>) {
+    write_with(number, |byte| buffer.push(byte));
+}
+
+#[inline(always)]
+pub(super) fn write_with(mut number: u64, mut push: impl FnMut(u8)) {
     while number >= 0x80 {
-        buffer.push(number.to_le_bytes()[0] | 0x80);
+        push(number.to_le_bytes()[0] | 0x80);
         number >>= 7;
     }
-    buffer.push(number.to_le_bytes()[0]);
+    push(number.to_le_bytes()[0]);
 }
 
 #[cfg(test)]

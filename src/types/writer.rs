@@ -2,6 +2,7 @@
 
 use alloc::vec::Vec;
 
+use postcard::ser_flavors::Flavor;
 use serde::Serialize;
 
 use super::ids::EntryId;
@@ -43,7 +44,28 @@ impl Writer<'_> {
 
     /// Encodes any data with postcard.
     pub(crate) fn data(&mut self, data: &impl Serialize) {
-        let buffer = core::mem::take(self.0);
-        *self.0 = postcard::to_extend(data, buffer).expect("serialization into memory never fails");
+        postcard::serialize_with_flavor(data, Writer(self.0))
+            .expect("serialization into memory never fails");
+    }
+}
+
+/// `postcard::to_extend` would copy strings through an iterator, which is slower.
+impl Flavor for Writer<'_> {
+    type Output = ();
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.0.push(byte);
+        Ok(())
+    }
+
+    #[inline]
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        self.0.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<()> {
+        Ok(())
     }
 }

@@ -114,6 +114,7 @@ impl Queue {
             // A frame must not grow without limit. The client orders the parts of an update itself.
             self.push_replies();
         }
+        self.replies.reserve(SMALL_MESSAGE_BYTES);
         message.put(&mut self.replies);
     }
 
@@ -203,3 +204,5 @@ impl Queue {
 }
 
 const SPARE_PIECES: usize = 16;
+/// The end of an update fits, so one without replies needs a single allocation.
+const SMALL_MESSAGE_BYTES: usize = 64;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::commands::{Expiry, JobClaim, JobId, JobState, Origin, Pusher};
 use crate::tables::{CollectionMut, CollectionRef, Collections, Slot};
-use crate::types::{Bytes, Index, KeyValue, Lifetime, Name};
+use crate::types::{Bytes, Index, KeyValue, Lifetime, Name, Writer};
 
 /// A job and its progress.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -230,7 +230,8 @@ pub(super) fn write(
     value: &impl SlotValue,
     expiry: Expiry,
 ) {
-    let encoded = postcard::to_allocvec(value).expect("the slots of jobs serialise into memory");
+    let mut encoded = Vec::with_capacity(USUAL_BYTES);
+    Writer(&mut encoded).data(value);
     let old = jobs.write(KeyValue::new(&key.encode(), &encoded), expiry);
     if let Some(state) = value.job_state() {
         *jobs.job_counts_mut().of(state) += 1;
@@ -269,11 +270,15 @@ fn uncount(jobs: &mut CollectionMut<'_>, removed: &KeyValue) {
 }
 
 fn first(jobs: CollectionRef<'_>, prefix: &[u8]) -> Option<Key> {
-    Key::decode(&jobs.with_prefix(prefix.into()).next()?.key)
+    Key::decode(jobs.first_key(prefix)?)
 }
 
 fn encoded(kind: u8, middle: &[u8], number: u64) -> Vec<u8> {
-    [&[kind], middle, &number.to_be_bytes()].concat()
+    let mut key = Vec::with_capacity(1 + middle.len() + size_of::<u64>());
+    key.push(kind);
+    key.extend_from_slice(middle);
+    key.extend_from_slice(&number.to_be_bytes());
+    key
 }
 
 /// Returns how the keys of blocked jobs with this ordering key begin.
@@ -286,6 +291,9 @@ fn blocked(ordering_key: &Name) -> Vec<u8> {
 fn name(bytes: &[u8]) -> Option<Name> {
     Name::new(core::str::from_utf8(bytes).ok()?).ok()
 }
+
+/// Enough for the values of most slots.
+const USUAL_BYTES: usize = 512;
 
 const JOB: u8 = b'j';
 const READY: u8 = b'r';
