@@ -78,6 +78,9 @@ pub struct Settings {
     pub ticket: Option<Ticket>,
     /// Whether a player discards the data of another lobby or group in its folder. By default, its start fails.
     pub replaces_other_lobby: bool,
+    /// Whether only clients get changes. The streams, locks and workers of its handles need them. Only for `hamok serve`.
+    #[doc(hidden)]
+    pub omits_change_events: bool,
     pub(crate) lobby: Option<Lobby>,
     /// The mutex only makes the settings `Sync`.
     configure: Option<Mutex<Configure>>,
@@ -117,6 +120,7 @@ impl Settings {
             max_players: None,
             ticket: None,
             replaces_other_lobby: false,
+            omits_change_events: false,
             lobby: None,
             configure: None,
         }

@@ -121,6 +121,9 @@ impl Engine {
         let cost = size + CHANGE_COST * (applied.changes.len() as u64 + applied.indexed);
         if let Some(history) = history {
             (history.record)(history, index, &applied.changes, machine.state().marks.at(index));
+            if !self.emits_changes {
+                applied.changes.clear();
+            }
         }
         let mut emit = |event| raft.output(Output::Event(event));
         if applied.unreadable {

@@ -24,6 +24,8 @@ pub(super) struct Engine {
     /// Whether the application was last informed that it can use its locks.
     pub(super) locks_confirmed: bool,
     pub(super) history: Option<Box<History>>,
+    /// Whether the changes that go into the history are also emitted as events.
+    pub(super) emits_changes: bool,
     pub(super) verbose: bool,
     pub(super) now: u64,
     /// Ticks that were received but not processed yet.
@@ -42,6 +44,7 @@ impl Engine {
             raft,
             locks_confirmed: false,
             history: None,
+            emits_changes: true,
             verbose: config.verbose,
             now: 0,
             remaining_ticks: 0,

@@ -24,6 +24,12 @@ impl Node {
         self.history_mut().limit = bytes;
     }
 
+    /// Passes changes only to the history, and so to clients. Only for `hamok-server`.
+    #[doc(hidden)]
+    pub fn omit_change_events(&mut self) {
+        self.engine().emits_changes = false;
+    }
+
     /// Returns the changes of a collection after a log index, up to the last applied entry. O(n) for *n*
     /// changes of all collections since then.
     ///

@@ -268,6 +268,13 @@ impl Builder {
         self
     }
 
+    /// Passes changes only to clients. Only for `hamok serve`, which has no streams, locks or workers.
+    #[doc(hidden)]
+    pub fn omit_change_events(mut self) -> Self {
+        self.settings.omits_change_events = true;
+        self
+    }
+
     /// Encrypts and authenticates the connections between nodes. All nodes of the cluster must do so.
     pub fn tls(mut self, tls: Tls) -> Self {
         self.tls = Some(tls);

@@ -55,6 +55,9 @@ impl Stepper {
         if let Some(bytes) = settings.history_bytes.or(default_history) {
             node.keep_history(bytes);
         }
+        if settings.omits_change_events {
+            node.omit_change_events();
+        }
 
         let limits = settings.clients.clone();
         Self {
