@@ -59,11 +59,19 @@ pub(super) fn encode(value: impl Encode, out: &mut Vec<u8>) {
 }
 
 /// Writes a major type, and its number or length in the shortest form.
+#[inline]
 fn put_head(major: u8, number: u64, out: &mut Vec<u8>) {
+    if number < 24 {
+        out.push(major | number.to_le_bytes()[0]);
+    } else {
+        put_long_head(major, number, out);
+    }
+}
+
+fn put_long_head(major: u8, number: u64, out: &mut Vec<u8>) {
     let [a, b, c, d, e, f, g, h] = number.to_be_bytes();
     match number {
-        0..24 => out.push(major | h),
-        24..=0xff => out.extend_from_slice(&[major | 24, h]),
+        ..=0xff => out.extend_from_slice(&[major | 24, h]),
         0x100..=0xffff => out.extend_from_slice(&[major | 25, g, h]),
         0x1_0000..=0xffff_ffff => out.extend_from_slice(&[major | 26, e, f, g, h]),
         _ => out.extend_from_slice(&[major | 27, a, b, c, d, e, f, g, h]),
@@ -81,17 +89,25 @@ fn put_string(major: u8, bytes: &[u8], out: &mut Vec<u8>) {
 
 #[inline]
 pub(super) fn begin_array(len: usize, out: &mut Vec<u8>) {
-    if len < 24 { out.push(ARRAY | len.to_le_bytes()[0]) } else { put_head(ARRAY, len as u64, out) }
+    put_head(ARRAY, len as u64, out);
 }
 
+/// Inlined, since the name is a constant, which is copied without a call.
+#[inline]
 pub(super) fn begin_variant(name: &str, fields: usize, out: &mut Vec<u8>) {
     begin_array(1 + fields, out);
-    put_string(TEXT, name.as_bytes(), out);
+    put_head(TEXT, name.len() as u64, out);
+    out.extend_from_slice(name.as_bytes());
 }
 
 impl<'a> Items<'a> {
     pub(crate) fn new(frame: &'a [u8]) -> Self {
         Self { rest: frame, depth: 0, name: Name::default(), shape: None }
+    }
+
+    /// Lets equal shapes share the memory of one from an earlier frame. Handles have already compared their types with that.
+    pub(crate) fn with_shape(self, shape: Option<Shape>) -> Self {
+        Self { shape, ..self }
     }
 
     /// Returns the next message of the frame, which is a sequence of them (RFC 8742).

@@ -186,6 +186,12 @@ impl Mirror {
         }
     }
 
+    /// Only emits a change that the next one overwrites. No view shows the state within an update.
+    pub(super) fn skip(&mut self, change: Change, outbox: &mut Outbox) {
+        self.end_contents(outbox);
+        outbox.event(Event::Changed(change));
+    }
+
     /// Ends an update. New jobs whose deadlines are before `safe_deadline` wait for a pong.
     pub(super) fn complete(
         &mut self,

@@ -42,7 +42,7 @@ use super::limits::{PINGS, USER_WINDOW, duration};
 use super::pieces::Receiver;
 use crate::interface::{ClientEvent, Event, MAX_TOKEN_BYTES, NotExecuted, Request, Unknown};
 use crate::protocol::{Goodbye, Moment, Terms, ToClient, ToGateway, VERSIONS};
-use crate::types::{Bytes, RequestId, Ticks};
+use crate::types::{Bytes, RequestId, Shape, Ticks};
 
 /// Uses a group through the [`Gateway`](super::Gateway) of one member at a time.
 ///
@@ -61,6 +61,8 @@ pub struct Client {
     moment: Moment,
     /// The update that is arriving.
     update: Vec<ToClient>,
+    /// That of a recent change.
+    last_shape: Option<Shape>,
     receiver: Receiver,
     /// When a long transfer last made progress, in either direction.
     transferred_at: Duration,
@@ -96,6 +98,7 @@ impl Client {
             terms: None,
             moment: Moment::default(),
             update: Vec::new(),
+            last_shape: None,
             receiver: Receiver::default(),
             transferred_at: Duration::ZERO,
             user: None,

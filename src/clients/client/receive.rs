@@ -10,6 +10,7 @@ use super::link::Stage;
 use super::refusals::Refusals;
 use crate::clients::ids::{CallId, PingId};
 use crate::clients::limits::{MAX_FRAME_BYTES, duration};
+use crate::commands::{Change, ChangeKind, EntryChange};
 use crate::interface::{ClientEvent, NotExecuted, Outcome, Unknown};
 use crate::protocol::{Goodbye, Items, Moment, Terms, ToClient, ToGateway, VERSION, VERSIONS};
 use crate::types::{Bytes, Ticks};
@@ -18,7 +19,7 @@ impl Client {
     pub(super) fn receive(&mut self, now: Duration, frame: &[u8]) -> Result<(), Goodbye> {
         let was_receiving = self.is_receiving();
 
-        let mut items = Items::new(frame);
+        let mut items = Items::new(frame).with_shape(self.last_shape.clone());
         while let Some(message) = items.message().map_err(|_| Goodbye::Malformed)? {
             match (self.link.stage, message) {
                 (_, ToClient::Bye(reason)) => return Err(reason),
@@ -70,7 +71,7 @@ impl Client {
             return Ok(());
         };
 
-        let mut items = Items::new(&frame);
+        let mut items = Items::new(&frame).with_shape(self.last_shape.clone());
         while let Some(message) = items.message().map_err(|_| Goodbye::Malformed)? {
             self.add_to_update(now, message)?;
         }
@@ -131,6 +132,12 @@ impl Client {
         if let ToClient::End(moment) = message {
             return self.apply(now, moment);
         }
+
+        if self.update.is_empty()
+            && let ToClient::Change(change) = &message
+        {
+            self.last_shape.clone_from(&change.shape);
+        }
         self.update.push(message);
         Ok(())
     }
@@ -190,8 +197,12 @@ impl Client {
         let mut update = take(&mut self.update);
         let mut replies = Vec::with_capacity(update.len().min(MOST_SPARE_MESSAGES));
 
-        for message in update.drain(..) {
+        let mut messages = update.drain(..);
+        while let Some(message) = messages.next() {
             match message {
+                ToClient::Change(change) if is_overwritten(&change, messages.as_slice()) => {
+                    self.mirror.skip(change, &mut self.outbox);
+                }
                 ToClient::Reply(id, outcome) => {
                     // A later release may send an outcome that this one cannot decode.
                     let outcome = outcome.0.unwrap_or(Outcome::Unknown(Unknown::ResultUnavailable));
@@ -214,9 +225,22 @@ impl Client {
             }
         }
 
+        drop(messages);
         update.shrink_to(MOST_SPARE_MESSAGES);
         self.update = update;
         replies
+    }
+}
+
+/// Returns whether this change and the next message both replace the value of the same key.
+fn is_overwritten(change: &Change, later: &[ToClient]) -> bool {
+    if let [ToClient::Change(next), ..] = later
+        && let ChangeKind::Map(EntryChange::Update { new: first, .. }) = &change.kind
+        && let ChangeKind::Map(EntryChange::Update { new: second, .. }) = &next.kind
+    {
+        first.key() == second.key() && change.name == next.name
+    } else {
+        false
     }
 }
 

@@ -190,3 +190,41 @@ fn a_client_waits_longer_for_a_first_update_that_was_late() {
     }
     assert!(world.clients[client].goodbyes.contains(&hamok::clients::Goodbye::TimedOut));
 }
+
+#[test]
+fn an_update_with_repeated_keys_emits_all_changes_and_stores_the_last_ones() {
+    const OTHER: Map<u64, u64> = Map::new("other");
+    let mut world = World::new();
+    let client = world.client(1);
+    for map in [SCORES, OTHER] {
+        world.on_member(0, map.set_all([(1, 0), (2, 0)])).unwrap();
+        world.call(client, map.follow()).unwrap();
+    }
+    world.events(client);
+
+    let writes = [SCORES.set(1, 1), SCORES.set(1, 2), SCORES.set(2, 3), OTHER.set(2, 4)];
+    world.held_updates.insert(world.link(client));
+    for write in writes {
+        world.on_member(0, write).unwrap();
+    }
+    world.move_to(client, 2);
+    world.call(client, patient(hamok::sync())).unwrap();
+
+    let events = world.events(client);
+    assert_eq!(events.iter().filter(|event| matches!(event, Event::Changed(_))).count(), 4);
+    let view = world.view(client);
+    assert_eq!(Vec::from_iter(view.map(&SCORES).values()), [Ok(2), Ok(3)]);
+    assert_eq!(Vec::from_iter(view.map(&OTHER).values()), [Ok(0), Ok(4)]);
+}
+
+#[test]
+fn a_member_that_omits_change_events_still_passes_changes_to_clients() {
+    let mut world = World::new();
+    world.members[1].node.omit_change_events();
+    let client = world.client(1);
+    world.call(client, SCORES.follow()).unwrap();
+    world.events(client);
+
+    world.on_member(0, SCORES.set(7, 1)).unwrap();
+    assert_eq!(keys_in(&world.events(client)), [Some(7)]);
+}
