@@ -11,7 +11,7 @@ use super::names::{recognize_held, recognize_held_name, rename};
 use crate::disk::{File, Operation, Reply};
 
 /// The open files of a data folder.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Handles {
     path: PathBuf,
     files: BTreeMap<File, fs::File>,
@@ -19,11 +19,13 @@ pub(super) struct Handles {
     folder: Option<fs::File>,
     /// The operating system unlocks it when the process ends, however it ends.
     lock: Option<fs::File>,
+    #[cfg(target_os = "linux")]
+    reserve: super::reserve::Reserve,
 }
 
 impl Handles {
     pub(super) fn new(path: PathBuf) -> Self {
-        Self { path, files: BTreeMap::new(), folder: None, lock: None }
+        Self { path, ..Self::default() }
     }
 
     pub(super) fn perform(&mut self, operation: &Operation) -> io::Result<Reply> {
@@ -99,6 +101,11 @@ impl Handles {
     }
 
     fn write(&mut self, file: File, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        #[cfg(target_os = "linux")]
+        if let Some(handle) = self.files.get(&file) {
+            self.reserve.before_write(file, handle, offset..offset + bytes.len() as u64);
+        }
+
         write_all_at(self.handle(file)?, bytes, offset)?;
         // Not during a replacement, which reads the latest records.
         #[cfg(target_os = "linux")]
@@ -127,6 +134,11 @@ impl Handles {
         }
         rename(&self.path.join(from.name()), &self.path.join(to.name()))
             .map_err(recognize_held_name)?;
+
+        #[cfg(target_os = "linux")]
+        if to == File::Log {
+            self.reserve.on_replaced();
+        }
 
         let replaced = self.files.remove(&to).filter(is_large);
         if let Some(handle) = self.files.remove(&from) {

@@ -6,6 +6,8 @@ mod clock;
 mod disk;
 mod files;
 mod names;
+#[cfg(target_os = "linux")]
+mod reserve;
 #[cfg(test)]
 mod tests;
 
