@@ -1,5 +1,6 @@
 //! The command `hamok`. It parses arguments, asks and prints; `hamok_tokio` does the work.
 
+mod allocator;
 mod arguments;
 mod command_line;
 mod connect;

@@ -19,8 +19,8 @@ use crate::arguments::require_address;
 use crate::exit::{Code, Failure, Result};
 use crate::files::Files;
 use crate::probes::Probes;
-use crate::tls;
 use crate::tokens::Tokens;
+use crate::{allocator, tls};
 
 /// All tokens have the same user, so a client keeps its session and its lease when its token is replaced.
 const USER: &str = "";
@@ -34,6 +34,8 @@ pub(crate) async fn serve(options: &Serve) -> Result {
     for address in [address, clients].into_iter().chain(seeds).chain(optional) {
         require_address(address)?;
     }
+
+    allocator::keep_free_memory_longer();
 
     let mut watches = Vec::new();
     let tls = certificates(options, &mut watches)?;
@@ -106,7 +108,7 @@ fn url(options: &Serve) -> String {
 
 fn member(options: &Serve, tls: Option<Tls>) -> Builder {
     let Serve { address, seeds, data, cluster, .. } = options;
-    let mut builder = Node::builder(address).seeds(seeds).cluster(cluster);
+    let mut builder = Node::builder(address).seeds(seeds).cluster(cluster).omit_change_events();
     builder = if options.in_memory { builder.in_memory() } else { builder.data_dir(data) };
     if let Some(listen) = &options.listen {
         builder = builder.listen(listen);
