@@ -6,7 +6,7 @@
 use std::fs;
 use std::ops::Range;
 
-use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
+use rustix::fs::{FallocateFlags, FsWord, fallocate, fstatfs, fstatvfs};
 
 use crate::disk::File;
 
@@ -24,6 +24,8 @@ const STEP_BYTES: u64 = 64 << 20;
 const LARGE_LOG_BYTES: u64 = 32 << 20;
 /// On a fuller disk, the reserve of one file might be missing for the other.
 const LEAST_FREE_BYTES: u64 = 2 << 30;
+/// `EXT4_SUPER_MAGIC` in statfs(2).
+const EXT4: FsWord = 0xef53;
 
 impl Reserve {
     pub(super) fn before_write(&mut self, file: File, handle: &fs::File, written: Range<u64>) {
@@ -45,8 +47,8 @@ impl Reserve {
         }
 
         *reserved = written.start + STEP_BYTES;
-        if free_bytes(handle) >= LEAST_FREE_BYTES {
-            // Some file systems do not support it. The write reports any other problem.
+        if is_suitable(handle) {
+            // ext2 and ext3 do not support it. The write reports any other problem.
             let _ = fallocate(handle, FallocateFlags::KEEP_SIZE, written.start, STEP_BYTES);
         }
     }
@@ -57,6 +59,11 @@ impl Reserve {
     }
 }
 
+/// On other file systems, the gain is not measured. On tmpfs, a reserve would take memory and count against `ulimit -f`.
+fn is_suitable(file: &fs::File) -> bool {
+    fstatfs(file).is_ok_and(|disk| disk.f_type == EXT4) && free_bytes(file) >= LEAST_FREE_BYTES
+}
+
 fn free_bytes(file: &fs::File) -> u64 {
     fstatvfs(file).map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
@@ -65,7 +72,7 @@ fn free_bytes(file: &fs::File) -> u64 {
 mod tests {
     use std::os::unix::fs::MetadataExt;
 
-    use tempfile::tempfile;
+    use tempfile::{tempfile, tempfile_in};
 
     use super::*;
 
@@ -78,11 +85,16 @@ mod tests {
     }
 
     #[test]
+    fn a_log_in_memory_gets_no_reserve() {
+        let log = tempfile_in("/dev/shm").unwrap();
+        assert_eq!(announce(&mut Reserve::default(), File::Log, &log, 32 << 20), 0);
+    }
+
+    #[test]
     fn only_a_large_log_and_its_replacement_get_a_reserve() {
         let [probe, first, second, third] = [(); 4].map(|()| tempfile().unwrap());
-        let is_supported = fallocate(&probe, FallocateFlags::KEEP_SIZE, 0, 1).is_ok()
-            && probe.metadata().unwrap().blocks() > 0;
-        let step = if is_supported && free_bytes(&probe) >= LEAST_FREE_BYTES { 64 } else { 0 };
+        let is_supported = fallocate(&probe, FallocateFlags::KEEP_SIZE, 0, 1).is_ok();
+        let step = if is_supported && is_suitable(&probe) { 64 } else { 0 };
         let reserve = &mut Reserve::default();
 
         assert_eq!(announce(reserve, File::Log, &first, 31 << 20), 0);
