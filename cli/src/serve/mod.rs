@@ -35,7 +35,7 @@ pub(crate) async fn serve(options: &Serve) -> Result {
         require_address(address)?;
     }
 
-    allocator::keep_free_memory_longer();
+    tokio::spawn(allocator::return_free_memory());
 
     let mut watches = Vec::new();
     let tls = certificates(options, &mut watches)?;
