@@ -21,6 +21,8 @@ pub(super) struct Handles {
     lock: Option<fs::File>,
     #[cfg(target_os = "linux")]
     reserve: super::reserve::Reserve,
+    #[cfg(target_os = "linux")]
+    disposal: super::disposal::Disposal,
 }
 
 impl Handles {
@@ -57,11 +59,7 @@ impl Handles {
             }
             Operation::Create(file) => self.create(file)?,
             Operation::Read { file, offset, length } => {
-                let mut file = fs::File::open(self.path.join(file.name()))?;
-                let mut bytes = Vec::with_capacity(length);
-                file.seek(SeekFrom::Start(offset))?;
-                file.take(length as u64).read_to_end(&mut bytes)?;
-                return Ok(Reply::Bytes(bytes));
+                return self.read(file, offset, length).map(Reply::Bytes);
             }
             Operation::Write { file, offset, ref bytes } => self.write(file, offset, bytes)?,
             Operation::Truncate { file, length } => self.handle(file)?.set_len(length)?,
@@ -72,12 +70,18 @@ impl Handles {
                 self.files.remove(&file);
                 fs::remove_file(self.path.join(file.name())).map_err(recognize_held_name)?;
             }
-            Operation::SyncFolder => self.folder.as_ref().map_or(Ok(()), fs::File::sync_all)?,
+            Operation::SyncFolder => {
+                self.folder.as_ref().map_or(Ok(()), fs::File::sync_all)?;
+                #[cfg(target_os = "linux")]
+                self.disposal.on_folder_synced();
+            }
             Operation::SyncParents => sync_parents(&self.path)?,
             Operation::Wait(time) => thread::sleep(time),
             Operation::Unlock => {
                 self.files.clear();
                 self.folder = None;
+                #[cfg(target_os = "linux")]
+                drop(std::mem::take(&mut self.disposal));
                 // Closing is not enough while another thread starts a process, which inherits it.
                 if let Some(lock) = self.lock.take() {
                     lock.unlock()?;
@@ -88,7 +92,7 @@ impl Handles {
     }
 
     fn open(&mut self, file: File) -> io::Result<()> {
-        self.files.insert(file, private().open(self.path.join(file.name()))?);
+        self.files.insert(file, private().read(true).open(self.path.join(file.name()))?);
         Ok(())
     }
 
@@ -98,6 +102,19 @@ impl Handles {
             self.open(file)?;
         }
         Ok(&self.files[&file])
+    }
+
+    fn read(&self, file: File, offset: u64, length: usize) -> io::Result<Vec<u8>> {
+        // A log that was opened again could not be freed in steps.
+        let mut handle = match self.files.get(&file) {
+            Some(handle) => handle,
+            None => &fs::File::open(self.path.join(file.name()))?,
+        };
+
+        let mut bytes = Vec::with_capacity(length);
+        handle.seek(SeekFrom::Start(offset))?;
+        handle.take(length as u64).read_to_end(&mut bytes)?;
+        Ok(bytes)
     }
 
     fn write(&mut self, file: File, offset: u64, bytes: &[u8]) -> io::Result<()> {
@@ -111,6 +128,7 @@ impl Handles {
         #[cfg(target_os = "linux")]
         if file == File::Log && !self.files.contains_key(&File::NewLog) {
             release_cache(&self.files[&file], offset, bytes.len());
+            self.disposal.on_appended(bytes.len());
         }
         Ok(())
     }
@@ -135,16 +153,17 @@ impl Handles {
         rename(&self.path.join(from.name()), &self.path.join(to.name()))
             .map_err(recognize_held_name)?;
 
+        let mut replaced = self.files.remove(&to).filter(is_large);
         #[cfg(target_os = "linux")]
         if to == File::Log {
             self.reserve.on_replaced();
+            self.disposal.on_replaced(&mut replaced);
         }
 
-        let replaced = self.files.remove(&to).filter(is_large);
         if let Some(handle) = self.files.remove(&from) {
             self.files.insert(to, handle);
         }
-        if let Some(replaced) = replaced {
+        if let Some(replaced) = replaced.take() {
             close_in_background(replaced);
         }
         Ok(())
@@ -152,12 +171,17 @@ impl Handles {
 
     fn create(&mut self, file: File) -> io::Result<()> {
         let path = self.path.join(file.name());
-        let handle = match private().create(true).truncate(true).open(&path) {
+        let handle = match private().read(true).create(true).truncate(true).open(&path) {
             Ok(handle) => handle,
             // Windows reports a folder with this name like a held file.
             Err(error) if path.is_dir() => return Err(error),
             Err(error) => return Err(recognize_held_name(error)),
         };
+
+        #[cfg(target_os = "linux")]
+        if file == File::NewLog {
+            self.disposal.on_created(&path, self.files.get(&File::Log));
+        }
 
         inherit(&handle, &path.with_extension(""));
         self.files.insert(file, handle);

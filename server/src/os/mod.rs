@@ -4,6 +4,11 @@
 mod access;
 mod clock;
 mod disk;
+#[cfg(target_os = "linux")]
+mod disposal;
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod disposal_tests;
 mod files;
 mod names;
 #[cfg(target_os = "linux")]

@@ -21,7 +21,7 @@ pub(super) struct Reserve {
 
 const STEP_BYTES: u64 = 64 << 20;
 /// A shorter log gets no reserve, unless it replaces one of this length.
-const LARGE_LOG_BYTES: u64 = 32 << 20;
+pub(super) const LARGE_LOG_BYTES: u64 = 32 << 20;
 /// On a fuller disk, the reserve of one file might be missing for the other.
 const LEAST_FREE_BYTES: u64 = 2 << 30;
 /// `EXT4_SUPER_MAGIC` in statfs(2).
@@ -60,7 +60,7 @@ impl Reserve {
 }
 
 /// On other file systems, the gain is not measured. On tmpfs, a reserve would take memory and count against `ulimit -f`.
-fn is_suitable(file: &fs::File) -> bool {
+pub(super) fn is_suitable(file: &fs::File) -> bool {
     fstatfs(file).is_ok_and(|disk| disk.f_type == EXT4) && free_bytes(file) >= LEAST_FREE_BYTES
 }
 
