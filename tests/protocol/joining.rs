@@ -134,6 +134,32 @@ fn the_requests_through_several_contacts_do_not_cancel_each_other_on_slow_links(
     group.run_until(|group| group.status(4).membership == Membership::Voter);
 }
 
+#[test]
+fn a_member_announces_its_address_to_a_leader_that_has_joined_later() {
+    let mut group = Group::empty(1);
+    for (id, bootstrap) in [(1, Bootstrap::Found), (2, join(1))] {
+        group.start(config(id, bootstrap));
+        group.run(100);
+    }
+
+    // Node 2 gets an address, but its only contact never receives the announcement.
+    group.set_link(|envelope| {
+        let is_lost = ends(envelope) == (2, 1) && envelope.to_string().contains("Hello");
+        (!is_lost).then_some(1)
+    });
+    group.kill(2);
+    group.start(with_address(2, join(1), Config::LATEST_VERSION));
+    group.start(config(3, join(1)));
+    group.run(200);
+    group.call(1, hamok::transfer_leadership(Some(NodeId::new(3)))).unwrap();
+    group.call(1, hamok::leave()).unwrap();
+    group.run(100);
+
+    let configuration = group.status(3).configuration;
+    let member = configuration.member(group.status(2).identity.peer).unwrap();
+    assert_eq!(member.metadata, Addresses::of(2));
+}
+
 /// Returns a group that node 1 leads.
 fn three_voters(delay: u64, version: u8) -> Group {
     let mut group = Group::empty(delay);

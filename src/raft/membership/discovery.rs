@@ -59,6 +59,12 @@ impl Discovery {
         self.replies.contains_key(&id)
     }
 
+    pub(super) fn add_contact(&mut self, id: NodeId) {
+        if !self.has_contact(id) {
+            self.replies.insert(id, None);
+        }
+    }
+
     /// Starts a round, and returns its number and the nodes to send a `Hello` to.
     pub(super) fn begin_round(&mut self, next_round_at: u64) -> (u64, Vec<NodeId>) {
         self.round += 1;

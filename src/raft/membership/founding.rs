@@ -28,7 +28,15 @@ impl Raft {
         {
             let (me, metadata) = (self.core.me.peer, self.core.config.metadata.clone());
             leader.update_metadata(&mut self.core, me, &metadata);
+        } else if self.core.has_new_metadata()
+            && let Some(leader) = self.leader()
+            && leader != self.core.me.peer.id
+            && let Some(discovery) = &mut self.core.discovery
+        {
+            // All of its contacts may have left since the discovery began.
+            discovery.add_contact(leader);
         }
+
         let Some(discovery) = &mut self.core.discovery else { return };
         let next_round_at =
             self.core.clock.now.saturating_add(self.core.config.election_timeout.get());
