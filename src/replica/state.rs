@@ -209,6 +209,13 @@ impl ReplicatedState {
         self.sessions.limits().window
     }
 
+    /// Returns how many commands each member can propose, so that all together take half of a session's lifetime.
+    pub(crate) fn portion_within_session_lifetime(&self) -> usize {
+        let members = self.members.peers().count().max(1) as u64;
+        let portion = self.sessions.limits().lifetime_entries / (2 * members);
+        usize::try_from(portion).unwrap_or(usize::MAX).max(1)
+    }
+
     /// Returns the outcome of a command, if it was executed and its session is open.
     pub(crate) fn outcome_of(&self, command: CommandId) -> Option<Outcome> {
         self.sessions.outcome_of(command)

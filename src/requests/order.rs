@@ -79,6 +79,13 @@ impl Requests {
             self.order.held_from = None;
             let mut held: Vec<_> = unanswered.iter().map(|(number, key)| (*number, *key)).collect();
             held.sort_unstable();
+
+            if self.order.has_expired {
+                let portion = state.portion_within_session_lifetime();
+                self.order.held_from = held.get(portion).map(|(number, _)| *number);
+                self.order.has_expired = self.order.held_from.is_some();
+                held.truncate(portion);
+            }
             held.into_iter().for_each(|(_, key)| self.forward_request(key, raft, state, now));
         }
     }

@@ -82,9 +82,11 @@ impl Requests {
             return;
         }
         self.session = OwnSession::Closed;
-        // The first command goes alone. If all nodes repeated all of theirs, their new sessions could
-        // expire behind each other's entries, again and again.
+        // The first command goes alone, and the others in portions. If all nodes repeated all of theirs, their new
+        // sessions could expire behind each other's entries, again and again.
         self.order.held_from = (!self.pending.is_empty()).then_some(Sequence::new(2));
+        self.order.has_expired = self.order.held_from.is_some();
+
         let commands = self.pending.iter().filter(|(_, pending)| pending.is_in_own_session());
         let keys: Vec<RequestKey> = commands.map(|(key, _)| *key).collect();
         for key in keys {

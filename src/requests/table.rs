@@ -104,6 +104,8 @@ pub(super) enum OwnSession {
 pub(super) struct Order {
     /// The commands from this number on are held.
     pub(super) held_from: Option<Sequence>,
+    /// Whether commands are held since the last session has expired. They are then forwarded in portions.
+    pub(super) has_expired: bool,
     /// The commands that wait for a number. Only the first one can get it.
     pub(super) unnumbered: SortedSet<RequestKey>,
     /// The reads whose index is applied.

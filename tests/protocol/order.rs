@@ -250,6 +250,23 @@ fn calls_complete_although_each_burst_lets_the_session_of_another_node_expire() 
 }
 
 #[test]
+fn long_bursts_are_not_repeated_each_time_that_a_session_expires() {
+    let mut group = Group::settled(7, |config| config.sessions.lifetime_entries = 20);
+    group.set_link(|_| Some(1));
+    let before = group.entries();
+    for step in 0..50 {
+        for node in group.ids() {
+            group.request_with(node, MOVES.push(step), Request::until_known);
+        }
+    }
+
+    group.run(400);
+    assert_eq!(group.moves().len(), 350);
+    let entries = group.entries() - before;
+    assert!(entries <= 2 * 350, "{entries} entries");
+}
+
+#[test]
 fn a_cancelled_call_reports_whether_it_may_have_run() {
     let mut group = three(|_| {});
     group.delay_proposal(None);

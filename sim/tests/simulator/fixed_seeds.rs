@@ -51,6 +51,20 @@ fn a_request_may_time_out_after_the_leader_has_deferred_it() {
     assert!(report.passed(), "{report}");
 }
 
+#[test]
+fn nodes_with_long_backlogs_do_not_let_each_others_sessions_expire_forever() {
+    for seed in [91_001_132, 91_002_211] {
+        let (report, _) = run(seed, Profile::Swarm, None);
+        assert!(report.passed(), "{report}");
+    }
+}
+
+#[test]
+fn a_founder_announces_its_metadata_after_all_other_founders_have_left() {
+    let (report, _) = run(91_001_462, Profile::Swarm, None);
+    assert!(report.passed(), "{report}");
+}
+
 /// The length of an array is part of its type.
 #[test]
 fn the_lists_of_faults_and_marks_keep_their_released_types() {
