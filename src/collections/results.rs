@@ -67,7 +67,8 @@ pub(super) fn all_entries<K, V, C: Codec<K> + Codec<V>>(
 
 /// Returns the value in an answer with at most one entry.
 pub(super) fn first_value<V, C: Codec<V>>(answer: Answer) -> Result<Option<V>, Failure> {
-    match entries(answer)?.as_slice() {
+    let AnswerData::Entries(entries) = answer.0 else { return Err(Failure::WrongReply) };
+    match entries.as_slice() {
         [] => Ok(None),
         [entry] => Ok(Some(C::decode(entry.value())?)),
         [..] => Err(Failure::WrongReply),

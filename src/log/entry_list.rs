@@ -4,6 +4,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::entries::{Entry, Payload};
+use crate::types::Bytes;
 
 /// Entries in pages of equal size.
 #[derive(Debug, Default)]
@@ -65,6 +66,19 @@ impl EntryList {
         (self.removed, self.len) = ((self.removed + 1) % PAGE, self.len - 1);
         if self.removed == 0 {
             self.pages.pop_front();
+            if Bytes::PREFETCHES {
+                self.prefetch_first_page();
+            }
+        }
+    }
+
+    /// Prepares the removal of its entries, which are in no cache.
+    fn prefetch_first_page(&self) {
+        let Some(page) = self.pages.front() else { return };
+        for entry in page {
+            if let Payload::Command(command) = &entry.payload {
+                command.prefetch_for_drop();
+            }
         }
     }
 

@@ -46,6 +46,8 @@ struct Out<'a>(&'a mut Vec<u8>);
 
 /// Limits the recursion. A scheduled transaction within another one takes five levels.
 const MAX_DEPTH: u8 = 64;
+/// Reserved after each string. Otherwise a large one fills the buffer exactly, and the next item causes a copy of it.
+pub(super) const ROOM_FOR_LATER_ITEMS: usize = 64;
 
 const NULL: u8 = 0xf6;
 // The major types that each call has dozens of (RFC 8949, section 3.1). The library handles the others.
@@ -79,8 +81,6 @@ fn put_long_head(major: u8, number: u64, out: &mut Vec<u8>) {
 }
 
 fn put_string(major: u8, bytes: &[u8], out: &mut Vec<u8>) {
-    // Otherwise a large string fills the buffer exactly, and the next item causes a copy of it.
-    const ROOM_FOR_LATER_ITEMS: usize = 64;
     out.reserve(bytes.len() + ROOM_FOR_LATER_ITEMS);
 
     put_head(major, bytes.len() as u64, out);

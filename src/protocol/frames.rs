@@ -3,7 +3,9 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::cbor::{Items, Lenient, Via, Wire, begin_array, begin_variant, put_bytes};
+use super::cbor::{
+    Items, Lenient, ROOM_FOR_LATER_ITEMS, Via, Wire, begin_array, begin_variant, put_bytes,
+};
 use super::details::Detail;
 use crate::collections::jobs::held::HeldClaim;
 use crate::collections::lock::state::HeldRequest;
@@ -159,7 +161,7 @@ impl Change {
 
 /// Returns a frame with the message `Piece`, which is the same in both directions.
 pub(crate) fn encode_piece(bytes: &[u8], is_last: bool) -> Bytes {
-    let mut frame = Vec::with_capacity(bytes.len() + 16);
+    let mut frame = Vec::with_capacity(16 + bytes.len() + ROOM_FOR_LATER_ITEMS);
     begin_variant("Piece", 2, &mut frame);
     put_bytes(bytes, &mut frame);
     is_last.put(&mut frame);

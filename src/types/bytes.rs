@@ -83,6 +83,12 @@ impl Bytes {
         core::hint::black_box((Arc::strong_count(&self.memory), bytes));
     }
 
+    /// Loads only the count of references. A drop changes it atomically, so several drops cannot wait at once.
+    #[inline]
+    pub(crate) fn prefetch_for_drop(&self) {
+        core::hint::black_box(Arc::strong_count(&self.memory));
+    }
+
     /// Returns all bytes in the memory that contains these, if there is any.
     pub(crate) fn shared_memory(&self) -> Option<Self> {
         (!self.is_empty()).then(|| Self { memory: Arc::clone(&self.memory), before: 0, after: 0 })

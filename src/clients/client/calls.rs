@@ -13,6 +13,7 @@ mod openings;
 mod others;
 mod replacing;
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -32,7 +33,7 @@ use crate::types::{Index, RecentMap, RequestId, Sequence, SessionId, SortedSet};
 
 #[derive(Debug)]
 pub(super) struct Calls {
-    pending: RecentMap<CallId, Pending>,
+    pending: RecentMap<CallId, Box<Pending>>,
     last_id: CallId,
     /// The commands without a number, in their order. It may contain ended ones.
     unnumbered: VecDeque<CallId>,
@@ -381,7 +382,7 @@ impl Calls {
         if pending.comparison.is_some() {
             self.comparing.insert(self.last_id);
         }
-        self.pending.insert(self.last_id, pending);
+        self.pending.insert(self.last_id, Box::new(pending));
     }
 
     fn enqueue(&mut self, id: CallId, class: Class) {
@@ -432,7 +433,7 @@ impl Calls {
         if self.closing.is_some() {
             return Sending::Stops;
         }
-        if self.pending.get(&id).is_some_and(Pending::closes_session) {
+        if self.pending.get(&id).is_some_and(|call| call.closes_session()) {
             if self.session.is_none() || moment.version < RESULT_LIMITS_FROM_VERSION {
                 self.finish(id, done_at(moment.index), outbox);
                 return Sending::Continues;
@@ -531,7 +532,7 @@ impl Calls {
         unknown: Unknown,
         outbox: &mut Outbox,
     ) {
-        let outcome = if self.pending.get(&id).is_some_and(Pending::may_take_effect) {
+        let outcome = if self.pending.get(&id).is_some_and(|call| call.may_take_effect()) {
             Outcome::Unknown(unknown)
         } else {
             Outcome::NotExecuted(without_effect)
