@@ -4,6 +4,7 @@
 use alloc::borrow::ToOwned;
 
 use super::engine::Engine;
+use super::history::Changes;
 use crate::interface::{Event, Output};
 use crate::log::Snapshot;
 use crate::replica::{Difference, Effect, ReplicatedState, SnapshotError};
@@ -120,10 +121,12 @@ impl Engine {
 
         let cost = size + CHANGE_COST * (applied.changes.len() as u64 + applied.indexed);
         if let Some(history) = history {
-            (history.record)(history, index, &applied.changes, machine.state().marks.at(index));
-            if !self.emits_changes {
-                applied.changes.clear();
-            }
+            let changes = if self.emits_changes {
+                Changes::Borrowed(&applied.changes)
+            } else {
+                Changes::Owned(&mut applied.changes)
+            };
+            (history.record)(history, index, changes, machine.state().marks.at(index));
         }
         let mut emit = |event| raft.output(Output::Event(event));
         if applied.unreadable {

@@ -9,6 +9,7 @@ mod image;
 mod locks;
 mod observed;
 mod serving;
+mod shared_write;
 mod source;
 mod status;
 mod step;

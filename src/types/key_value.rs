@@ -105,6 +105,11 @@ impl KeyValue {
         self.0.prefetch();
     }
 
+    #[inline]
+    pub(crate) fn prefetch_for_drop(&self) {
+        self.0.prefetch_for_drop();
+    }
+
     /// Copies the entry if it keeps more than `waste` other bytes in memory.
     #[inline]
     pub(crate) fn detach(&mut self, waste: usize) {

@@ -28,21 +28,20 @@ impl Gateway {
         let node = node.serving();
         let history = node.history;
         for item in history.last(unread) {
-            let (key, message) = history.read(item);
-            if message.is_empty() {
-                // The collection has changed without events, for example by an import.
+            let key = history.key(item);
+            if item.replaces_contents() {
                 self.reload_followers(&item.name);
             } else {
-                self.route(&item.name, item.kind, key, &|out| out.extend_from_slice(message));
+                self.route(&item.name, item.kind(), key, &|out| history.put_message(item, out));
             }
             if let Some(key) = key {
                 self.route_lifetime(&item.name, key, &node);
             }
 
-            if let Some(job) = item.ended_job {
+            if let Some(job) = item.ended_job() {
                 self.on_job_ended(&item.name, job);
             }
-            if let Some(lease) = item.granted_to
+            if let Some(lease) = item.granted_to()
                 && let Some(&owner) = self.owners.get(&lease)
             {
                 self.wake(owner, Turn::AtOnce);

@@ -140,13 +140,14 @@ impl Gateway {
             let item = items.nth(position - next).expect("the search has found it");
             next = position + 1;
 
-            let (key, message) = node.history.read(item);
-            if message.is_empty() {
+            if item.replaces_contents() {
                 connection.reload(&item.name);
             } else {
-                bytes += message.len() as u64;
-                connection.queue.push(Bytes::copy_from(message), 1);
-                keys.extend(key.map(|key| (&item.name, key)));
+                self.buffer.clear();
+                node.history.put_message(item, &mut self.buffer);
+                bytes += self.buffer.len() as u64;
+                connection.queue.push(Bytes::copy_from(&self.buffer), 1);
+                keys.extend(node.history.key(item).map(|key| (&item.name, key)));
             }
         }
         connection.resume_details(&keys, node);

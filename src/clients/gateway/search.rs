@@ -80,13 +80,12 @@ impl Search {
                 return Progress::Incomplete;
             }
 
-            // An empty message replaces the contents, whose kind is checked later.
-            let (key, message) = node.history.read(item);
-            if self.is_followed(&item.name, key)
-                && (message.is_empty() || access.sees(&item.name, item.kind))
+            // The kind of replaced contents is checked later.
+            if self.is_followed(&item.name, node.history.key(item))
+                && (item.replaces_contents() || access.sees(&item.name, item.kind()))
             {
                 self.found.push(self.next);
-                self.bytes += message.len() as u64;
+                self.bytes += item.message_bytes();
             }
             self.next += 1;
             work.bytes += HISTORY_ITEM_BYTES;
