@@ -4,7 +4,7 @@
 
 use alloc::collections::VecDeque;
 
-use crate::commands::{Answer, Refusal, answer};
+use crate::commands::{Answer, AnswerData, Refusal, answer};
 use crate::types::{Bytes, Digest, Element, Identity, Index, Sequence, SessionId};
 
 /// One client session.
@@ -120,6 +120,10 @@ impl Session {
     /// Drops the replies below `bound`, which the client has received.
     #[inline]
     pub(super) fn drop_below(&mut self, bound: Sequence) {
+        if Bytes::PREFETCHES && self.is_of_client && self.answered_below < bound {
+            self.prefetch_below(bound);
+        }
+
         while self.answered_below < bound {
             let Some(executed) = self.executed.pop_front() else {
                 self.answered_below = bound;
@@ -128,6 +132,19 @@ impl Session {
             self.on_removed(executed.as_ref());
             self.answered_below = self.answered_below.next();
             self.first_reply = self.first_reply.saturating_sub(1);
+        }
+    }
+
+    /// Prepares the removal of replies. A busy client confirms many at once, after they have left the caches.
+    #[inline(never)]
+    fn prefetch_below(&self, bound: Sequence) {
+        for (executed, _) in self.executed.iter().zip(self.answered_below.get()..bound.get()) {
+            if let Some(Executed::Replied(reply)) = executed
+                && let StoredResult::Answer(Answer(AnswerData::Entries(entries))) = &reply.result
+                && let [entry] = entries.as_slice()
+            {
+                entry.prefetch_for_drop();
+            }
         }
     }
 
