@@ -26,6 +26,8 @@ pub(super) struct Engine {
     pub(super) history: Option<Box<History>>,
     /// Whether the changes that go into the history are also emitted as events.
     pub(super) emits_changes: bool,
+    /// See [`Node::send_before_applying`](crate::Node::send_before_applying).
+    pub(super) sends_first: bool,
     pub(super) verbose: bool,
     pub(super) now: u64,
     /// Ticks that were received but not processed yet.
@@ -45,6 +47,7 @@ impl Engine {
             locks_confirmed: false,
             history: None,
             emits_changes: true,
+            sends_first: false,
             verbose: config.verbose,
             now: 0,
             remaining_ticks: 0,

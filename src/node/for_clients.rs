@@ -30,6 +30,13 @@ impl Node {
         self.engine().emits_changes = false;
     }
 
+    /// Leaves a long run of committed entries to the next `Tick(Ticks::ZERO)`. The disk and the followers then get
+    /// their work first, and do it while this node applies. Only for `hamok-server`.
+    #[doc(hidden)]
+    pub fn send_before_applying(&mut self) {
+        self.engine().sends_first = true;
+    }
+
     /// Returns the changes of a collection after a log index, up to the last applied entry. O(n) for *n*
     /// changes of all collections since then.
     ///

@@ -23,6 +23,7 @@ use self::engine::Engine;
 pub(crate) use self::serving::Serving;
 pub(crate) use self::source::Followed;
 use self::source::{Captured, Source};
+use self::step::Trigger;
 use crate::collections::{
     Collection, Emitter, EmitterView, Jobs, JobsView, Leases, LeasesView, Lock, LockView, Map,
     MapView, Queue, QueueView, Record, RecordView, RemoteMap, RemoteMapView, Schedule,
@@ -218,7 +219,7 @@ impl Node {
             }
         }
         if has_accepted {
-            engine.advance(outputs);
+            engine.advance(Trigger::OtherInputs, outputs);
         }
     }
 

@@ -6,10 +6,17 @@ use alloc::vec::Vec;
 use super::engine::Engine;
 use crate::commands::RemoteResult;
 use crate::delivery::{PublishedEvent, RELAYS, Received};
-use crate::interface::{Event, Input, NodeRequest, Output, RequestKind};
+use crate::interface::{Event, Input, NodeRequest, Output, RequestKind, Role};
 use crate::raft::Notice;
 use crate::types::{Identity, RemoteCallId, Ticks};
 use crate::wire::EventMessage;
+
+/// What lets the components continue.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Trigger {
+    Tick,
+    OtherInputs,
+}
 
 impl Engine {
     /// Passes an input to its component. [`advance`](Self::advance) must follow.
@@ -62,7 +69,7 @@ impl Engine {
             self.remaining_ticks.saturating_add(ticks.get()).min(MAX_REMAINING_TICKS);
         self.raft.set_elapsed(self.now.saturating_add(self.remaining_ticks));
         if self.remaining_ticks == 0 {
-            self.advance(outputs);
+            self.advance(Trigger::Tick, outputs);
         }
         for _ in 0..MAX_EFFECTIVE_TICKS {
             if self.remaining_ticks == 0 {
@@ -73,7 +80,7 @@ impl Engine {
             self.now = self.now.saturating_add(passed);
             self.raft.tick(self.now);
             self.requests.on_tick(self.now, &self.raft);
-            self.advance(outputs);
+            self.advance(Trigger::Tick, outputs);
         }
     }
 
@@ -86,11 +93,13 @@ impl Engine {
     }
 
     /// Applies what was committed, sends what is due, and collects the outputs.
-    pub(super) fn advance(&mut self, outputs: &mut Vec<Output>) {
+    pub(super) fn advance(&mut self, trigger: Trigger, outputs: &mut Vec<Output>) {
         if self.raft.has_notices() {
             self.handle_notices();
         }
-        if self.raft.has_installed_snapshot() || self.machine.has_work_left(self.raft.committed()) {
+        if self.raft.has_installed_snapshot()
+            || self.machine.has_work_left(self.raft.committed()) && !self.applies_later(trigger)
+        {
             self.advance_state();
         }
 
@@ -118,6 +127,14 @@ impl Engine {
         self.raft.take_outputs(outputs);
         self.execution.take_outputs(outputs);
         self.requests.take_outputs(outputs);
+    }
+
+    /// Returns whether the outputs of this step should not wait for the committed entries. A tick always applies.
+    fn applies_later(&self, trigger: Trigger) -> bool {
+        self.sends_first
+            && trigger == Trigger::OtherInputs
+            && self.raft.committed().since(self.machine.applied()) >= LONG_RUN
+            && (self.raft.role() == Role::Leader || self.raft.has_unwritten_changes())
     }
 
     fn handle_notices(&mut self) {
@@ -165,6 +182,8 @@ impl Engine {
     }
 }
 
+/// To apply fewer entries takes too little time to be worth another step.
+const LONG_RUN: u64 = 64;
 /// The most ticks that are left to later steps. Further ticks are dropped.
 const MAX_REMAINING_TICKS: u64 = 1 << 32;
 /// The most ticks with an effect in one step.

@@ -119,3 +119,32 @@ proptest! {
         prop_assert_eq!(run(&operations, &sizes), expected);
     }
 }
+
+#[test]
+fn a_leader_can_send_the_commit_of_many_entries_before_it_applies_them() {
+    for (sends_first, calls, left) in [(false, 100, 0), (true, 10, 0), (true, 100, 100)] {
+        let sizes = &mut std::iter::repeat(usize::MAX);
+        let mut group = Group::new(sizes);
+        group.request([JOBS.push(0)]);
+        group.settle(sizes);
+        let leader = position(group.nodes[0].status().leader.unwrap());
+        if sends_first {
+            group.nodes[leader].send_before_applying();
+        }
+
+        group.request((0..calls).map(|value| JOBS.push(value)));
+        let follower = (leader + 1) % 3;
+        for at in [leader, follower, follower, leader, follower] {
+            let mut outputs = Vec::new();
+            group.nodes[at].step_all(group.inputs[at].drain(..), &mut outputs);
+            outputs.into_iter().for_each(|output| group.carry_out(at, output));
+        }
+        let applied = |at: usize| group.nodes[at].status().applied.get();
+        assert_eq!(applied(follower) - applied(leader), left);
+        assert_eq!(group.nodes[leader].idle_ticks() == Ticks::ZERO, left > 0);
+
+        group.inputs[leader].push_back(Input::Tick(Ticks::ZERO));
+        group.settle(sizes);
+        assert!(group.outcomes.values().all(|outcome| outcome.starts_with("done")));
+    }
+}

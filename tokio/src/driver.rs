@@ -96,8 +96,8 @@ impl Driver {
             outputs.drain(..).for_each(|output| self.carry_out(output));
 
             // The replies of a step often cause the next calls at once. The messages of both steps then share one
-            // system call for each connection, and wake their receiver only once.
-            if !has_deferred {
+            // system call for each connection, and wake their receiver only once. But they wait for no long work.
+            if !has_deferred && !wait.is_zero() {
                 has_deferred = self.inbox.clear_wakeup();
                 if has_deferred {
                     continue;

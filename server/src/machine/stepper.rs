@@ -58,6 +58,10 @@ impl Stepper {
         if settings.omits_change_events {
             node.omit_change_events();
         }
+        // Not in a game, where another step may take a frame.
+        if settings.clients.is_some() {
+            node.send_before_applying();
+        }
 
         let limits = settings.clients.clone();
         Self {
