@@ -112,8 +112,10 @@ impl History {
         }
     }
 
-    fn add_shared(&mut self, Change { index, name, kind, shape }: Change) {
-        let content = Content::Shared(SharedWrite::new(kind, shape));
+    fn add_shared(&mut self, change: Change) {
+        let message_bytes = change.message_bytes();
+        let Change { index, name, kind, shape } = change;
+        let content = Content::Shared(SharedWrite::new(kind, shape, message_bytes));
         self.push(Recorded { index, name, content });
     }
 
@@ -286,11 +288,10 @@ impl Recorded {
         self.message_bytes() == 0
     }
 
-    /// Returns at least the size of its message.
     pub(crate) fn message_bytes(&self) -> u64 {
         match &self.content {
             Content::Encoded(Encoded { places: [_, middle, end], .. }) => (end - middle) as u64,
-            Content::Shared(write) => write.message_bytes(&self.name),
+            Content::Shared(write) => write.message_bytes,
         }
     }
 
@@ -351,7 +352,7 @@ mod tests {
 
             assert_eq!(item.encoded().is_none(), size >= 300);
             assert!(message == expected && history.key(item) == Some(&key));
-            assert!(item.message_bytes() >= message.len() as u64);
+            assert_eq!(item.message_bytes(), message.len() as u64);
         }
     }
 

@@ -8,14 +8,13 @@ pub(super) struct SharedWrite {
     old: Option<KeyValue>,
     new: KeyValue,
     shape: Option<Shape>,
+    pub(super) message_bytes: u64,
 }
 
 /// A copy of a smaller entry takes less memory than its own allocation.
 const LEAST_BYTES: u64 = 200;
 /// An entry is copied if it would keep more other bytes in memory, such as those of a bulk command.
 const MOST_WASTE: usize = 64;
-/// At least the size of a message without its entries, its name and its shape.
-const MESSAGE_BYTES: u64 = 64;
 
 impl SharedWrite {
     pub(super) fn can_store(change: &Change) -> bool {
@@ -24,7 +23,7 @@ impl SharedWrite {
     }
 
     /// Takes the parts of a change that it [can store](Self::can_store).
-    pub(super) fn new(kind: ChangeKind, shape: Option<Shape>) -> Self {
+    pub(super) fn new(kind: ChangeKind, shape: Option<Shape>, message_bytes: u64) -> Self {
         let (old, mut new) = if let ChangeKind::Map(EntryChange::Update { mut old, new }) = kind {
             old.detach(MOST_WASTE);
             (Some(old), new)
@@ -35,7 +34,7 @@ impl SharedWrite {
         };
 
         new.detach(MOST_WASTE);
-        Self { old, new, shape }
+        Self { old, new, shape, message_bytes }
     }
 
     pub(super) fn key(&self) -> &[u8] {
@@ -43,19 +42,12 @@ impl SharedWrite {
     }
 
     pub(super) fn to_change(&self, index: Index, name: Name) -> Change {
-        let Self { old, new, shape } = self.clone();
+        let Self { old, new, shape, .. } = self.clone();
         let change = match old {
             Some(old) => EntryChange::Update { old, new },
             None => EntryChange::Insert(new),
         };
         Change { index, name, kind: ChangeKind::Map(change), shape }
-    }
-
-    /// Returns an upper bound for the size of its message.
-    pub(super) fn message_bytes(&self, name: &Name) -> u64 {
-        let old = self.old.as_ref().map_or(0, KeyValue::len_u64);
-        let shape = self.shape.as_ref().map_or(0, |shape| shape.as_str().len() as u64);
-        MESSAGE_BYTES + old + self.new.len_u64() + name.len_u64() + shape
     }
 
     pub(super) fn prefetch_for_drop(&self) {

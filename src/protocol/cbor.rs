@@ -80,6 +80,17 @@ fn put_long_head(major: u8, number: u64, out: &mut Vec<u8>) {
     }
 }
 
+/// Returns how many bytes [`put_head`] writes.
+pub(super) fn head_bytes(number: u64) -> u64 {
+    match number {
+        ..24 => 1,
+        24..=0xff => 2,
+        0x100..=0xffff => 3,
+        0x1_0000..=0xffff_ffff => 5,
+        _ => 9,
+    }
+}
+
 fn put_string(major: u8, bytes: &[u8], out: &mut Vec<u8>) {
     out.reserve(bytes.len() + ROOM_FOR_LATER_ITEMS);
 

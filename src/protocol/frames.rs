@@ -4,19 +4,20 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::cbor::{
-    Items, Lenient, ROOM_FOR_LATER_ITEMS, Via, Wire, begin_array, begin_variant, put_bytes,
+    Items, Lenient, ROOM_FOR_LATER_ITEMS, Via, Wire, begin_array, begin_variant, head_bytes,
+    put_bytes,
 };
 use super::details::Detail;
 use crate::collections::jobs::held::HeldClaim;
 use crate::collections::lock::state::HeldRequest;
 use crate::commands::{
-    Change, ChangeKind, CollectionCommand, CollectionKind, ProcessCommand, Query,
+    Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, ProcessCommand, Query,
     TransactionCommand,
 };
 use crate::interface::{
     CommandId, Denial, Emission, Follow, Goodbye, Outcome, Publish, RemoteRead,
 };
-use crate::types::{Bytes, GroupId, Index, List, Malformed, Name, NodeId, Shape, Ticks};
+use crate::types::{Bytes, GroupId, Index, KeyValue, List, Malformed, Name, NodeId, Shape, Ticks};
 
 /// The latest version. It only adds messages to the first one, so each client offers that, too.
 pub(crate) const VERSION: u64 = 2;
@@ -156,6 +157,34 @@ impl Change {
     pub(crate) fn put_message(&self, out: &mut Vec<u8>) {
         begin_variant("Change", 1, out);
         self.put(out);
+    }
+
+    /// Returns the size of that message. It does not encode a write to a map, whose values may be large.
+    pub(crate) fn message_bytes(&self) -> u64 {
+        // Four arrays, and the texts `Change`, `Map`, and `Insert` or `Update`.
+        const FIXED_BYTES: u64 = 4 + 7 + 4 + 7;
+        let string = |length: usize| head_bytes(length as u64) + length as u64;
+        let entry = |entry: &KeyValue| 1 + string(entry.key().len()) + string(entry.value().len());
+
+        let entries = if let ChangeKind::Map(EntryChange::Update { old, new }) = &self.kind {
+            entry(old) + entry(new)
+        } else if let ChangeKind::Map(EntryChange::Insert(new)) = &self.kind {
+            entry(new)
+        } else {
+            return self.measure_message();
+        };
+
+        let name = string(self.name.as_str().len());
+        let shape = self.shape.as_ref().map_or(1, |shape| string(shape.as_str().len()));
+        let bytes = FIXED_BYTES + head_bytes(self.index.get()) + name + entries + shape;
+        debug_assert_eq!(bytes, self.measure_message());
+        bytes
+    }
+
+    fn measure_message(&self) -> u64 {
+        let mut message = Vec::new();
+        self.put_message(&mut message);
+        message.len() as u64
     }
 }
 
