@@ -77,6 +77,10 @@ impl Disposal {
         }
     }
 
+    pub(super) fn watches_log(&self) -> bool {
+        self.log.is_some()
+    }
+
     pub(super) fn on_folder_synced(&mut self) {
         let Some(old) = self.replaced.take() else { return };
         let (sender, steps) = mpsc::channel();

@@ -92,7 +92,7 @@ impl Handles {
     }
 
     fn open(&mut self, file: File) -> io::Result<()> {
-        self.files.insert(file, private().read(true).open(self.path.join(file.name()))?);
+        self.files.insert(file, private().open(self.path.join(file.name()))?);
         Ok(())
     }
 
@@ -106,15 +106,14 @@ impl Handles {
 
     fn read(&self, file: File, offset: u64, length: usize) -> io::Result<Vec<u8>> {
         // A log that was opened again could not be freed in steps.
-        let mut handle = match self.files.get(&file) {
-            Some(handle) => handle,
-            None => &fs::File::open(self.path.join(file.name()))?,
-        };
-
-        let mut bytes = Vec::with_capacity(length);
-        handle.seek(SeekFrom::Start(offset))?;
-        handle.take(length as u64).read_to_end(&mut bytes)?;
-        Ok(bytes)
+        #[cfg(target_os = "linux")]
+        if file == File::Log
+            && self.disposal.watches_log()
+            && let Some(log) = self.files.get(&file)
+        {
+            return read_at(log, offset, length);
+        }
+        read_at(&fs::File::open(self.path.join(file.name()))?, offset, length)
     }
 
     fn write(&mut self, file: File, offset: u64, bytes: &[u8]) -> io::Result<()> {
@@ -171,7 +170,9 @@ impl Handles {
 
     fn create(&mut self, file: File) -> io::Result<()> {
         let path = self.path.join(file.name());
-        let handle = match private().read(true).create(true).truncate(true).open(&path) {
+        // Such a log may be watched, and is then read through this handle.
+        let replaces_large = self.files.get(&File::Log).is_some_and(is_large);
+        let handle = match private().read(replaces_large).create(true).truncate(true).open(&path) {
             Ok(handle) => handle,
             // Windows reports a folder with this name like a held file.
             Err(error) if path.is_dir() => return Err(error),
@@ -180,7 +181,7 @@ impl Handles {
 
         #[cfg(target_os = "linux")]
         if file == File::NewLog {
-            self.disposal.on_created(&path, self.files.get(&File::Log));
+            self.disposal.on_created(&path, self.files.get(&File::Log).filter(|_| replaces_large));
         }
 
         inherit(&handle, &path.with_extension(""));
@@ -257,6 +258,13 @@ fn count_links(file: &Path) -> io::Result<u64> {
 #[cfg(not(any(unix, windows)))]
 fn count_links(_: &Path) -> io::Result<u64> {
     Ok(1)
+}
+
+fn read_at(mut file: &fs::File, offset: u64, length: usize) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(length);
+    file.seek(SeekFrom::Start(offset))?;
+    file.take(length as u64).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 #[cfg(unix)]
