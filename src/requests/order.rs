@@ -72,7 +72,8 @@ impl Requests {
                 break;
             }
         }
-        if let OwnSession::Open { unanswered, .. } = &self.session
+
+        while let OwnSession::Open { unanswered, .. } = &self.session
             && let Some(from) = self.order.held_from
             && unanswered.first_key().is_none_or(|first| first >= from)
         {
@@ -87,6 +88,11 @@ impl Requests {
                 held.truncate(portion);
             }
             held.into_iter().for_each(|(_, key)| self.forward_request(key, raft, state, now));
+
+            // If a whole portion has failed at once, no later input would release the next one.
+            if !self.order.has_expired {
+                break;
+            }
         }
     }
 

@@ -60,6 +60,14 @@ fn nodes_with_long_backlogs_do_not_let_each_others_sessions_expire_forever() {
 }
 
 #[test]
+fn a_portion_of_a_backlog_that_fails_at_once_releases_the_next_one() {
+    for seed in [92_000_047, 92_000_058] {
+        let (report, _) = run(seed, Profile::Swarm, None);
+        assert!(report.passed(), "{report}");
+    }
+}
+
+#[test]
 fn a_founder_announces_its_metadata_after_all_other_founders_have_left() {
     let (report, _) = run(91_001_462, Profile::Swarm, None);
     assert!(report.passed(), "{report}");
