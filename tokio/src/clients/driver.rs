@@ -1,26 +1,25 @@
 //! The task that runs a client: it passes what has arrived, and carries out the outputs.
 
 use std::collections::BTreeMap;
-use std::io;
+use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::{Arc, mpsc};
-use std::task::Wake;
+use std::task::{Context, Poll, Wake};
 use std::time::Duration;
 
 use hamok::clients::{Client, ClientInput, ClientOutput, Goodbye};
 use hamok_app::{AppNode, ClientRunner};
 use hamok_server::os;
 use tokio::runtime::Handle;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{Notify, oneshot};
+use tokio::task::unconstrained;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::AbortOnDropHandle;
 
 use super::connect::{Connect, ConnectError};
+use super::connection::{Connection, Shared};
 use super::hooks::Hooks;
-use super::socket::{self, Outgoing, Progress};
-use super::target::{Target, without_query};
+use super::target::without_query;
 use crate::platform;
 
 pub(super) struct Driver {
@@ -28,9 +27,9 @@ pub(super) struct Driver {
     shared: Arc<Shared>,
     hooks: Arc<Hooks>,
     wakeup: Arc<Wakeup>,
-    arrived: UnboundedReceiver<ClientInput>,
     /// The configured addresses without their queries, and then the learned ones.
     addresses: Vec<String>,
+    /// The current connection or attempt.
     connection: Option<Connection>,
     /// The last failure of each address since the client was last ready.
     failures: BTreeMap<String, Goodbye>,
@@ -39,22 +38,6 @@ pub(super) struct Driver {
     /// Counts the attempts from a random number on.
     turn: usize,
     _running: mpsc::Sender<()>,
-}
-
-/// What the tasks of a connection use.
-struct Shared {
-    settings: Connect,
-    /// The runtime that has connected the client.
-    caller: Option<Handle>,
-    arrivals: UnboundedSender<ClientInput>,
-}
-
-/// The current connection or attempt. It ends when it is dropped.
-struct Connection {
-    address: String,
-    frames: UnboundedSender<Outgoing>,
-    /// The task of the socket, and those that wait for further tokens.
-    tasks: Vec<AbortOnDropHandle<()>>,
 }
 
 struct Start {
@@ -79,7 +62,6 @@ impl Driver {
         caller: Option<Handle>,
     ) -> Self {
         let (running, ended) = mpsc::channel();
-        let (arrivals, arrived) = unbounded_channel();
         let hooks = Arc::new(Hooks::new(ended));
         let wakeup = Arc::<Wakeup>::default();
         let known = settings.addresses.iter().map(|address| settings.as_advertised(address));
@@ -94,7 +76,6 @@ impl Driver {
             ),
             hooks,
             wakeup,
-            arrived,
             addresses: settings
                 .addresses
                 .iter()
@@ -104,13 +85,14 @@ impl Driver {
             failures: BTreeMap::new(),
             start: Some(Start { started, deadline: os::now().saturating_add(settings.timeout) }),
             turn: usize::from(seed.to_le_bytes()[0]),
-            shared: Arc::new(Shared { settings, caller, arrivals }),
+            shared: Arc::new(Shared { settings, caller }),
             _running: running,
         }
     }
 
     /// Runs the client until its start fails, it is stopped, or it has no handles.
     pub(super) async fn run(&mut self, stop: CancellationToken) {
+        let wakeup = Arc::clone(&self.wakeup);
         let mut inputs = Vec::new();
         let mut outputs = Vec::new();
         let mut alarm = pin!(sleep_until(Instant::now()));
@@ -137,27 +119,42 @@ impl Driver {
             tokio::select! {
                 biased;
                 () = &mut stopped => return,
-                _ = self.arrived.recv_many(&mut inputs, usize::MAX) => {}
-                () = self.wakeup.0.notified() => {}
-                () = &mut alarm => {}
+                () = poll_fn(|context| self.poll_inputs(context, &mut inputs)) => continue,
+                () = wakeup.0.notified() => {}
+                // The pings and pongs of WebSocket can use up tokio's budget for this task without any input.
+                () = unconstrained(&mut alarm) => {}
             }
 
-            // The connection and the other clients get their turn, and further calls share the next frame.
+            // The other clients get their turn, and further calls share the next frame.
             tokio::task::yield_now().await;
         }
+    }
+
+    fn poll_inputs(
+        &mut self,
+        context: &mut Context<'_>,
+        inputs: &mut Vec<ClientInput>,
+    ) -> Poll<()> {
+        if let Some(connection) = &mut self.connection {
+            connection.poll(context, inputs);
+        }
+        if inputs.is_empty() { Poll::Pending } else { Poll::Ready(()) }
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "the runner handles the other outputs")]
     fn carry_out(&mut self, output: ClientOutput) {
         match output {
             ClientOutput::Send(frame) => {
-                if let Some(connection) = &self.connection {
-                    // The connection may have ended, which the next input reports.
-                    drop(connection.frames.send(Outgoing { frame, limit: None }));
+                if let Some(connection) = &mut self.connection {
+                    connection.send(frame);
                 }
             }
             ClientOutput::Connect { connection, address } => self.connect(connection, address),
-            ClientOutput::TokenNeeded(connection) => self.renew_token(connection),
+            ClientOutput::TokenNeeded(_) => {
+                if let Some(connection) = &mut self.connection {
+                    connection.renew_token(Arc::clone(&self.shared));
+                }
+            }
             ClientOutput::Addresses(addresses) => self.learn(&addresses),
             ClientOutput::Close(reason) => self.on_closed(reason),
             ClientOutput::Ready => self.on_ready(),
@@ -173,35 +170,12 @@ impl Driver {
 
     fn connect(&mut self, number: u64, position: usize) {
         self.turn = self.turn.wrapping_add(1);
-        let turn = self.turn;
-        let shared = Arc::clone(&self.shared);
-        let target = shared.settings.target_at(position, &self.addresses[position]);
-        let (sender, frames) = unbounded_channel();
+        let address = &self.addresses[position];
+        let target = self.shared.settings.target_at(position, address);
 
-        let task = tokio::spawn(async move {
-            let ended = shared.serve(number, target, turn, frames).await;
-            shared
-                .pass(ClientInput::Closed(number, ended.unwrap_or_else(|error| error.to_string())));
-        });
-        self.connection = Some(Connection {
-            address: self.addresses[position].clone(),
-            frames: sender,
-            tasks: vec![AbortOnDropHandle::new(task)],
-        });
-    }
-
-    fn renew_token(&mut self, number: u64) {
-        let Some(connection) = &mut self.connection else { return };
-        let shared = Arc::clone(&self.shared);
-        let task = tokio::spawn(async move {
-            match shared.next_token().await {
-                Ok(token) => shared.pass(ClientInput::Token(number, token)),
-                Err(error) => tracing::warn!(%error, "the client cannot renew its token"),
-            }
-        });
-
-        connection.tasks.retain(|task| !task.is_finished());
-        connection.tasks.push(AbortOnDropHandle::new(task));
+        let mut connection = Connection::new(number, address.clone());
+        connection.open(Arc::clone(&self.shared), target, self.turn);
+        self.connection = Some(connection);
     }
 
     fn on_closed(&mut self, reason: Goodbye) {
@@ -259,41 +233,93 @@ impl Driver {
     }
 }
 
-impl Shared {
-    /// Opens a connection, and moves its frames. Returns why it has ended.
-    async fn serve(
-        &self,
-        number: u64,
-        target: Option<Target>,
-        turn: usize,
-        frames: UnboundedReceiver<Outgoing>,
-    ) -> io::Result<String> {
-        let target = target.ok_or_else(|| io::Error::other("the advertised address is invalid"))?;
-        let token = self.next_token().await?;
-        // In a box, since the task would otherwise keep the memory of the handshake.
-        let socket = Box::pin(self.settings.open(&target, turn)).await?;
-        self.pass(ClientInput::Opened(number, token));
-
-        let report = |progress| {
-            if let Progress::Received(frame) = progress {
-                self.pass(ClientInput::Received(number, frame));
-            }
-        };
-        Ok(socket::run(socket, None, frames, report).await)
-    }
-
-    async fn next_token(&self) -> io::Result<String> {
-        self.settings.next_token(self.caller.clone()).await
-    }
-
-    fn pass(&self, input: ClientInput) {
-        // The driver may have ended.
-        drop(self.arrivals.send(input));
-    }
-}
-
 impl Wake for Wakeup {
     fn wake(self: Arc<Self>) {
         self.0.notify_one();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{self, Write};
+
+    use futures_util::{SinkExt, StreamExt};
+    use tokio::net::{TcpListener, TcpStream};
+    use tokio::time::timeout;
+    use tokio_websockets::{Message, ServerBuilder, WebSocketStream};
+
+    use super::*;
+
+    const PATIENCE: Duration = Duration::from_secs(30);
+
+    /// Has a client that runs on the thread of the test.
+    struct MockServer {
+        listener: TcpListener,
+        started: oneshot::Receiver<Result<AppNode, ConnectError>>,
+    }
+
+    impl MockServer {
+        async fn start(configure: impl FnOnce(Connect) -> Connect) -> Self {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let settings =
+                configure(Connect::new(vec![listener.local_addr().unwrap().to_string()]));
+            let (sender, started) = oneshot::channel();
+            let mut driver = Driver::new(settings, 1, sender, None);
+            tokio::spawn(async move { driver.run(CancellationToken::new()).await });
+            Self { listener, started }
+        }
+
+        /// Returns the next connection after its first frame.
+        async fn accept(&self) -> WebSocketStream<TcpStream> {
+            let (stream, _) = timeout(PATIENCE, self.listener.accept()).await.unwrap().unwrap();
+            let (_, mut socket) = ServerBuilder::new().accept(stream).await.unwrap();
+            assert!(socket.next().await.unwrap().unwrap().is_binary());
+            socket
+        }
+    }
+
+    #[tokio::test]
+    async fn endless_pongs_do_not_stop_the_timers() {
+        let server = MockServer::start(|settings| settings.timeout(Duration::from_secs(2))).await;
+        let mut stream = server.accept().await.into_inner().into_std().unwrap();
+        stream.set_nonblocking(false).unwrap();
+
+        let flood = tokio::task::spawn_blocking(move || {
+            let pongs = [0x8a, 0].repeat(100_000);
+            let begun = Instant::now();
+            while begun.elapsed() < PATIENCE {
+                stream.write_all(&pongs)?;
+            }
+            io::Result::Ok(())
+        });
+
+        assert!(matches!(server.started.await.unwrap(), Err(ConnectError::TimedOut(_))));
+        assert!(flood.await.unwrap().is_err(), "the client has waited for the end of the pongs");
+    }
+
+    #[tokio::test]
+    async fn a_closed_connection_is_confirmed_and_replaced_without_a_timeout() {
+        let server = MockServer::start(|settings| settings).await;
+        let mut socket = server.accept().await;
+
+        socket.send(Message::close(None, "")).await.unwrap();
+        assert!(socket.next().await.unwrap().unwrap().is_close());
+        drop(socket);
+
+        timeout(Duration::from_millis(1500), server.accept()).await.expect("it connects again");
+    }
+
+    #[tokio::test]
+    async fn a_source_of_tokens_that_panics_is_asked_again() {
+        let (calls, counted) = tokio::sync::watch::channel(0);
+        let get = move || {
+            calls.send_modify(|count| *count += 1);
+            assert!(*calls.borrow() > 1, "this test provokes it");
+            std::future::ready(Ok("token".to_owned()))
+        };
+
+        let server = MockServer::start(|settings| settings.token_from(get)).await;
+        server.accept().await;
+        assert_eq!(*counted.borrow(), 2);
     }
 }

@@ -23,7 +23,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use super::movable::Movable;
-use super::socket::{self, Outgoing, Progress, Socket, Transport};
+use super::socket::{self, OpenSocket, Outgoing, Progress, Socket, Transport};
 use super::upgrade;
 use crate::inbox::Inbox;
 use crate::sockets::{Accepted, accept};
@@ -217,7 +217,10 @@ impl Listener {
             Progress::Sent => self.pass(GatewayInput::Sent(id)),
         };
         let reason = match opened {
-            Ok(socket) => socket::run(socket, Some(ReadLimit::ANONYMOUS), frames, report).await,
+            Ok(socket) => {
+                let socket = OpenSocket::new(socket, Some(ReadLimit::ANONYMOUS));
+                socket::run(socket, frames, report).await
+            }
             Err(error) => error.to_string(),
         };
 

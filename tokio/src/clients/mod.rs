@@ -4,6 +4,7 @@
 mod checks;
 mod client;
 mod connect;
+mod connection;
 mod driver;
 mod hooks;
 mod listener;

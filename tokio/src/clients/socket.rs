@@ -24,6 +24,15 @@ pub(super) type Socket = WebSocketStream<Limited>;
 pub(super) type Limited = Join<Chain<Cursor<Vec<u8>>, Reader>, WriteHalf<Box<dyn Transport>>>;
 type Reader = Take<ReadHalf<Box<dyn Transport>>>;
 
+/// `Ok` if one side has closed the connection.
+pub(super) type Ended = Result<(), Error>;
+
+pub(super) struct OpenSocket {
+    socket: Socket,
+    others: OtherMessages,
+    is_writing: bool,
+}
+
 pub(super) struct Outgoing {
     pub(super) frame: Bytes,
     /// On a server, what may arrive after this frame.
@@ -54,45 +63,19 @@ pub(super) fn limit(stream: Box<dyn Transport>, bytes: u64) -> Limited {
 
 /// Sends `frames` until their sender is dropped, and reports those that arrive. Returns why the connection has ended.
 pub(super) async fn run(
-    mut socket: Socket,
-    first_limit: Option<ReadLimit>,
+    mut socket: OpenSocket,
     mut frames: UnboundedReceiver<Outgoing>,
     report: impl Fn(Progress),
 ) -> String {
-    let per_second = first_limit.and_then(|limit| limit.other_messages);
-    let mut others = OtherMessages { per_second, count: 0, since: Instant::now() };
-    let mut is_writing = false;
-
     let ended = poll_fn(|context| {
         while let Poll::Ready(outgoing) = frames.poll_recv(context) {
-            let Some(Outgoing { frame, limit }) = outgoing else { return Poll::Ready(Ok(())) };
-            if let Some(limit) = limit {
-                reader(&mut socket).set_limit(limit.unanswered_bytes.unwrap_or(u64::MAX));
-                socket.limits_mut().set_max_payload_len(Some(limit.frame_bytes));
-                others.per_second = limit.other_messages;
-            }
-            socket.start_send_unpin(Message::binary(bytes::Bytes::from_owner(frame)))?;
-            is_writing = true;
+            let Some(outgoing) = outgoing else { return Poll::Ready(Ok(())) };
+            socket.push(outgoing)?;
         }
-
-        if is_writing && socket.poll_flush_unpin(context)?.is_ready() {
-            is_writing = false;
-            report(Progress::Sent);
-        }
-
-        read(&mut socket, &mut others, context, &report)
+        socket.poll(context, &report)
     });
     let ended = ended.await;
-
-    // After a frame that is too large, this sends the reason.
-    let _ = timeout(CLOSE_TIME, socket.flush()).await;
-    if matches!(ended, Err(Error::PayloadTooLong { .. })) {
-        let _ = timeout(CLOSE_TIME, discard_rest(socket.get_mut())).await;
-    }
-    match ended {
-        Ok(()) => "the other side has closed the connection".into(),
-        Err(error) => error.to_string(),
-    }
+    socket.finish(ended).await
 }
 
 /// Sends the last bytes of a connection that has not become a WebSocket.
@@ -115,20 +98,59 @@ async fn discard_rest(stream: &mut Limited) -> io::Result<u64> {
     tokio::io::copy(stream, &mut tokio::io::sink()).await
 }
 
-fn read(
-    socket: &mut Socket,
-    others: &mut OtherMessages,
-    context: &mut Context<'_>,
-    report: &impl Fn(Progress),
-) -> Poll<Result<(), Error>> {
-    while let Some(message) = ready!(socket.poll_next_unpin(context)?) {
-        if message.is_binary() || message.is_text() {
-            report(Progress::Received(Bytes::copy_from(message.as_payload())));
-        } else {
-            others.add()?;
+impl OpenSocket {
+    pub(super) fn new(socket: Socket, first_limit: Option<ReadLimit>) -> Self {
+        let per_second = first_limit.and_then(|limit| limit.other_messages);
+        let others = OtherMessages { per_second, count: 0, since: Instant::now() };
+        Self { socket, others, is_writing: false }
+    }
+
+    /// Adds a frame for the next poll.
+    pub(super) fn push(&mut self, Outgoing { frame, limit }: Outgoing) -> Result<(), Error> {
+        if let Some(limit) = limit {
+            reader(&mut self.socket).set_limit(limit.unanswered_bytes.unwrap_or(u64::MAX));
+            self.socket.limits_mut().set_max_payload_len(Some(limit.frame_bytes));
+            self.others.per_second = limit.other_messages;
+        }
+
+        self.is_writing = true;
+        self.socket.start_send_unpin(Message::binary(bytes::Bytes::from_owner(frame)))
+    }
+
+    /// Writes and reads as much as possible.
+    pub(super) fn poll(
+        &mut self,
+        context: &mut Context<'_>,
+        mut report: impl FnMut(Progress),
+    ) -> Poll<Ended> {
+        if self.is_writing && self.socket.poll_flush_unpin(context)?.is_ready() {
+            self.is_writing = false;
+            report(Progress::Sent);
+        }
+
+        while let Some(message) = ready!(self.socket.poll_next_unpin(context)?) {
+            if message.is_binary() || message.is_text() {
+                report(Progress::Received(Bytes::copy_from(message.as_payload())));
+            } else {
+                self.others.add()?;
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// Writes the last frames. Returns why the connection has ended.
+    pub(super) async fn finish(&mut self, ended: Ended) -> String {
+        // After a frame that is too large, this sends the reason.
+        let _ = timeout(CLOSE_TIME, self.socket.flush()).await;
+        if matches!(ended, Err(Error::PayloadTooLong { .. })) {
+            let _ = timeout(CLOSE_TIME, discard_rest(self.socket.get_mut())).await;
+        }
+
+        match ended {
+            Ok(()) => "the other side has closed the connection".into(),
+            Err(error) => error.to_string(),
         }
     }
-    Poll::Ready(Ok(()))
 }
 
 impl OtherMessages {
@@ -159,7 +181,8 @@ mod tests {
         let (near, far) = tokio::io::duplex(100_000);
         let (_sender, frames) = unbounded_channel();
         let socket = ServerBuilder::new().serve(limit(Box::new(far), u64::MAX));
-        let server = tokio::spawn(run(socket, Some(ReadLimit::ANONYMOUS), frames, drop));
+        let socket = OpenSocket::new(socket, Some(ReadLimit::ANONYMOUS));
+        let server = tokio::spawn(run(socket, frames, drop));
         let mut client = ClientBuilder::new().take_over(near);
 
         let most = ReadLimit::ANONYMOUS.other_messages.unwrap();
@@ -177,7 +200,8 @@ mod tests {
         let (near, far) = tokio::io::duplex(1_000);
         let (_sender, frames) = unbounded_channel();
         let server = ServerBuilder::new().limits(Limits::default().max_payload_len(Some(100)));
-        tokio::spawn(run(server.serve(limit(Box::new(far), 200_000)), None, frames, drop));
+        let socket = OpenSocket::new(server.serve(limit(Box::new(far), 200_000)), None);
+        tokio::spawn(run(socket, frames, drop));
         let mut client = ClientBuilder::new().take_over(near);
         client.send(Message::binary(vec![0; 100_000])).await.unwrap();
         let reply = client.next().await.unwrap().unwrap();
