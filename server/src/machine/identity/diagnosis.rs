@@ -24,6 +24,12 @@ pub(crate) fn of_member(
     let has_data = |peer| peer == status.identity.peer || !is_lost(peer, me, voters, survey);
 
     if !voters.is_empty() {
+        // Others take a lost majority as proof that the group outlasts a crash, and then found no other one.
+        if status.durable.get() == 0 {
+            let text = "waiting for the disk to store the group; if this lasts, check the disk";
+            return second_group.or_else(|| Some(Problem::new(ProblemKind::Waiting, text)));
+        }
+
         if is_alone && copies * 2 >= voters.voters().count() {
             let cause = "the other servers were started from copies of this server's data";
             return Some(majority_lost(cause, me));
@@ -261,6 +267,19 @@ mod tests {
             let found =
                 of_member(&card("a old group=1"), &status(None), &survey(seeds, results), &[]);
             assert_problems(found, expected, results);
+        }
+    }
+
+    #[test]
+    fn a_group_that_is_not_stored_has_lost_no_majority() {
+        let mut status = status(None);
+        for (durable, expected) in [(0, "Waiting: waiting for the disk"), (1, "MajorityLost")] {
+            status.durable = hamok::Index::new(durable);
+            for claimants in [vec![], vec![card("a"), card("a")]] {
+                let survey = survey("abc", "b old, c old");
+                let found = of_member(&card(MEMBER), &status, &survey, &claimants);
+                assert_problems(found, expected, "");
+            }
         }
     }
 
