@@ -44,13 +44,13 @@ impl Stage {
             self.require(terminal.is_closed(connection), "a stream continues without its start");
         }
 
-        // 16 KiB are acknowledged at once. While data flows, a quarter of the window is.
+        // A quarter of the window is acknowledged at once. That is 4 KiB at first, and grows while data flows.
         let connection = self.open_stream(&terminal, 3, 0);
         let piece = frame(PIECE, &[0; 4_088]);
         for (pieces, is_acknowledged) in [
-            (3, false),
             (1, true),
-            (40, true),
+            (1, false),
+            (42, true),
             (11, false),
             (1, true),
             (60, true),

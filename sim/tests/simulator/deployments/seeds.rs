@@ -41,6 +41,22 @@ fn a_call_that_the_forger_repeats_in_another_session_is_a_new_call() {
     assert!(report.passed(), "{report}");
 }
 
+/// Its drill writes 12 KB, and 8 ms later another 10 KB.
+#[test]
+fn a_write_does_not_wait_for_a_delayed_acknowledgement() {
+    let report =
+        simulate(simulation(ServerProfile::Deployments, 93_002_150, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
+/// The founder's disk hangs until all servers lose power. Two of them are of the first release.
+#[test]
+fn servers_found_another_group_if_the_first_was_never_stored() {
+    let report =
+        simulate(simulation(ServerProfile::Deployments, 93_002_864, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
 #[test]
 fn another_seed_gives_another_run() {
     let hash =

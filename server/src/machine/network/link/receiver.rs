@@ -5,7 +5,7 @@ use std::time::Duration;
 use hamok::MAX_ENVELOPE_BYTES;
 
 use super::frame::{Frame, Kind, damaged};
-use super::window::{MIN_BYTES, Window};
+use super::window::Window;
 use crate::machine::context::Context;
 use crate::machine::io::Cause;
 use crate::machine::network::sockets::{MAX_SILENCE, Socket, Sockets, release_memory, timed_out};
@@ -109,8 +109,8 @@ impl Receiver {
         let open = usize::try_from(self.position - self.acknowledged).unwrap_or(usize::MAX);
         debug_assert_eq!(self.due.is_some(), open > 0, "exactly the open frames have a deadline");
         let window = self.window.size(context.now, context.limits.window_bytes);
-        // Below this, no sender waits for an acknowledgement.
-        let is_much = open >= (window / 4).clamp(MIN_BYTES, MAX_OPEN_BYTES);
+        // So a delayed acknowledgement leaves three quarters of the window for the next message.
+        let is_much = open >= (window / 4).min(MAX_OPEN_BYTES);
 
         let Some(due) = self.due else { return };
         if is_much || context.is_due(due) {
@@ -154,6 +154,7 @@ impl Stream {
 mod tests {
     use super::*;
     use crate::machine::io::Connection;
+    use crate::machine::network::link::window::MIN_BYTES;
     use crate::machine::testing::ms;
 
     #[test]
@@ -171,10 +172,8 @@ mod tests {
             let mut open = 0;
             let mut acknowledged = Vec::new();
             while acknowledged.len() < 20 {
-                assert!(
-                    open < of_sender.size(context.now, context.limits.window_bytes),
-                    "{acknowledged:?}"
-                );
+                let window = of_sender.size(context.now, context.limits.window_bytes);
+                assert!(open < window / 4, "{acknowledged:?}");
                 Kind::Whole.write(&[0; 4088], sockets.input(&socket));
                 open += 4096;
                 receiver
@@ -185,7 +184,7 @@ mod tests {
                     acknowledged.push(std::mem::take(&mut open));
                 }
             }
-            assert_eq!((acknowledged[0], acknowledged[19]), (MIN_BYTES, MAX_OPEN_BYTES));
+            assert_eq!((acknowledged[0], acknowledged[19]), (MIN_BYTES / 4, MAX_OPEN_BYTES));
         }
     }
 
