@@ -37,7 +37,8 @@ use crate::threads::NodeThread;
 /// Clones share one connection, which ends when the last clone and guard is dropped. That drop blocks for about
 /// two seconds at most while a lock or a job is being released, so a program may return from `main` with a guard.
 ///
-/// All clients of a process share one thread, so a blocked application loses no lock. The futures run on any executor.
+/// All clients of a process share one thread, so a blocked application loses no lock, unless it must provide
+/// [a token](Connect::token_from). The futures run on any executor.
 #[derive(Clone, Debug)]
 pub struct Client {
     app: AppNode,
@@ -60,8 +61,8 @@ impl Client {
 
     /// Gives up the locks, jobs and owned entries of this client, and then closes its session and its connection.
     ///
-    /// Running jobs get five seconds to complete. Without this call, the group removes those things only after
-    /// the time of the client's lease. Later calls of all clones fail with `Stopped`.
+    /// Running jobs get five seconds to complete, and the group then gets two. Otherwise, or without this call, it
+    /// removes those things only after the time of the client's lease. Later calls of all clones fail with `Stopped`.
     pub async fn shutdown(&self) {
         let _wound_down = self.app.wind_down(SHUTDOWN_TIME).await;
         let mut events = self.app.events();
