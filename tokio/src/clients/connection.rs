@@ -43,6 +43,11 @@ impl Connection {
         Self { address, number, socket: None, tasks: JoinSet::new() }
     }
 
+    #[cfg(test)]
+    pub(super) fn with_socket(socket: OpenSocket) -> Self {
+        Self { socket: Some(Box::new(socket)), ..Self::new(0, String::new()) }
+    }
+
     pub(super) fn open(&mut self, shared: Arc<Shared>, target: Option<Target>, turn: usize) {
         self.tasks.spawn(async move {
             let opened = shared.open(target, turn).await;

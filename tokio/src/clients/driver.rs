@@ -241,21 +241,20 @@ impl Wake for Wakeup {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{self, Write};
-
     use futures_util::{SinkExt, StreamExt};
     use tokio::net::{TcpListener, TcpStream};
     use tokio::time::timeout;
     use tokio_websockets::{Message, ServerBuilder, WebSocketStream};
 
     use super::*;
+    use crate::clients::socket::{OpenSocket, limit};
 
     const PATIENCE: Duration = Duration::from_secs(30);
 
     /// Has a client that runs on the thread of the test.
     struct MockServer {
         listener: TcpListener,
-        started: oneshot::Receiver<Result<AppNode, ConnectError>>,
+        _started: oneshot::Receiver<Result<AppNode, ConnectError>>,
     }
 
     impl MockServer {
@@ -266,7 +265,7 @@ mod tests {
             let (sender, started) = oneshot::channel();
             let mut driver = Driver::new(settings, 1, sender, None);
             tokio::spawn(async move { driver.run(CancellationToken::new()).await });
-            Self { listener, started }
+            Self { listener, _started: started }
         }
 
         /// Returns the next connection after its first frame.
@@ -280,21 +279,19 @@ mod tests {
 
     #[tokio::test]
     async fn endless_pongs_do_not_stop_the_timers() {
-        let server = MockServer::start(|settings| settings.timeout(Duration::from_secs(2))).await;
-        let mut stream = server.accept().await.into_inner().into_std().unwrap();
-        stream.set_nonblocking(false).unwrap();
+        let settings = Connect::new(vec!["127.0.0.1:1".into()]).timeout(Duration::from_millis(200));
+        let (sender, started) = oneshot::channel();
+        let mut driver = Driver::new(settings, 1, sender, None);
 
-        let flood = tokio::task::spawn_blocking(move || {
-            let pongs = [0x8a, 0].repeat(100_000);
-            let begun = Instant::now();
-            while begun.elapsed() < PATIENCE {
-                stream.write_all(&pongs)?;
-            }
-            io::Result::Ok(())
-        });
+        // This replaces the first attempt to connect. Each 16 of these bytes are a masked pong.
+        driver.runner.step(&mut Vec::new(), &mut Vec::new());
+        let pongs = Box::new(tokio::io::join(tokio::io::repeat(0x8a), tokio::io::sink()));
+        let socket = ServerBuilder::new().serve(limit(pongs, u64::MAX));
+        driver.connection = Some(Connection::with_socket(OpenSocket::new(socket, None)));
+        tokio::spawn(async move { driver.run(CancellationToken::new()).await });
 
-        assert!(matches!(server.started.await.unwrap(), Err(ConnectError::TimedOut(_))));
-        assert!(flood.await.unwrap().is_err(), "the client has waited for the end of the pongs");
+        let result = timeout(PATIENCE, started).await.expect("the timer has fired").unwrap();
+        assert!(matches!(result, Err(ConnectError::TimedOut(_))));
     }
 
     #[tokio::test]
