@@ -160,6 +160,35 @@ fn a_member_announces_its_address_to_a_leader_that_has_joined_later() {
     assert_eq!(member.metadata, Addresses::of(2));
 }
 
+#[test]
+fn an_absent_member_returns_to_a_leader_that_has_joined_later() {
+    let removing = |id, bootstrap| {
+        let mut config = config(id, bootstrap);
+        config.remove_after = Some(hamok::Ticks::new(30));
+        config
+    };
+    let mut group = Group::empty(1);
+    for (id, bootstrap) in [(1, Bootstrap::Found), (2, join(1)), (3, join(1))] {
+        group.start(removing(id, bootstrap));
+        group.run(100);
+    }
+
+    group.kill(3);
+    group.start(removing(4, join(1)));
+    group.run(200);
+    assert_eq!(group.status(4).configuration.absent().count(), 1);
+    for id in [2, 1] {
+        group.call(id, hamok::leave()).unwrap();
+        group.run(100);
+        group.kill(id);
+    }
+
+    group.start(removing(3, join(1)));
+    group.run(300);
+    assert_eq!(group.status(3).membership, Membership::Voter);
+    assert_eq!(group.status(4).configuration.voters().count(), 2);
+}
+
 /// Returns a group that node 1 leads.
 fn three_voters(delay: u64, version: u8) -> Group {
     let mut group = Group::empty(delay);

@@ -73,6 +73,12 @@ fn a_founder_announces_its_metadata_after_all_other_founders_have_left() {
     assert!(report.passed(), "{report}");
 }
 
+#[test]
+fn an_absent_member_returns_after_all_members_that_it_lists_have_left() {
+    let (report, _) = run(93_003_613, Profile::Swarm, None);
+    assert!(report.passed(), "{report}");
+}
+
 /// The length of an array is part of its type.
 #[test]
 fn the_lists_of_faults_and_marks_keep_their_released_types() {

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use crate::types::{GroupId, Identity, NodeId, Peer, SortedMap};
+use crate::types::{GroupId, Identity, MAX_MEMBERS, NodeId, Peer, SortedMap};
 use crate::wire::JoinRole;
 
 /// The search for peers to found a group with, or for a group to join. It proceeds in rounds, each
@@ -60,9 +60,14 @@ impl Discovery {
     }
 
     pub(super) fn add_contact(&mut self, id: NodeId) {
-        if !self.has_contact(id) {
-            self.replies.insert(id, None);
+        if self.has_contact(id) {
+            return;
         }
+
+        if self.replies.len() >= MAX_CONTACTS {
+            self.replies.pop_first();
+        }
+        self.replies.insert(id, None);
     }
 
     /// Starts a round, and returns its number and the nodes to send a `Hello` to.
@@ -110,3 +115,21 @@ impl Discovery {
 /// How many rounds a reply is valid. A peer that was wiped since has a new incarnation, and the
 /// group would start with a member that does not exist.
 const REPLY_VALID_ROUNDS: u64 = 8;
+
+/// For the listed members, the configured contacts, and the members that have replaced them.
+const MAX_CONTACTS: usize = 3 * MAX_MEMBERS;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_contacts_are_limited_and_include_the_latest() {
+        let mut discovery = Discovery::of_group(NodeId::new(0), &[], JoinRole::Former);
+        for id in (1..1000).rev().map(NodeId::new) {
+            discovery.add_contact(id);
+            assert!(discovery.has_contact(id));
+        }
+        assert_eq!(discovery.replies.len(), MAX_CONTACTS);
+    }
+}

@@ -71,6 +71,14 @@ impl Raft {
     /// this node's own record of its membership.
     pub(crate) fn on_removed(&mut self, from: Identity, by: EntryId, rejoins: bool) {
         let me = self.core.me.peer;
+        if rejoins
+            && from.peer.id != me.id
+            && let Some(discovery) = &mut self.core.discovery
+        {
+            // All members that this node lists may have left while it was absent.
+            discovery.add_contact(from.peer.id);
+        }
+
         let is_member = self.core.configurations.configuration().contains(me);
         let is_voter = self.core.configurations.configuration().is_voter(me);
         let (index, committed) = self.core.configurations.at(self.core.commit_index);
