@@ -1,6 +1,6 @@
 //! The short form of a checker.
 
-use hamok::{NodeId, Peer, Stored, Ticks};
+use hamok::{Identity, NodeId, Peer, Stored, Ticks};
 
 use crate::observation::{Checker, Cluster, EndOfRun, Invariant, Phase, Step, Subject, Violation};
 use crate::setup::Moment;
@@ -34,6 +34,8 @@ pub(super) trait Rule: Default {
     }
 
     fn on_recovered(&mut self, _: NodeId, _: &Stored) {}
+
+    fn on_foreign_sender(&mut self, _: Identity) {}
 
     fn on_lobby(&mut self) {}
 
@@ -78,6 +80,10 @@ impl<R: Rule> Checker for R {
 
     fn on_recovered(&mut self, node: NodeId, stored: &Stored) {
         Rule::on_recovered(self, node, stored);
+    }
+
+    fn on_foreign_sender(&mut self, sender: Identity) {
+        Rule::on_foreign_sender(self, sender);
     }
 
     fn on_lobby(&mut self) {

@@ -1,6 +1,6 @@
 //! The interface of checkers.
 
-use hamok::{NodeId, Peer, RemoteCall, RemoteResult, Stored, Ticks};
+use hamok::{Identity, NodeId, Peer, RemoteCall, RemoteResult, Stored, Ticks};
 
 use super::cluster::{Cluster, Step};
 use super::phase::{CatchUpResult, LivenessResult, Phase, RejoinResult, TransferResult};
@@ -65,6 +65,12 @@ pub trait Checker {
     #[doc(hidden)]
     fn on_recovered(&mut self, node: NodeId, stored: &Stored) {
         let _ = (node, stored);
+    }
+
+    /// The next step receives a message from this node, which has founded or joined another group.
+    #[doc(hidden)]
+    fn on_foreign_sender(&mut self, sender: Identity) {
+        let _ = sender;
     }
 
     /// The group is a lobby, whose leader has further rules.

@@ -25,6 +25,8 @@ pub(crate) struct Events {
     /// The tick in which each leader has started its last transfer.
     transfers: BTreeMap<NodeId, u64>,
     has_lost_group: bool,
+    /// The senders that belong to another group.
+    foreign: Vec<Identity>,
 }
 
 impl Rule for Events {
@@ -37,6 +39,12 @@ impl Rule for Events {
 
     fn on_old_copy(&mut self, node: NodeId) {
         self.outdated.insert(node);
+    }
+
+    fn on_foreign_sender(&mut self, sender: Identity) {
+        if !self.foreign.contains(&sender) {
+            self.foreign.push(sender);
+        }
     }
 
     fn on_lobby(&mut self) {
@@ -123,7 +131,9 @@ impl Events {
         step.received().filter(|it| it.from() == from).any(|envelope| match reason {
             DropReason::WrongNode => envelope.to() != step.node,
             DropReason::WrongLife { .. } => envelope.receiver() != Some(after.identity),
-            DropReason::WrongGroup => before.group.is_none() || self.has_lost_group,
+            DropReason::WrongGroup => {
+                before.group.is_none() || self.has_lost_group || self.foreign.contains(&from)
+            }
             DropReason::StaleSender { newest } => {
                 newest != from.life && newest.number() >= from.life.number()
             }

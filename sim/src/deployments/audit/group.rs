@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Input, NodeId, Output, Peer, RemoteCall, RemoteResult, Stored, Ticks, Write};
+use hamok::{
+    Identity, Input, NodeId, Output, Peer, RemoteCall, RemoteResult, Stored, Ticks, Write,
+};
 use hamok_server::machine::{NodeStart, NodeStep};
 
 use crate::checkers::{LINEARIZABLE, ServerGroup, for_servers};
@@ -146,6 +148,12 @@ impl Group {
         };
         let kinds = self.selection.classify(&cluster, &step);
         self.selection.check(&mut self.checkers, &cluster, &step, kinds)
+    }
+
+    pub(super) fn on_foreign_sender(&mut self, sender: Identity) {
+        for checker in &mut self.checkers {
+            checker.on_foreign_sender(sender);
+        }
     }
 
     pub(super) fn on_lobby(&mut self) {

@@ -30,6 +30,8 @@ pub(super) struct Audit {
     nodes: BTreeMap<Pid, Node>,
     /// They remain after their end, since their messages may still arrive.
     twins: Vec<Identity>,
+    /// The nodes that each group has had.
+    settled: BTreeMap<GroupId, Vec<Identity>>,
     /// The groups that have exchanged a message with a twin.
     pub(super) forked_groups: BTreeSet<GroupId>,
     /// The first process of each group.
@@ -89,6 +91,7 @@ impl Audit {
                 self.settle(pid, group)?;
             }
             self.admit_applicants(group, step)?;
+            self.show_foreign_senders(group, step);
         }
 
         let node = self.nodes.get_mut(&pid).expect("a node starts before it steps");
@@ -162,6 +165,17 @@ impl Audit {
         Ok(())
     }
 
+    /// Two servers can connect before they have groups, and then get different ones.
+    fn show_foreign_senders(&mut self, id: GroupId, step: &NodeStep) {
+        let Some(Some(group)) = self.groups.get_mut(&id) else { return };
+        for envelope in received(step) {
+            let sender = envelope.from();
+            if self.settled.iter().any(|(other, nodes)| *other != id && nodes.contains(&sender)) {
+                group.on_foreign_sender(sender);
+            }
+        }
+    }
+
     /// A node has got its group, and leaves those that it has only asked.
     fn settle(&mut self, pid: Pid, group: GroupId) -> Result<(), Violation> {
         self.admit(pid, group)?;
@@ -169,6 +183,7 @@ impl Audit {
         let node = self.nodes.get_mut(&pid).expect("the process has a node");
         node.past = None;
         let identity = node.identity;
+        self.settled.entry(group).or_default().push(identity);
         for other in std::mem::replace(&mut node.groups, vec![group]) {
             if other != group {
                 self.leave(other, identity);

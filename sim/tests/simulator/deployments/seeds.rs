@@ -57,6 +57,14 @@ fn servers_found_another_group_if_the_first_was_never_stored() {
     assert!(report.passed(), "{report}");
 }
 
+/// A founder is cut off, and the others found a second group. Its message then arrives on an earlier connection.
+#[test]
+fn a_node_drops_the_message_of_an_abandoned_founder() {
+    let report =
+        simulate(simulation(ServerProfile::Deployments, 94_000_299, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
 #[test]
 fn another_seed_gives_another_run() {
     let hash =
