@@ -46,6 +46,8 @@ struct Asked {
     members_at: Index,
     /// The nodes that have been a current leader.
     current: Vec<NodeId>,
+    /// The latest term with a leader at the time of the call.
+    elected_before: Option<Term>,
     /// Whether a later request of its node to join or leave has replaced it.
     is_replaced: bool,
     /// The earliest tick of its timeout.
@@ -124,6 +126,7 @@ impl Administration {
             may_be_declined: false,
             members_at: self.members.last_index(),
             current: Vec::from_iter(self.elected.map(|(_, leader)| leader)),
+            elected_before: self.elected.map(|(term, _)| term),
             is_replaced: false,
             deadline,
             sent: (0, 0),
@@ -196,9 +199,9 @@ impl Administration {
         for ((node, _), asked) in &mut self.pending {
             asked.may_be_declined |= is_harmless;
             asked.may_be_unknown |= is_uncertain;
-            if let Some((_, leader)) = self.elected.filter(|it| asked.current.last() != Some(&it.1))
-            {
-                asked.current.push(leader);
+            // A paused candidate may count its votes after the election of a later term.
+            if elections(step).any(|term| Some(term) > asked.elected_before) {
+                asked.current.push(step.node);
             }
             if *node != step.node {
                 continue;

@@ -79,6 +79,12 @@ fn an_absent_member_returns_after_all_members_that_it_lists_have_left() {
     assert!(report.passed(), "{report}");
 }
 
+#[test]
+fn a_transfer_completes_if_its_paused_target_counts_its_votes_late() {
+    let (report, _) = run(95_000_363, Profile::Swarm, None);
+    assert!(report.passed(), "{report}");
+}
+
 /// The length of an array is part of its type.
 #[test]
 fn the_lists_of_faults_and_marks_keep_their_released_types() {
