@@ -73,6 +73,9 @@ impl Deployment<'_> {
         self.pass(self.calm_at.saturating_sub(self.world.now()), true);
         self.repair();
 
+        // What a slow link has taken stays slow, and blocks all later segments of its host.
+        self.pass(self.world.network.busy_until().saturating_sub(self.world.now()), true);
+
         // The error of a disk may not have reached its server yet.
         if self.machines.iter().any(|machine| machine.has_bad_disk) {
             self.world.run_for(Duration::from_millis(500));

@@ -323,6 +323,11 @@ impl Network {
         end.unsent = VecDeque::new();
     }
 
+    /// Returns when all uplinks have sent the segments that they have now.
+    pub(super) fn busy_until(&self) -> Duration {
+        self.hosts.iter().map(|host| host.busy_until).max().unwrap_or_default()
+    }
+
     /// Lets the system take as many bytes as fit into the buffers.
     fn flush(&mut self, id: EndId) {
         let to = self.ends[id.other().0].host;

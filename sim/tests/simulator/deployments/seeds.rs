@@ -65,6 +65,14 @@ fn a_node_drops_the_message_of_an_abandoned_founder() {
     assert!(report.passed(), "{report}");
 }
 
+/// The leader's uplink needs 30 s for what it has taken while it was slow.
+#[test]
+fn the_time_to_recover_begins_when_slow_links_are_empty() {
+    let report =
+        simulate(simulation(ServerProfile::Deployments, 95_005_776, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
 #[test]
 fn another_seed_gives_another_run() {
     let hash =
