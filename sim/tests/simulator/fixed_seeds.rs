@@ -85,6 +85,12 @@ fn a_transfer_completes_if_its_paused_target_counts_its_votes_late() {
     assert!(report.passed(), "{report}");
 }
 
+#[test]
+fn the_last_stage_waits_until_the_model_has_lifted_its_limit() {
+    let (report, _) = run(95_005_982, Profile::Swarm, None);
+    assert!(report.passed(), "{report}");
+}
+
 /// The length of an array is part of its type.
 #[test]
 fn the_lists_of_faults_and_marks_keep_their_released_types() {

@@ -85,6 +85,11 @@ impl State {
         answer
     }
 
+    /// Returns whether the configuration or a task has set a limit, and no task has lifted it since.
+    pub(super) fn has_limit_to_lift(&self) -> bool {
+        self.may_be_limited && self.version >= 4 && self.limit != Some(None)
+    }
+
     /// Returns whether a due transaction waits for room.
     pub(super) fn delays(&self, key: u8) -> bool {
         let (_, parts) = self.schedule.get(key).expect("it was listed");

@@ -105,8 +105,7 @@ impl rounds::Task for Model {
         let has_regular = state.schedule.0.iter().any(|slot| slot.value.0 > 0);
         let is_settled = self.phase == Some(Phase::Settled);
         self.awaits_ends = is_settled && (has_regular || !state.owners().all(is_running));
-        let lifts_limit = context.is_healed() && state.may_be_limited && state.version >= 4;
-        let lifts_limit = lifts_limit && state.limit != Some(None);
+        let lifts_limit = context.is_healed() && state.has_limit_to_lift();
         let cleans_up = (lifts_limit || is_settled && has_regular) && context.member(id).is_some();
         let rests = self.rests && (context.now().micros() / REST).is_multiple_of(2);
         let Some(task) = self.tasks.get_mut(&id) else { return };
@@ -179,7 +178,10 @@ impl rounds::Task for Model {
     }
 
     fn is_idle(&self) -> bool {
-        !self.awaits_ends
+        // The writes of the last stage need room.
+        let awaits_room =
+            self.phase == Some(Phase::Settled) && self.follower.state.has_limit_to_lift();
+        !self.awaits_ends && !awaits_room
     }
 }
 
