@@ -54,6 +54,12 @@ impl Engine {
         {
             return 0;
         }
+
+        // A leader changes the members, and answers itself, after the forwarding of a step.
+        if self.requests.has_due(&self.raft) {
+            return 1;
+        }
+
         let timer = self.requests.next_timer().min(self.execution.next_alarm());
         let timer = timer.min(self.raft.next_time_entry(self.machine.state().time_to_deadline()));
         match self.raft.next_tick().min(timer).min(self.next_lock_report()) {

@@ -105,11 +105,7 @@ impl Requests {
             .pending
             .iter()
             .filter(|(key, it)| **key > ended && it.admin().is_some_and(is_unsent));
-        for key in later.map(|(key, _)| *key).collect::<Vec<_>>() {
-            self.due.push(key);
-            // A leader answers itself after the forwarding of a step. The next tick is then due.
-            self.set_retry(key, Some(0));
-        }
+        self.due.extend(later.map(|(key, _)| *key));
     }
 
     /// Returns the earliest pending call of `change_members`.

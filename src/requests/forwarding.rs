@@ -25,8 +25,17 @@ impl Requests {
         }
     }
 
+    /// Whether a request has become ready since [`forward`](Self::forward).
+    pub(crate) fn has_due(&self, raft: &Raft) -> bool {
+        !self.due.is_empty() || self.can_send_deferred_publishes(raft)
+    }
+
+    fn can_send_deferred_publishes(&self, raft: &Raft) -> bool {
+        !self.deferred_publishes.is_empty() && self.can_publish(raft)
+    }
+
     fn forward_due(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {
-        if !self.deferred_publishes.is_empty() && self.can_publish(raft) {
+        if self.can_send_deferred_publishes(raft) {
             self.due.extend(core::mem::take(&mut self.deferred_publishes).into_keys());
         }
         // Forwarding one request may make others due.

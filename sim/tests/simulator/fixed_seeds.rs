@@ -86,6 +86,12 @@ fn a_transfer_completes_if_its_paused_target_counts_its_votes_late() {
 }
 
 #[test]
+fn a_leader_that_adds_itself_again_announces_its_waiting_event() {
+    let (report, _) = run(95_001_987, Profile::Swarm, None);
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
 fn the_last_stage_waits_until_the_model_has_lifted_its_limit() {
     let (report, _) = run(95_005_982, Profile::Swarm, None);
     assert!(report.passed(), "{report}");
