@@ -55,7 +55,8 @@ pub(super) struct Core {
     pub(super) has_refused_candidate: bool,
     /// Whether the group may be new, and still lack its [first limit](super::default_limit).
     pub(super) may_set_limit: bool,
-    /// The number of the last `Hello` to an applicant. It continues across terms, since a reply has no term.
+    /// The highest number of a `Hello`, to an applicant or in a search. The next applicant gets a higher one, since
+    /// a reply shows neither its term nor why it was asked for.
     pub(super) last_hello: u64,
     pub(super) peers: Peers,
     pub(super) backlogs: Backlogs,

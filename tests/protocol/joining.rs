@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hamok::{
     Admission, Bootstrap, Config, Event, Input, JoinRefusal, MemberChange, Membership, NodeId,
-    Outcome, Ticks, change_members,
+    Outcome, Ticks, change_members, transfer_leadership,
 };
 
 use crate::support::group::{Addresses, Group, config, ends, join};
@@ -187,6 +187,33 @@ fn an_absent_member_returns_to_a_leader_that_has_joined_later() {
     group.run(300);
     assert_eq!(group.status(3).membership, Membership::Voter);
     assert_eq!(group.status(4).configuration.voters().count(), 2);
+}
+
+#[test]
+fn a_leader_admits_nobody_for_a_reply_to_its_own_search_for_the_group() {
+    let mut group = Group::empty(0);
+    group.set_link(|envelope| {
+        let is_late = ends(envelope).0 == 3 && matches!(envelope.kind(), "Join" | "HelloReply");
+        Some(if is_late { 1_000 } else { 0 })
+    });
+    group.start(config(1, Bootstrap::Found));
+    group.start(config(3, join(2)));
+    group.run(30);
+
+    let contacts = vec![NodeId::new(1), NodeId::new(3)];
+    group.start(config(2, Bootstrap::Join { contacts, voter: true }));
+    group.run(100);
+    group.call(1, transfer_leadership(Some(NodeId::new(2)))).expect("node 2 is a voter");
+    group.run(5);
+    group.kill(3);
+
+    let late = ["Join", "HelloReply"].map(|kind| {
+        let first = group.in_transit.values().find(|envelope| envelope.kind() == kind);
+        Input::Receive(first.expect("node 3 has sent it").clone())
+    });
+    group.step(2, late);
+
+    assert_eq!(group.status(2).configuration.peers().count(), 2);
 }
 
 /// Returns a group that node 1 leads.

@@ -97,6 +97,12 @@ fn the_last_stage_waits_until_the_model_has_lifted_its_limit() {
     assert!(report.passed(), "{report}");
 }
 
+#[test]
+fn old_copies_do_not_admit_a_replaced_incarnation() {
+    let (report, _) = run(96_000_600, Profile::Swarm, None);
+    assert!(report.passed(), "{report}");
+}
+
 /// The length of an array is part of its type.
 #[test]
 fn the_lists_of_faults_and_marks_keep_their_released_types() {

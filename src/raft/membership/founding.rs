@@ -41,6 +41,7 @@ impl Raft {
         let next_round_at =
             self.core.clock.now.saturating_add(self.core.config.election_timeout.get());
         let (round, nodes) = discovery.begin_round(next_round_at);
+        self.core.last_hello = self.core.last_hello.max(round);
         for id in nodes {
             self.core.send_hello(id, round);
         }
