@@ -279,10 +279,13 @@ impl Player {
             };
         }
 
+        // After the end, a voter that stops would make room for a learner that stops next.
+        let promotable = if self.status.has_ended { Vec::new() } else { mesh.promotable() };
+
         let members = &mesh.status.configuration;
         LobbyPolicy {
             index: mesh.status.configuration_index,
-            promotable: mesh.promotable(),
+            promotable,
             refusal: admission::refusal(&self.status, members),
             replaced: members.voters().find(|voter| is_replaced(*voter, members)),
             max_version,

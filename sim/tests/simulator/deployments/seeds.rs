@@ -74,6 +74,12 @@ fn the_time_to_recover_begins_when_slow_links_are_empty() {
 }
 
 #[test]
+fn a_lobby_that_has_ended_promotes_nobody() {
+    let report = simulate(simulation(ServerProfile::Evenings, 97_001_525, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
 fn another_seed_gives_another_run() {
     let hash =
         |seed| simulate(simulation(ServerProfile::Deployments, seed, 100), false).report.trace_hash;
