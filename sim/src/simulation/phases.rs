@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Entry, EntryContent, Index, Map, Membership, NodeId, Role};
+use hamok::{Bootstrap, Entry, EntryContent, Index, Input, Map, Membership, NodeId, Role, Ticks};
 
 use super::progress::{LastStage, Stage, copy_served};
 use super::recovered::check_recovered;
@@ -126,6 +126,7 @@ impl Run<'_> {
         let now = self.world.now;
         let Some(mut liveness) = self.phases.liveness.take() else { return };
         copy_served(&self.world, &mut liveness);
+        replace_lost_contacts(&mut self.world, &liveness.healthy);
         match check_recovered(&self.world, &liveness.healthy) {
             Ok(()) => _ = liveness.agreed.get_or_insert(now),
             // A group that has agreed still appends the time while a distant deadline is pending.
@@ -255,6 +256,26 @@ fn crash_outdated(world: &mut World) {
         if upgraded != upgrades || machine.disk.has_failed() || lockstep {
             world.crash(id, None);
         }
+    }
+}
+
+/// Names the members to each founder that has missed the founding, if it and all its peers were removed since.
+/// A node can only join through a member.
+fn replace_lost_contacts(world: &mut World, healthy: &BTreeSet<NodeId>) {
+    let Some(leader) = world.leader() else { return };
+    let members = Vec::from_iter(leader.configuration.peers().map(|peer| peer.id));
+
+    for &id in healthy {
+        let state = &world.nodes[&id];
+        let Bootstrap::Discover { peers } = &state.config.bootstrap else { continue };
+        let lists_member = peers.iter().any(|peer| members.contains(peer));
+        if state.issued.group().is_some() || members.contains(&id) || lists_member {
+            continue;
+        }
+
+        let Some(node) = &mut world.machine(id).node else { continue };
+        node.set_contacts(&members, false);
+        world.feed(id, Input::Tick(Ticks::ZERO));
     }
 }
 

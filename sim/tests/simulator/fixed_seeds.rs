@@ -103,6 +103,12 @@ fn old_copies_do_not_admit_a_replaced_incarnation() {
     assert!(report.passed(), "{report}");
 }
 
+#[test]
+fn a_founder_whose_peers_have_all_left_joins_through_new_contacts() {
+    let (report, _) = run(97_003_331, Profile::Storm, None);
+    assert!(report.passed(), "{report}");
+}
+
 /// The length of an array is part of its type.
 #[test]
 fn the_lists_of_faults_and_marks_keep_their_released_types() {
