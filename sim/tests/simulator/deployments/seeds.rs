@@ -75,8 +75,10 @@ fn the_time_to_recover_begins_when_slow_links_are_empty() {
 
 #[test]
 fn a_lobby_that_has_ended_promotes_nobody() {
-    let report = simulate(simulation(ServerProfile::Evenings, 97_001_525, u64::MAX), false).report;
-    assert!(report.passed(), "{report}");
+    for seed in [97_001_525, 97_004_551] {
+        let report = simulate(simulation(ServerProfile::Evenings, seed, u64::MAX), false).report;
+        assert!(report.passed(), "{report}");
+    }
 }
 
 #[test]
