@@ -26,6 +26,8 @@ pub(super) struct Network {
     pub(super) outages: Vec<Outage>,
     /// The processes that have something new to read.
     pub(super) woken: Vec<Pid>,
+    /// When the last bytes of each process have arrived on a connection that it had closed.
+    pub(super) late_arrivals: BTreeMap<Pid, Duration>,
     host_ids: BTreeMap<String, usize>,
     ends: Vec<End>,
     /// When the first segment of each end is due.
@@ -91,6 +93,7 @@ impl Network {
             link: Link { round_trip: Duration::from_micros(400), ..Link::default() },
             outages: Vec::new(),
             woken: Vec::new(),
+            late_arrivals: BTreeMap::new(),
             host_ids: BTreeMap::new(),
             ends: Vec::new(),
             due: BinaryHeap::new(),
@@ -141,7 +144,7 @@ impl Network {
     /// Closes an end. If its machine has lost power, the other side does not notice.
     pub(super) fn close(&mut self, id: EndId, has_power: bool) {
         let end = &mut self.ends[id.0];
-        end.owner = None;
+        end.closed_by = end.owner.take().map(|owner| owner.pid);
         end.inbox = VecDeque::new();
         end.unsent = VecDeque::new();
 
@@ -256,6 +259,9 @@ impl Network {
                 if let Some(left) = &mut self.ends[sender.0].lasts {
                     bytes.truncate(*left);
                     *left -= bytes.len();
+                }
+                if let Some(pid) = self.ends[sender.0].closed_by {
+                    self.late_arrivals.insert(pid, self.now);
                 }
                 self.notify(id, Input::Received(owner.connection, bytes));
             }

@@ -17,6 +17,8 @@ pub(super) struct End {
     pub(super) host: usize,
     /// Present while a process has this end open.
     pub(super) owner: Option<Socket>,
+    /// The process that has closed this end. Its system still sends what it has taken.
+    pub(super) closed_by: Option<Pid>,
     /// What the process has not read.
     pub(super) inbox: VecDeque<Input>,
     /// What the process has sent, and its system has not taken.

@@ -174,7 +174,11 @@ impl Evening<'_> {
     /// A leader counts again from its election, and from the removal of the owner. A fault may delay the commit.
     fn check_silence(&mut self, before: &Present, leader: &Present) {
         let now = self.world.now();
-        for ended in self.ended.values_mut() {
+        for (pid, ended) in &mut self.ended {
+            // The leader cannot tell a late message from a sign of life.
+            if let Some(&arrival) = self.world.network.late_arrivals.get(pid) {
+                ended.silent_since = ended.silent_since.max(arrival);
+            }
             if before.status.configuration.contains(ended.peer)
                 && !leader.status.configuration.contains(ended.peer)
             {

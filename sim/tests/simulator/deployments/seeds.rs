@@ -81,6 +81,13 @@ fn a_lobby_that_has_ended_promotes_nobody() {
     }
 }
 
+/// After an outage, the system of a player repeats its last messages, although the player has stopped.
+#[test]
+fn the_silence_of_a_player_begins_when_its_last_message_arrives() {
+    let report = simulate(simulation(ServerProfile::Evenings, 97_008_245, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
 #[test]
 fn another_seed_gives_another_run() {
     let hash =
