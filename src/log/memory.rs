@@ -136,22 +136,29 @@ impl Log {
     /// Returns entries after `previous` of at most `bytes`, but at least one if there are any.
     #[inline]
     pub(crate) fn slice_after(&self, previous: Index, bytes: u64) -> LogSlice {
-        match &self.recent {
-            Some(it)
-                if it.previous().index == previous
-                    && it.last() == self.last
-                    && it.size() <= bytes =>
-            {
-                it.clone()
-            }
-            Some(_) | None => self.copy_after(previous, bytes),
+        match self.recent_after(previous, bytes) {
+            Some(slice) => slice.clone(),
+            None => self.copy_after(previous, bytes),
         }
     }
 
     /// Like [`slice_after`](Self::slice_after), and keeps the slice for further calls.
+    #[inline]
     pub(crate) fn share_after(&mut self, previous: Index, bytes: u64) -> LogSlice {
-        let slice = self.slice_after(previous, bytes);
+        if let Some(slice) = self.recent_after(previous, bytes) {
+            return slice.clone();
+        }
+
+        let slice = self.copy_after(previous, bytes);
         self.recent.insert(slice).clone()
+    }
+
+    /// Returns the kept slice, if it has all entries after `previous` in at most `bytes`.
+    #[inline]
+    fn recent_after(&self, previous: Index, bytes: u64) -> Option<&LogSlice> {
+        self.recent.as_ref().filter(|it| {
+            it.previous().index == previous && it.last() == self.last && it.size() <= bytes
+        })
     }
 
     fn copy_after(&self, previous: Index, bytes: u64) -> LogSlice {

@@ -52,6 +52,7 @@ impl Raft {
         }
     }
 
+    #[inline]
     pub(crate) fn next_time_entry(&self, remaining: Option<u64>) -> u64 {
         self.role.as_leader().map_or(u64::MAX, |it| it.next_time_entry(&self.core, remaining))
     }

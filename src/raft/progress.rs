@@ -383,8 +383,13 @@ impl Progress {
             }
             State::Probe { .. } => {}
             State::Replicate { inflight, bytes } => {
-                let arrived = inflight.iter().take_while(|entries| entries.last <= index).count();
-                *bytes -= inflight.drain(..arrived).map(|entries| entries.bytes).sum::<u64>();
+                while let Some(entries) = inflight.front()
+                    && entries.last <= index
+                {
+                    *bytes -= entries.bytes;
+                    inflight.pop_front();
+                }
+
                 // Frees the memory that a burst took.
                 if inflight.is_empty() && inflight.capacity() > MAX_SPARE_INFLIGHT {
                     *inflight = VecDeque::new();

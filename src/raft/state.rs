@@ -149,6 +149,7 @@ impl Raft {
 impl Core {
     /// Asserts the invariants that one node can check alone. The simulator's checkers cover those
     /// that involve several nodes.
+    #[inline]
     pub(super) fn check_invariants(&self) {
         let (commit, last, snapshot) = (self.commit_index, self.log.last(), self.snapshot_last());
         assert!(commit <= last.index, "the commit index is after the last entry");

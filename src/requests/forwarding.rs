@@ -26,10 +26,12 @@ impl Requests {
     }
 
     /// Whether a request has become ready since [`forward`](Self::forward).
+    #[inline]
     pub(crate) fn has_due(&self, raft: &Raft) -> bool {
         !self.due.is_empty() || self.can_send_deferred_publishes(raft)
     }
 
+    #[inline]
     fn can_send_deferred_publishes(&self, raft: &Raft) -> bool {
         !self.deferred_publishes.is_empty() && self.can_publish(raft)
     }
