@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use hamok::{NodeId, RestoreError, Stored, Write, WriteId};
 
+use super::operation::File;
+
 /// Work for the data folder. Jobs are performed in their order.
 #[derive(Debug)]
 pub struct DiskJob(pub(crate) Job);
@@ -16,8 +18,8 @@ pub(crate) enum Job {
     /// Creates the folder if necessary, locks it, and reads it. It is always the first job.
     Open,
     StoreId(NodeId),
-    /// Renames the log to `log.damaged`.
-    SetAside,
+    /// Renames the log to this file.
+    SetAside(File),
     Write(Write),
     /// Unlocks the folder. It is always the last job.
     Close(Ending),

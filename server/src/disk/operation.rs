@@ -12,7 +12,7 @@ pub enum File {
     NewLog,
     /// The last log that was damaged.
     DamagedLog,
-    /// The log of a node that has left its group.
+    /// The log of a node that has left its group, or of a lobby that was replaced.
     LeftLog,
     /// The id of the node. It has its own file, since it must survive the loss of the log.
     Id,

@@ -48,9 +48,7 @@ impl<H: Host> Worker<H> {
                         self.store_id(id).await.map_err(|error| self.error(File::Id, error))?;
                         Ok(Outcome::Finished)
                     }
-                    Job::SetAside => {
-                        self.move_log(File::DamagedLog).await.map(|()| Outcome::Finished)
-                    }
+                    Job::SetAside(to) => self.move_log(to).await.map(|()| Outcome::Finished),
                     Job::Write(write) => self.log.write(&mut self.files, write).await,
                     Job::Close(ending) => return Ok(ending),
                 };
@@ -68,7 +66,7 @@ impl<H: Host> Worker<H> {
         loop {
             match self.files.jobs.pop_front() {
                 Some(Job::Close(ending)) => return ending,
-                Some(Job::Open | Job::StoreId(_) | Job::SetAside | Job::Write(_)) => {}
+                Some(Job::Open | Job::StoreId(_) | Job::SetAside(_) | Job::Write(_)) => {}
                 None => self.files.host.receive(&mut self.files.jobs, Wait::ForJob).await,
             }
         }

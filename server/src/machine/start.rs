@@ -8,7 +8,7 @@ use std::time::Duration;
 use hamok::{Bootstrap, Config, Incarnation, Node, NodeId, RestoreError, Stored};
 
 use crate::address::{self, MAX_ADDRESS_BYTES, NO_ADDRESS};
-use crate::disk::Job;
+use crate::disk::{File, Job};
 use crate::error::Error;
 use crate::lobby::{Lobby, addresses};
 use crate::machine::identity::card::{Profile, fingerprint};
@@ -33,6 +33,10 @@ pub(crate) struct Claim {
     pub(crate) has_begun_to_join: bool,
     /// Whether its id has never been used.
     is_new: bool,
+    /// The id in the folder. A ticket may replace it.
+    stored_id: Option<NodeId>,
+    /// Whether the folder has the data of another lobby, which this start discards.
+    discards_log: bool,
     /// Whether this is the first start of a folder that an operator has restored or recovered.
     is_restored: bool,
     /// Whether a survey has found a conflict.
@@ -45,7 +49,7 @@ enum Stage {
     /// Begins a survey at this time.
     Waiting(Duration),
     Surveying(Box<Round>),
-    /// The claim has succeeded, and the id is being stored.
+    /// The claim has succeeded, and the folder is being changed to fit it.
     Storing(Survey),
 }
 
@@ -147,10 +151,12 @@ impl Claim {
         {
             folder.storage.submit(&mut folder.network.context, Job::StoreId(logged));
         }
-        let id = id.or(logged);
+        let stored_id = id.or(logged);
 
-        let stored = folder.check_lobby(stored, id)?;
-        let id = folder.use_ticket(id, stored.as_ref());
+        let has_group = stored.as_ref().is_some_and(|stored| stored.group().is_some());
+        let stored = folder.check_lobby(stored, stored_id)?;
+        let discards_log = has_group && stored.is_none();
+        let id = folder.use_ticket(stored_id, stored.as_ref());
         let config = folder.config(id);
         let is_restored = stored
             .as_ref()
@@ -187,6 +193,8 @@ impl Claim {
             traced_data,
             has_begun_to_join,
             is_new,
+            stored_id,
+            discards_log,
             is_restored,
             had_conflict: false,
             begun,
@@ -250,11 +258,16 @@ impl Claim {
             return Ok(Stage::Waiting(now + CONTEST_DELAY));
         }
 
-        if self.is_new {
-            if let Some(id) = inherited {
-                self.config.id = id;
-                self.node = Node::new(self.config.clone()).map_err(Error::Config)?;
-            }
+        if let Some(id) = inherited {
+            self.config.id = id;
+            self.node = Node::new(self.config.clone()).map_err(Error::Config)?;
+        }
+
+        // Only now, so that a refused start loses nothing. The log goes first, since it fits only the former id.
+        if self.discards_log {
+            folder.storage.submit(&mut folder.network.context, Job::SetAside(File::LeftLog));
+        }
+        if self.stored_id != Some(self.config.id) {
             folder.storage.submit(&mut folder.network.context, Job::StoreId(self.config.id));
         }
         Ok(Stage::Storing(survey))
@@ -333,12 +346,7 @@ impl Folder<'_> {
     fn use_ticket(&mut self, id: Option<NodeId>, stored: Option<&Stored>) -> Option<NodeId> {
         let Some(ticket) = self.settings.ticket.take() else { return id };
         let is_valid = self.settings.lobby.is_some_and(|lobby| lobby.name == ticket.lobby);
-        if !is_valid || stored.is_some() || id == Some(ticket.player) {
-            return id;
-        }
-
-        self.storage.submit(&mut self.network.context, Job::StoreId(ticket.player));
-        Some(ticket.player)
+        if is_valid && stored.is_none() { Some(ticket.player) } else { id }
     }
 
     /// Moves a log aside if it is damaged, and the group can replace it.
@@ -354,7 +362,7 @@ impl Folder<'_> {
 
         let text = format!("the log is damaged; this node rejoins without its data error={error}");
         context.log(Level::Warn, text);
-        self.storage.submit(context, Job::SetAside);
+        self.storage.submit(context, Job::SetAside(File::DamagedLog));
         Ok(())
     }
 

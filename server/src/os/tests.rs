@@ -302,7 +302,10 @@ fn a_folder_that_is_in_use_is_not_changed() {
     for file in &files {
         fs::write(file, "").expect("it is written");
     }
-    let outcomes = on_thread(root.path(), [Job::Open, Job::SetAside, Job::Close(Ending::Left)]);
+    let outcomes = on_thread(
+        root.path(),
+        [Job::Open, Job::SetAside(File::DamagedLog), Job::Close(Ending::Left)],
+    );
     assert!(matches!(outcomes[..], [Outcome::Failed(DiskError::InUse { .. }), Outcome::Closed]));
     assert!(files.iter().all(|file| file.exists()));
 }

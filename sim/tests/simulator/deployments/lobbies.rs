@@ -334,6 +334,49 @@ fn a_folder_serves_the_next_match_after_an_end_after_the_last_leave_or_on_reques
 }
 
 #[test]
+fn replaced_data_does_not_return_after_a_power_cut() {
+    let Lobby { mut world, addresses, folders, players, .. } = Lobby::new(12, 3);
+    world.kill(players[2]);
+    let address = world.address();
+    let other_host = world.start_ready(host(&address));
+    let invitation = world.node(other_host).invitation().expect("it is a lobby");
+
+    let spec = guest(&addresses[2], &invitation).folder(folders[2]);
+    let player = world.launch(spec.with(|settings| settings.replaces_other_lobby = true));
+    while !world.has_node(player) {
+        assert!(world.now() < 60 * SECOND, "the player does not start");
+        world.run_for(MS / 100);
+    }
+    world.cut_power(player, SECOND);
+    world.run_for(SECOND);
+
+    let alone = world.start_ready(host(&addresses[2]).folder(folders[2]));
+    assert_eq!(world.keys(alone), 0);
+}
+
+#[test]
+fn a_failed_start_keeps_the_data_that_it_would_replace() {
+    let mut lobby = Lobby::new(12, 3);
+    let before = lobby.world.status(lobby.players[2]).identity.peer;
+    lobby.kill(&[2]);
+    let address = lobby.world.address();
+    let other_host = lobby.world.start_ready(host(&address));
+    let invitation = lobby.world.node(other_host).invitation().expect("it is a lobby");
+    let ticket = lobby.world.node(other_host).ticket();
+
+    let spec = guest(&lobby.addresses[2], &invitation)
+        .folder(lobby.folders[2])
+        .with(|settings| settings.replaces_other_lobby = true)
+        .with(|settings| settings.ticket = ticket)
+        .configure(|config| config.max_message_bytes = 0);
+    assert!(matches!(lobby.world.try_start(spec), Err(Error::Config(_))));
+
+    lobby.restart(2);
+    lobby.expect_group(&[0, 1, 2], 1);
+    assert_eq!(lobby.world.status(lobby.players[2]).identity.peer, before);
+}
+
+#[test]
 fn a_ticket_brings_a_new_folder_into_a_closed_lobby() {
     let mut lobby = Lobby::new(13, 3);
     let ticket = lobby.world.node(lobby.players[2]).ticket();

@@ -89,6 +89,12 @@ fn the_silence_of_a_player_begins_when_its_last_message_arrives() {
 }
 
 #[test]
+fn a_player_loses_power_just_after_it_has_replaced_another_lobby() {
+    let report = simulate(simulation(ServerProfile::Evenings, 97_009_688, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
 fn another_seed_gives_another_run() {
     let hash =
         |seed| simulate(simulation(ServerProfile::Deployments, seed, 100), false).report.trace_hash;
