@@ -27,6 +27,11 @@ enum State {
 }
 
 impl Contract {
+    /// Whether the process may send on any connection. Its system may have accepted further ones.
+    pub(super) fn can_send(&self) -> bool {
+        self.connections.values().any(|state| *state == State::Open)
+    }
+
     #[expect(clippy::wildcard_enum_match_arm, reason = "the others change no connection")]
     pub(super) fn on_inputs(&mut self, inputs: &[Input]) {
         for input in inputs {

@@ -151,6 +151,8 @@ pub(super) struct Present {
     pub(super) pid: Pid,
     pub(super) status: Status,
     pub(super) rules: Rules,
+    /// Whether it reports that the lobby has ended.
+    pub(super) has_ended: bool,
     /// Since when it has its group, its term and its role.
     pub(super) since: Duration,
 }

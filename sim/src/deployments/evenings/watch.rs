@@ -78,7 +78,7 @@ impl Evening<'_> {
             is_closed: lobby.is_closed,
             max_players: lobby.max_players,
         };
-        let mut present = Present { n, pid, status, rules, since: now };
+        let mut present = Present { n, pid, status, rules, has_ended: lobby.has_ended, since: now };
         match before.iter().find(|former| former.pid == pid) {
             Some(former) if has_same_role(former, &present) => present.since = former.since,
             Some(_) => {}
@@ -120,12 +120,17 @@ impl Evening<'_> {
                 || !self.has_stalled
                     && self.players[voter.n].is_steady()
                     // A server that stops closes its connections before its folder.
-                    && !self.world.processes[voter.pid.0].sockets.is_empty()
+                    && self.world.processes[voter.pid.0].contract.can_send()
                     && self.can_dial_each_other(voter.n, leader.n)
         };
 
         let mut verdict = Ok(());
         for new in voters.iter().filter(|voter| !before.has_voter(voter)) {
+            if before.has_ended {
+                let text = format!("player {} has got a vote after the end of the lobby", new.n);
+                verdict = Err(VOTES.violated(None, text));
+            }
+
             for other in voters.iter().filter(|other| other.n != new.n && responds(other)) {
                 if !self.may_dial(new.n, other.n) || !self.may_dial(other.n, new.n) {
                     let text = format!(

@@ -94,6 +94,13 @@ fn a_player_loses_power_just_after_it_has_replaced_another_lobby() {
     assert!(report.passed(), "{report}");
 }
 
+/// Its system still accepts connections while it closes its folder.
+#[test]
+fn a_voter_that_has_closed_its_connections_prevents_no_promotion() {
+    let report = simulate(simulation(ServerProfile::Evenings, 98_001_757, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
 #[test]
 fn another_seed_gives_another_run() {
     let hash =
