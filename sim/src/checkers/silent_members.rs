@@ -195,9 +195,12 @@ impl Decision<'_> {
             return false;
         }
 
+        // A request removes all incarnations of an id. A demotion removes only one that has a successor.
+        let is_requested =
+            |voter: Peer| new.incarnations(voter.id).all(|it| becomes(it, NextRole::Removed));
+
         let me = self.step.after.identity.peer;
-        let remaining =
-            Vec::from_iter(new.voters().filter(|voter| !becomes(*voter, NextRole::Removed)));
+        let remaining = Vec::from_iter(new.voters().filter(|voter| !is_requested(*voter)));
         let responding = remaining.iter().filter(|voter| **voter == me || self.responds(**voter));
         remaining.len() < new.voters().count() && 2 * responding.count() <= remaining.len()
     }

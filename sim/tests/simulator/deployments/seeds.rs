@@ -102,6 +102,12 @@ fn a_voter_that_has_closed_its_connections_prevents_no_promotion() {
 }
 
 #[test]
+fn a_player_leaves_while_one_of_two_silent_voters_has_a_successor() {
+    let report = simulate(simulation(ServerProfile::Evenings, 98_101_584, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
 fn another_seed_gives_another_run() {
     let hash =
         |seed| simulate(simulation(ServerProfile::Deployments, seed, 100), false).report.trace_hash;
