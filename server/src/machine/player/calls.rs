@@ -23,6 +23,8 @@ pub(super) struct Calls {
     timeout: Ticks,
     /// Whether this process has begun to leave, and no such call has failed since.
     is_leaving: bool,
+    /// Whether it has also found that it can leave, and so may have released its entries.
+    is_prepared: bool,
     /// The request that withdraws an announcement, until its reply.
     withdrawal: Option<RequestId>,
     /// The earliest uptime for the next one.
@@ -88,6 +90,7 @@ impl Calls {
             pending: Vec::new(),
             timeout: config.request_timeout,
             is_leaving: false,
+            is_prepared: false,
             withdrawal: None,
             next_withdrawal: 0,
             is_last_until: 0,
@@ -106,6 +109,7 @@ impl Calls {
 
     pub(super) fn add(&mut self, id: RequestId, call: LobbyCall, uptime: Ticks) {
         self.is_leaving |= is_leave(call);
+        self.is_prepared &= call != LobbyCall::PrepareLeave;
         self.pending.push(Pending {
             id,
             call,
@@ -130,6 +134,7 @@ impl Calls {
                 Stage::Succeeded => replies.push(Output::LobbyReply(pending.id, Ok(()))),
                 Stage::Failed => {
                     self.is_leaving &= !is_leave(pending.call);
+                    self.is_prepared &= self.is_leaving;
                     let error = LobbyError::Failed(pending.failure);
                     replies.push(Output::LobbyReply(pending.id, Err(error)));
                 }
@@ -231,9 +236,10 @@ impl Calls {
         pending: &mut Pending,
         situation: &Situation<'_>,
     ) -> Option<hamok::Request> {
-        match way_out(situation) {
+        match way_out(situation, self.is_prepared) {
             Err(reason) => pending.record(Failure::NotExecuted(NotExecuted::Declined(reason))),
             Ok(exit) if pending.call == LobbyCall::PrepareLeave => {
+                self.is_prepared = true;
                 if exit == Exit::Last {
                     let time = self.timeout.get().saturating_mul(ANNOUNCEMENT - 1);
                     self.is_last_until = pending.deadline.saturating_add(time);
@@ -269,7 +275,7 @@ impl Pending {
 }
 
 /// Returns how this player can leave now, or why the leader would refuse it.
-fn way_out(situation: &Situation<'_>) -> Result<Exit, AdminRefusal> {
+fn way_out(situation: &Situation<'_>, is_prepared: bool) -> Result<Exit, AdminRefusal> {
     let Situation { mesh, rules, .. } = situation;
     let status = mesh.status;
     let members = &status.configuration;
@@ -285,8 +291,9 @@ fn way_out(situation: &Situation<'_>) -> Result<Exit, AdminRefusal> {
         return Ok(Exit::Last);
     }
 
-    // Without learners, no voter needs to stay. This one may not have announced anything, and has wound down.
-    let announced = if members.learners().next().is_some() { &rules.leaving[..] } else { &[] };
+    // Without learners, no voter needs to stay. One that has wound down saves nothing by staying.
+    let gives_way = !is_prepared && members.learners().next().is_some();
+    let announced = if gives_way { &rules.leaving[..] } else { &[] };
     let earlier = announced.iter().take_while(|id| **id != mesh.me().id);
     if mesh.other_voters().all(|voter| earlier.clone().any(|id| *id == voter.id)) {
         return Err(AdminRefusal::Change(ChangeRefusal::NoVoterLeft));
