@@ -16,6 +16,8 @@ pub(crate) struct Observer {
     lock_timeout: Duration,
     /// When this server last had a leader, or a majority replied.
     pub(crate) had_majority_at: Duration,
+    /// Since when its majority has depended on a voter that [disputes](disputes_majority) it.
+    disputed_since: Option<Duration>,
     /// Set if it had the highest rank in the survey before.
     lead: Option<Lead>,
     pub(crate) reach: Reach,
@@ -73,12 +75,16 @@ struct Rank {
     id: NodeId,
 }
 
+/// The bit in the index of a [ranked entry](ranked_entry) that stands for [`Reach::Some`].
+const REACHED_BY_SOME: u64 = 1 << 63;
+
 impl Observer {
     pub(crate) fn new(election_timeout: Duration, lock_timeout: Duration, now: Duration) -> Self {
         Self {
             election_timeout,
             lock_timeout,
             had_majority_at: now,
+            disputed_since: None,
             lead: None,
             reach: Reach::All,
             had_leader: false,
@@ -88,6 +94,7 @@ impl Observer {
 
     pub(crate) fn on_leader(&mut self) {
         self.had_leader = true;
+        self.disputed_since = None;
         self.is_superseded = false;
     }
 
@@ -110,7 +117,10 @@ impl Observer {
 
         let has_majority =
             !self.is_superseded && !voters.is_empty() && voters.is_quorum(is_present);
-        if is_led || has_majority {
+        let agrees =
+            |peer| group.clone().any(|card| card.is_of(peer) && !disputes_majority(card, status));
+        let is_outdated = self.has_lasting_dispute(has_majority && !voters.is_quorum(agrees), now);
+        if is_led || has_majority && !is_outdated {
             self.had_majority_at = now;
             self.lead = None;
             let problem = successor.map(second_group).or_else(|| self.slow_network(status, survey));
@@ -141,20 +151,43 @@ impl Observer {
             diagnosis::addresses(me, voters.voters().filter(|peer| !is_present(*peer)));
         if voters.is_empty() {
             missing = survey.seeds.join(", ");
+        } else if is_outdated {
+            missing = "voters that the other players need".into();
         }
         if let Some(refusal) = incompatible_seed(me, survey) {
             missing = format!("{missing}; {refusal}");
         }
 
+        let founder = self.founder(me, first, status, survey);
+        Assessment { problem: Some(self.no_majority(&missing, founder, now)), verdict }
+    }
+
+    /// Returns the player that a recovery would choose, or why there is none. `first` outranks this one.
+    fn founder<'a>(
+        &self,
+        me: &'a Card,
+        first: Option<&'a Card>,
+        status: &Status,
+        survey: &Survey,
+    ) -> Result<&'a Card, &'static str> {
         let has_data = |card: &Card| rank(card).last_entry.is_some_and(|last| last.index > 0);
-        let founder = if status.last.index.get() == 0 && !first.is_some_and(has_data) {
+        if status.last.index.get() == 0 && !first.is_some_and(has_data) {
             Err("no remaining player has received the data")
         } else if self.is_stranded(status, survey) {
             Err("no other can connect to it")
         } else {
             Ok(first.unwrap_or(me))
-        };
-        Assessment { problem: Some(self.no_majority(&missing, founder, now)), verdict }
+        }
+    }
+
+    /// A short dispute proves nothing: the other voter may not have noticed yet that the majority is back.
+    fn has_lasting_dispute(&mut self, is_disputed: bool, now: Duration) -> bool {
+        if !is_disputed {
+            self.disputed_since = None;
+            return false;
+        }
+
+        now - *self.disputed_since.get_or_insert(now) >= self.lock_timeout
     }
 
     /// Returns the verdict of a survivor that has found none with a higher rank.
@@ -187,7 +220,6 @@ impl Observer {
             && survey.replies.is_empty()
     }
 
-    /// `founder` is the player that a recovery would choose, or why there is none.
     fn no_majority(&self, missing: &str, founder: Result<&Card, &str>, now: Duration) -> Problem {
         if now - self.had_majority_at < self.lock_timeout {
             let text = format!("waiting for a majority of the players: no reply from {missing}");
@@ -310,7 +342,7 @@ pub(crate) fn ranked_entry(status: &Status, reach: Reach) -> LastEntry {
             LastEntry { term: 0, index: 0 }
         }
         Reach::Nobody => LastEntry { term: 0, index: last.index },
-        Reach::Some => LastEntry { term: 0, index: last.index | 1 << 63 },
+        Reach::Some => LastEntry { term: 0, index: last.index | REACHED_BY_SOME },
         Reach::All => last,
     }
 }
@@ -322,6 +354,14 @@ pub(crate) fn last_entry_of(status: &Status) -> LastEntry {
 fn rank(card: &Card) -> Rank {
     let last_entry = card.profile.as_ref().and_then(|profile| profile.last_entry);
     Rank { has_group: card.has_group, last_entry, id: card.id }
+}
+
+/// Whether a player reports a lost majority, and has a longer log, which may name other voters.
+///
+/// Only a longer log counts, so that two players do not keep each other's reports alive.
+fn disputes_majority(card: &Card, status: &Status) -> bool {
+    let is_longer = |last: LastEntry| last.index & !REACHED_BY_SOME > status.last.index.get();
+    card.reports(|profile| profile.has_lost_majority && profile.last_entry.is_some_and(is_longer))
 }
 
 fn has_leader(card: &Card) -> bool {
@@ -392,6 +432,28 @@ mod tests {
             assert_eq!(found.verdict, verdict, "{results}");
             assert_eq!(observer.is_superseded, is_superseded, "{results}");
             assert_problems(found.problem, problem, results);
+        }
+    }
+
+    #[test]
+    fn a_player_adopts_the_lasting_report_of_a_needed_voter_with_a_longer_log() {
+        let mut status = status(None);
+        status.last.index = hamok::Index::new(5);
+        for (results, expected) in [
+            ("b group=1 lost lobby=6", "MajorityLost … that the other players need"),
+            ("b group=1 lost lobby=5", "a majority of the voters replies"),
+            ("b group=1 lobby=6", "a majority of the voters replies"),
+            ("b group=1 lost lobby=6, c group=1", "a majority of the voters replies"),
+        ] {
+            let mut observer = observer();
+            let survey = survey("", results);
+            for time in [1_000, 6_999] {
+                let early = observer.on_survey(&card(ME), &status, &survey, ms(time));
+                assert_eq!(early.verdict, HAS_MAJORITY, "{results}");
+            }
+
+            let late = observer.on_survey(&card(ME), &status, &survey, ms(13_000));
+            assert_problems(late.problem, expected, results);
         }
     }
 

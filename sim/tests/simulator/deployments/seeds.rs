@@ -108,6 +108,18 @@ fn a_player_leaves_while_one_of_two_silent_voters_has_a_successor() {
 }
 
 #[test]
+fn a_lobby_recovers_although_its_next_founder_has_missed_a_promotion() {
+    let report = simulate(simulation(ServerProfile::Evenings, 98_102_740, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
+fn a_player_that_has_wound_down_leaves_although_silent_voters_become_learners() {
+    let report = simulate(simulation(ServerProfile::Evenings, 98_104_744, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
 fn another_seed_gives_another_run() {
     let hash =
         |seed| simulate(simulation(ServerProfile::Deployments, seed, 100), false).report.trace_hash;
