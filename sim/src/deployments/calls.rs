@@ -154,6 +154,9 @@ fn outcome_of(drawn: &ClientOperation, result: Result<Reply, Failure>) -> CallOu
     let reply = match result {
         Ok(reply) => reply,
         Err(Failure::NotExecuted(_)) => return CallOutcome::NotExecuted,
+        Err(Failure::Problem(problem)) if problem.kind().is_refusal() => {
+            return CallOutcome::NotExecuted;
+        }
         Err(Failure::Unknown(_)) => return CallOutcome::Unknown,
         Err(failure) => panic!("a request without a reply has failed with {failure:?}"),
     };

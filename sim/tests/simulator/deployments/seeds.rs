@@ -120,6 +120,12 @@ fn a_player_that_has_wound_down_leaves_although_silent_voters_become_learners() 
 }
 
 #[test]
+fn a_retry_that_a_full_lobby_ends_has_no_effect() {
+    let report = simulate(simulation(ServerProfile::Evenings, 98_106_177, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
 fn another_seed_gives_another_run() {
     let hash =
         |seed| simulate(simulation(ServerProfile::Deployments, seed, 100), false).report.trace_hash;
