@@ -41,6 +41,8 @@ struct Known {
     addresses: Vec<String>,
     /// Where this player has last dialed that process. Its other addresses may belong to another home.
     reached_at: Option<String>,
+    /// The same for an earlier process with the same addresses.
+    formerly_at: Option<String>,
 }
 
 /// The most players that are remembered without being present or members.
@@ -94,6 +96,11 @@ impl Players {
         self.known_at(id, address)?.reached_at.as_deref()
     }
 
+    /// Returns where this player has dialed an earlier process of that one. It may be none of its addresses.
+    pub(super) fn formerly_at(&self, id: NodeId, address: &str) -> Option<&str> {
+        self.known_at(id, address)?.formerly_at.as_deref()
+    }
+
     /// Whether a player is or was present.
     pub(super) fn has_met(&self, id: NodeId) -> bool {
         self.known.contains_key(&id)
@@ -117,8 +124,14 @@ impl Players {
 
         for Presence { process, id, addresses, .. } in present.values() {
             if self.known.get(id).is_none_or(|known| !present.contains_key(&known.process)) {
-                let addresses = addresses.clone();
-                self.known.insert(*id, Known { process: *process, addresses, reached_at: None });
+                let former = self.known.remove(id).filter(|former| former.addresses == *addresses);
+                let known = Known {
+                    process: *process,
+                    addresses: addresses.clone(),
+                    reached_at: None,
+                    formerly_at: former.and_then(|former| former.reached_at.or(former.formerly_at)),
+                };
+                self.known.insert(*id, known);
             }
         }
 

@@ -135,6 +135,10 @@ fn wanted(network: &Network) -> BTreeMap<&str, Duration> {
         for address in players.addresses(id, address) {
             wanted.entry(address).or_insert(pause);
         }
+        // Messages may already go there, and the replies need a trunk.
+        if let Some(address) = players.formerly_at(id, address) {
+            wanted.entry(address).or_insert(pause);
+        }
         if let Some(address) = players.reached_at(id, address) {
             wanted.insert(address, LOST_PAUSE);
         }
