@@ -31,6 +31,8 @@ pub(super) struct Calls {
     next_withdrawal: u64,
     /// The uptime until which a player that has prepared to leave as the last one remains that.
     is_last_until: u64,
+    /// The uptime until which a player that has prepared to leave relies on there being no new learner.
+    keeps_members_until: u64,
     pub(super) exit: Option<Exit>,
 }
 
@@ -94,6 +96,7 @@ impl Calls {
             withdrawal: None,
             next_withdrawal: 0,
             is_last_until: 0,
+            keeps_members_until: 0,
             exit: None,
         }
     }
@@ -102,9 +105,14 @@ impl Calls {
         self.pending.is_empty()
     }
 
-    /// Whether the player winds down in order to end the lobby. It then admits and promotes nobody.
+    /// Whether the player winds down in order to end the lobby.
     pub(super) fn is_last(&self, uptime: Ticks) -> bool {
         self.is_leaving && self.exit.is_none() && uptime.get() < self.is_last_until
+    }
+
+    /// Whether the player admits and promotes nobody, since a new learner could keep it from leaving.
+    pub(super) fn keeps_members(&self, uptime: Ticks) -> bool {
+        self.is_leaving && self.exit.is_none() && uptime.get() < self.keeps_members_until
     }
 
     pub(super) fn add(&mut self, id: RequestId, call: LobbyCall, uptime: Ticks) {
@@ -240,9 +248,16 @@ impl Calls {
             Err(reason) => pending.record(Failure::NotExecuted(NotExecuted::Declined(reason))),
             Ok(exit) if pending.call == LobbyCall::PrepareLeave => {
                 self.is_prepared = true;
+
+                let time = self.timeout.get().saturating_mul(ANNOUNCEMENT - 1);
+                let until = pending.deadline.saturating_add(time);
                 if exit == Exit::Last {
-                    let time = self.timeout.get().saturating_mul(ANNOUNCEMENT - 1);
-                    self.is_last_until = pending.deadline.saturating_add(time);
+                    self.is_last_until = until;
+                }
+                // Without learners, the other voters may all be leaving, and have not announced it.
+                let has_learners = situation.mesh.status.configuration.learners().next().is_some();
+                if exit == Exit::Last || !has_learners {
+                    self.keeps_members_until = until;
                 }
                 pending.stage = Stage::Succeeded;
             }

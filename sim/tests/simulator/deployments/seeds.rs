@@ -125,6 +125,19 @@ fn a_retry_that_a_full_lobby_ends_has_no_effect() {
     assert!(report.passed(), "{report}");
 }
 
+/// The private address of a player in another home leads to it.
+#[test]
+fn a_player_that_was_found_at_a_foreign_address_is_dialed_there_after_its_restart() {
+    let report = simulate(simulation(ServerProfile::Evenings, 98_201_213, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
+fn a_new_player_does_not_keep_a_leader_that_has_wound_down_from_leaving() {
+    let report = simulate(simulation(ServerProfile::Evenings, 98_201_261, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
 #[test]
 fn another_seed_gives_another_run() {
     let hash =
