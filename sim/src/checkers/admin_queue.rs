@@ -19,6 +19,10 @@ pub(super) struct Waiting {
     round: Option<(u64, BTreeSet<Peer>)>,
     /// The tick at which that round was chosen.
     round_chosen_at: u64,
+    /// The latest round that has begun since then.
+    latest_round: u64,
+    /// Whether a removal has waited for the voters, so that `round` only confirms its answer.
+    is_confirming: bool,
 }
 
 impl Waiting {
@@ -107,8 +111,10 @@ impl Waiting {
             && !members.members().any(|(_, it)| is_promoted(it.role))
             && !members.is_joint()
             && super::steps::requests(step).all(|(_, it)| it.administration().is_none());
+        let sent = envelopes(step).filter(|it| is_free && it.kind() == "Heartbeat").last();
+        self.latest_round = sent.map_or(self.latest_round, round_of);
         let Some((round, replied)) = self.round.as_mut().filter(|_| is_free) else {
-            let sent = envelopes(step).filter(|it| is_free && it.kind() == "Heartbeat").last();
+            self.is_confirming = false;
             self.round = sent.map(|it| (round_of(it) + 1, [after.identity.peer].into()));
             self.round_chosen_at = now;
             return false;
@@ -118,7 +124,16 @@ impl Waiting {
 
         let may_wait = now < self.round_chosen_at + patience
             && members.voters().any(|voter| !replied.contains(&voter));
-        !may_wait && replied.len() > 1 && is_quorum(members, |it| replied.contains(&it))
+        let is_due =
+            !may_wait && replied.len() > 1 && is_quorum(members, |it| replied.contains(&it));
+
+        // An answer without a change needs a round that begins after that wait. Other rounds may come first.
+        if is_due && patience > 0 && !self.is_confirming && self.latest_round > *round {
+            self.round = Some((self.latest_round, [after.identity.peer].into()));
+            self.is_confirming = true;
+            return false;
+        }
+        is_due
     }
 }
 

@@ -139,6 +139,12 @@ fn a_new_player_does_not_keep_a_leader_that_has_wound_down_from_leaving() {
 }
 
 #[test]
+fn a_repeated_removal_is_confirmed_after_two_rounds_that_have_begun_together() {
+    let report = simulate(simulation(ServerProfile::Evenings, 98_301_124, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
 fn another_seed_gives_another_run() {
     let hash =
         |seed| simulate(simulation(ServerProfile::Deployments, seed, 100), false).report.trace_hash;
