@@ -8,8 +8,8 @@ use std::mem;
 use std::time::Duration;
 
 use hamok::{
-    AdminRefusal, Call, ChangeRefusal, Config, Failure, Membership, NotExecuted, Outcome, Problem,
-    Reply, RequestId, Role, Ticks, Unknown,
+    AdminRefusal, Call, ChangeRefusal, Config, Configuration, Failure, Membership, NotExecuted,
+    Outcome, Problem, Reply, RequestId, Role, Ticks, Unknown,
 };
 
 use super::mesh::Mesh;
@@ -111,8 +111,12 @@ impl Calls {
     }
 
     /// Whether the player admits and promotes nobody, since a new learner could keep it from leaving.
-    pub(super) fn keeps_members(&self, uptime: Ticks) -> bool {
-        self.is_leaving && self.exit.is_none() && uptime.get() < self.keeps_members_until
+    ///
+    /// Without learners, all other voters may be leaving unannounced. A learner that exists may become its successor.
+    pub(super) fn keeps_members(&self, members: &Configuration, uptime: Ticks) -> bool {
+        let winds_down =
+            self.is_prepared && self.exit.is_none() && uptime.get() < self.keeps_members_until;
+        self.is_last(uptime) || winds_down && members.learners().next().is_none()
     }
 
     pub(super) fn add(&mut self, id: RequestId, call: LobbyCall, uptime: Ticks) {
@@ -254,11 +258,7 @@ impl Calls {
                 if exit == Exit::Last {
                     self.is_last_until = until;
                 }
-                // Without learners, the other voters may all be leaving, and have not announced it.
-                let has_learners = situation.mesh.status.configuration.learners().next().is_some();
-                if exit == Exit::Last || !has_learners {
-                    self.keeps_members_until = until;
-                }
+                self.keeps_members_until = until;
                 pending.stage = Stage::Succeeded;
             }
             Ok(Exit::Removed) => return Some(request(hamok::leave())),

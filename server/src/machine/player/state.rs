@@ -144,7 +144,7 @@ impl Player {
 
         // A new leader may not have applied the latest rules yet.
         let decides = status.fence.is_some_and(|fence| fence.index() <= status.applied)
-            && !self.calls.keeps_members(stepper.uptime);
+            && !self.calls.keeps_members(&status.configuration, stepper.uptime);
         let basis = Some(Basis {
             connections: network.players.version,
             members: status.configuration_index,

@@ -145,6 +145,14 @@ fn a_repeated_removal_is_confirmed_after_two_rounds_that_have_begun_together() {
 }
 
 #[test]
+fn a_leader_that_has_wound_down_lets_a_demoted_voter_return() {
+    for seed in [98_306_055, 98_306_413] {
+        let report = simulate(simulation(ServerProfile::Evenings, seed, u64::MAX), false).report;
+        assert!(report.passed(), "{report}");
+    }
+}
+
+#[test]
 fn another_seed_gives_another_run() {
     let hash =
         |seed| simulate(simulation(ServerProfile::Deployments, seed, 100), false).report.trace_hash;
