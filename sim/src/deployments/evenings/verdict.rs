@@ -131,6 +131,11 @@ impl Evening<'_> {
             return Err("has a leader that cannot serve it".into());
         };
 
+        // Until then, a change with an unknown outcome may still be in the log.
+        if leader.status.fence.is_none_or(|fence| status.applied < fence.index()) {
+            return Err("has applied no entry of its leader".into());
+        }
+
         let members = &status.configuration;
         let is_current = *members == leader.status.configuration
             && status.applied.min(status.durable) >= status.configuration_index;

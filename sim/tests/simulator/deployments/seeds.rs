@@ -153,6 +153,12 @@ fn a_leader_that_has_wound_down_lets_a_demoted_voter_return() {
 }
 
 #[test]
+fn a_lobby_is_only_settled_once_its_new_leader_has_committed() {
+    let report = simulate(simulation(ServerProfile::Evenings, 98_402_130, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
 fn another_seed_gives_another_run() {
     let hash =
         |seed| simulate(simulation(ServerProfile::Deployments, seed, 100), false).report.trace_hash;
