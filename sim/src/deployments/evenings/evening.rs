@@ -38,7 +38,8 @@ pub(super) struct Evening<'a> {
 }
 
 pub(super) struct Ended {
-    pub(super) peer: Peer,
+    /// A recovery gives a process another incarnation, and the former group may still have its entries.
+    pub(super) peers: Vec<Peer>,
     /// The time of its end, or of its removal if that was later.
     pub(super) silent_since: Duration,
 }
@@ -103,6 +104,8 @@ pub(super) struct Run {
     pub(super) start: Start,
     /// The node that has last asked for its entry and its permit.
     pub(super) entered_as: Option<Identity>,
+    /// All incarnations with which it has entered.
+    pub(super) peers: Vec<Peer>,
     /// Whether it was playing when the lobby was last settled.
     pub(super) is_steady: bool,
     pub(super) call: Option<PendingCall>,

@@ -50,7 +50,14 @@ impl Evening<'_> {
         self.world.network.outages.retain(|outage| outage.from != host && outage.to != host);
 
         let pid = self.world.launch(spec);
-        player.run = Some(Run { pid, start, entered_as: None, is_steady: false, call: None });
+        player.run = Some(Run {
+            pid,
+            start,
+            entered_as: None,
+            peers: Vec::new(),
+            is_steady: false,
+            call: None,
+        });
     }
 
     /// Checks that a player whose node has started was allowed to use its folder.
@@ -67,8 +74,8 @@ impl Evening<'_> {
     /// Forgets a process that has ended, and checks its reason. `call` was its last one.
     pub(super) fn on_ended(&mut self, n: usize, call: Option<Call>) {
         let run = self.players[n].run.take().expect("the player has run");
-        if let Some(node) = run.entered_as {
-            self.ended.insert(run.pid, Ended { peer: node.peer, silent_since: self.world.now() });
+        if run.entered_as.is_some() {
+            self.ended.insert(run.pid, Ended { peers: run.peers, silent_since: self.world.now() });
         }
 
         let has_asked = matches!(call, Some(Call::Leave | Call::Quit | Call::Shutdown | Call::End));

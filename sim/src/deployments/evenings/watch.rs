@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::ProblemKind;
+use hamok::{Peer, ProblemKind};
 
 use super::evening::{CHAIRS, Evening, ONLINE, Present, Rules};
 use super::reach::Bound;
@@ -99,6 +99,7 @@ impl Evening<'_> {
         player.invitation = node.invitation();
         self.game.invitation = node.invitation();
         self.run_of(present.n).entered_as = Some(present.status.identity);
+        self.run_of(present.n).peers.push(present.peer());
 
         if !self.has_entered(present.pid) {
             let number = present.pid.0 as u64;
@@ -184,9 +185,12 @@ impl Evening<'_> {
             if let Some(&arrival) = self.world.network.late_arrivals.get(pid) {
                 ended.silent_since = ended.silent_since.max(arrival);
             }
-            if before.status.configuration.contains(ended.peer)
-                && !leader.status.configuration.contains(ended.peer)
-            {
+
+            let is_removed = |peer: &Peer| {
+                before.status.configuration.contains(*peer)
+                    && !leader.status.configuration.contains(*peer)
+            };
+            if ended.peers.iter().any(is_removed) {
                 ended.silent_since = now;
             }
         }

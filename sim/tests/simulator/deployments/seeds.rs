@@ -159,6 +159,12 @@ fn a_lobby_is_only_settled_once_its_new_leader_has_committed() {
 }
 
 #[test]
+fn the_silence_of_a_player_begins_again_when_its_former_incarnation_is_removed() {
+    let report = simulate(simulation(ServerProfile::Evenings, 98_501_751, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
 fn another_seed_gives_another_run() {
     let hash =
         |seed| simulate(simulation(ServerProfile::Deployments, seed, 100), false).report.trace_hash;
