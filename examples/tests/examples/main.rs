@@ -10,6 +10,7 @@ mod namespaces;
 mod player;
 mod proxies;
 
+use std::path::Path;
 use std::process::Command;
 
 #[test]
@@ -23,4 +24,20 @@ fn quickstart_servers_read_each_others_values() {
          value for key-2 by server_1: 2\n\
          value for key-1 by server_2: 1\n"
     );
+}
+
+#[test]
+fn failover_keeps_the_data_while_the_leader_is_killed() {
+    let program = Path::new(env!("CARGO_BIN_EXE_quickstart")).with_file_name("examples/failover");
+    let output = Command::new(program).output();
+    let output = output.expect("`cargo test` without a target builds the example");
+    assert!(output.status.success(), "{output:?}");
+
+    let output = String::from_utf8_lossy(&output.stdout);
+    let shown: Vec<&str> =
+        output.lines().filter_map(|line| Some(line.split_once("show      -> ")?.1)).collect();
+    let before = r#"scores [("ada", 7)], orders ["tea", "cake"]"#;
+    let after = r#"scores [("ada", 7), ("bob", 9)], orders ["cake"]"#;
+    assert_eq!(shown, [[before; 3], [after; 3]].concat(), "{output}");
+    assert!(output.contains("pop       -> tea"), "{output}");
 }

@@ -160,17 +160,6 @@ fn tls() {
     assert_eq!(output("tls", &[]), "ada has Some(7) points\n");
 }
 
-#[test]
-fn failover() {
-    let output = output("failover", &[]);
-    let shown: Vec<&str> =
-        output.lines().filter_map(|line| Some(line.split_once("show      -> ")?.1)).collect();
-    let before = r#"scores [("ada", 7)], orders ["tea", "cake"]"#;
-    let after = r#"scores [("ada", 7), ("bob", 9)], orders ["cake"]"#;
-    assert_eq!(shown, [[before; 3], [after; 3]].concat(), "{output}");
-    assert!(output.contains("pop       -> tea"), "{output}");
-}
-
 /// A process that runs an example, until this value is dropped.
 pub(crate) struct Example {
     process: Child,

@@ -15,7 +15,7 @@ use std::time::Instant;
 use hamok_tokio::hamok::sync;
 use hamok_tokio::{Map, Node, Queue};
 
-#[path = "../tests/support/ports.rs"]
+#[path = "../tokio/tests/support/ports.rs"]
 mod ports;
 
 const SCORES: Map<String, u64> = Map::new("scores");
