@@ -24,6 +24,7 @@ mod pipes;
 mod pop;
 mod problems;
 mod proxy;
+mod readme;
 mod recovery;
 mod released;
 mod restored;

@@ -216,10 +216,9 @@ fn each_change_of_a_text_is_reported_and_string_prevents_it() -> Result {
 }
 
 #[test]
-fn the_handle_of_the_readme_shares_its_map_with_the_command() -> Result {
+fn the_handle_of_the_first_program_shares_its_map_with_the_command() -> Result {
     const SHARED: Map<String, u64, Cbor> = Map::new("scores");
     let handle = r#"const SCORES: Map<String, u64, Cbor> = Map::new("scores");"#;
-    assert!(include_str!("../../../README.md").contains(handle));
     assert!(include_str!("../../../tokio/examples/scores.rs").contains(handle));
 
     let served = Served::start()?;

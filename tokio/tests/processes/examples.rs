@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use crate::ports::reserve_address;
 use crate::processes::wait_until;
 
-/// The first program is the example `scores`. It has fixed addresses, so it is not started here.
+/// The first program is the example `scores`. `cli/tests/operation/readme.rs` runs it.
 #[test]
 fn the_readme_shows_the_first_program() {
     let example = include_str!("../../examples/scores.rs");
