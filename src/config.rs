@@ -149,7 +149,8 @@ pub struct Config {
     /// `remove_after`. Default 3.
     pub min_voters: u64,
     /// The latest format version that this node accepts. The group switches to a version once all
-    /// members accept it, and never switches back.
+    /// members accept it, and never switches back. A [lobby](crate::manual::lobbies#format-versions)
+    /// only switches when it needs the version.
     ///
     /// [`Config::latest`] sets [`Config::LATEST_VERSION`], as `hamok-tokio` and
     /// [`Cluster`](crate::Cluster) do. [`Config::new`] sets 1.

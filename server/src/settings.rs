@@ -73,6 +73,9 @@ pub struct Settings {
     pub lobby_key: Option<LobbyKey>,
     /// The first limit of the [seats](hamok::manual::lobbies#seats) of a lobby. Only a [host](Settings::host) uses it.
     pub max_players: Option<usize>,
+    /// Whether a lobby never [switches](hamok::manual::lobbies#format-versions) to a later format version, so that
+    /// players of earlier releases can always join. Only a [host](Settings::host) uses it. Default false.
+    pub keeps_format_version: bool,
     /// Returns to a seat without a data folder. It is ignored if it belongs to another lobby, or if the folder has
     /// data of this lobby.
     pub ticket: Option<Ticket>,
@@ -118,6 +121,7 @@ impl Settings {
             further_addresses: Vec::new(),
             lobby_key: None,
             max_players: None,
+            keeps_format_version: false,
             ticket: None,
             replaces_other_lobby: false,
             omits_change_events: false,

@@ -114,6 +114,7 @@ pub enum NotExecuted {
     ///
     /// The call fails at once, unless the group may be about to change its version. It waits while this
     /// node catches up, and until two election timeouts after a change of the leader or the members.
+    /// In a [lobby](crate::manual::lobbies#format-versions), the call itself causes the change, and waits as long.
     GroupTooOld {
         /// The format version of the group.
         version: u8,

@@ -57,7 +57,7 @@ impl Node {
         self.engine().raft.set_replaceable(members.into_iter());
     }
 
-    /// Makes this node a player of a lobby, and sets what it does while it leads. Only for `hamok-server`.
+    /// Makes this node a player of a lobby, and sets its policy. Only for `hamok-server`.
     #[doc(hidden)]
     pub fn set_lobby_policy(&mut self, policy: LobbyPolicy) {
         self.engine().raft.set_lobby_policy(policy);

@@ -167,7 +167,8 @@ impl Core {
             Index::ZERO
         };
         self.observe_disk(commit);
-        let capabilities = self.capabilities();
+        let mut capabilities = self.capabilities();
+        capabilities.versions.format = self.reported_version();
         // Not deferred until a write is durable: a slow disk must not cause an election.
         self.send_in_group(
             from,

@@ -11,22 +11,29 @@ use crate::raft::Raft;
 impl Requests {
     /// Handles a command that needs a later version than this node has applied. It fails, unless the
     /// group may have that version soon.
-    pub(super) fn wait_for_version(&mut self, key: RequestKey, needed: u8, raft: &Raft, now: u64) {
-        let may_follow = raft.configuration().version() >= needed || !self.is_settled(raft, now);
-        if self.limits.newest_version >= needed && may_follow {
+    pub(super) fn wait_for_version(
+        &mut self,
+        key: RequestKey,
+        needed: u8,
+        raft: &mut Raft,
+        now: u64,
+    ) {
+        if self.limits.newest_version >= needed && self.may_get_version(needed, raft, now) {
             return self.postpone(key, now);
         }
         let reason = NotExecuted::GroupTooOld { version: raft.version(), needed };
         self.finish(key, Outcome::NotExecuted(reason));
     }
 
-    /// Returns whether a leader has had the time to raise the version, and this node to apply that. Every
-    /// group begins with version 1.
-    fn is_settled(&self, raft: &Raft, now: u64) -> bool {
+    /// Returns false once a leader has had the time to raise the version, and this node to apply that. Every
+    /// group begins with version 1. In a lobby, it demands the version.
+    fn may_get_version(&self, needed: u8, raft: &mut Raft, now: u64) -> bool {
         let has_caught_up = raft.catch_up_index().is_some_and(|index| self.applied >= index);
+        if !has_caught_up || raft.leader().is_none() || raft.configuration().version() >= needed {
+            return true;
+        }
+
         let unchanged_for = now.saturating_sub(self.group_changed_at);
-        has_caught_up
-            && raft.leader().is_some()
-            && unchanged_for >= self.limits.retry.saturating_mul(2)
+        raft.demand_version(needed) || unchanged_for < self.limits.retry.saturating_mul(2)
     }
 }

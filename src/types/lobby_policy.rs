@@ -1,4 +1,4 @@
-//! What the server of a lobby decides for its leader.
+//! What the server of a lobby decides for its node.
 
 use alloc::vec::Vec;
 
@@ -16,6 +16,10 @@ pub struct LobbyPolicy {
     pub refusal: Option<ChangeRefusal>,
     /// A voter that has a later incarnation. If it is replaceable, it is removed however few voters remain.
     pub replaced: Option<Peer>,
-    /// The leader switches to no later format version.
+    /// The leader switches to no later format version, unless a call needs it.
+    pub default_version: u8,
+    /// The latest format version that a call can demand.
     pub max_version: u8,
+    /// Whether this player reports to its leader that it supports nothing later than `default_version`.
+    pub hides_later_versions: bool,
 }

@@ -146,6 +146,16 @@ impl Builder {
         self
     }
 
+    /// Forbids a new lobby to [switch](hamok::manual::lobbies#format-versions) to a later format version, so that
+    /// players of earlier releases can always join.
+    ///
+    /// Calls that need a later version, such as `ask`, then fail with [`GroupTooOld`](hamok::NotExecuted::GroupTooOld).
+    /// Only a [host](Builder::host) uses it. The lobby stores it, so it also holds after the host has left.
+    pub fn keeps_format_version(mut self) -> Self {
+        self.settings.keeps_format_version = true;
+        self
+    }
+
     /// Returns to the seat of a stored [ticket](crate::Node::ticket), even if the lobby is full or closed.
     ///
     /// The ticket is ignored if it belongs to another lobby, or if the folder has data of this lobby.

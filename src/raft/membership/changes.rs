@@ -247,7 +247,7 @@ impl Leader {
         let current = configuration.versions();
         let mut supported = core.config.versions();
         if let Some(policy) = &core.seats.lobby {
-            supported.format = supported.format.min(policy.max_version);
+            supported.format = supported.format.min(self.lobby_version(core, policy));
         }
         supported.unsupported_by(current)?;
         for peer in core.configurations.others().iter() {

@@ -1,5 +1,6 @@
 //! The state for the rules in [`seats`](super::seats) and [`lobby`](super::lobby).
 
+use super::lobby_version::Demand;
 use crate::types::{LobbyPolicy, Peer, SortedMap, Ticks};
 
 #[derive(Debug, Default)]
@@ -10,4 +11,6 @@ pub(crate) struct Seats {
     pub(super) changed_at: u64,
     /// `None` outside a lobby.
     pub(super) lobby: Option<LobbyPolicy>,
+    /// The latest demand of this player for a format version.
+    pub(super) demand: Option<Demand>,
 }

@@ -102,7 +102,7 @@ impl Players {
     }
 
     /// Whether a player is or was present.
-    pub(super) fn has_met(&self, id: NodeId) -> bool {
+    pub(crate) fn has_met(&self, id: NodeId) -> bool {
         self.known.contains_key(&id)
     }
 

@@ -7,11 +7,13 @@
 //! | `admission.rs` | why a new player is refused |
 //! | `calls.rs` | leaving, ending, limiting and closing |
 //! | `rules.rs` | what the lobby stores about itself |
+//! | `versions.rs` | which format version the lobby may have |
 
 mod admission;
 mod calls;
 mod mesh;
 mod rules;
 mod state;
+mod versions;
 
 pub(crate) use self::state::Player;

@@ -8,6 +8,8 @@ pub(super) struct Rules {
     pub(super) max_players: Option<usize>,
     pub(super) is_closed: bool,
     pub(super) has_ended: bool,
+    /// Whether the host has forbidden a later format version.
+    pub(super) keeps_version: bool,
     /// The voters that are about to leave, in the order of their announcements.
     pub(super) leaving: Vec<NodeId>,
 }
@@ -20,20 +22,22 @@ const RULES: Map<String, u64> = Map::new("hamok.lobby");
 const MAX_PLAYERS: &str = "max_players";
 const CLOSED: &str = "closed";
 const ENDED: &str = "ended";
+const KEEPS_VERSION: &str = "keeps_version";
 /// The id of the player follows, and is also the value.
 const LEAVING: &str = "leaving/";
 const NO_LIMIT: u64 = u64::MAX;
 
 impl Rules {
-    /// Reads what the node has applied. `first_limit` holds until a limit is stored.
-    pub(super) fn read(node: &Node, first_limit: Option<usize>) -> Self {
-        let mut rules = Self { max_players: first_limit, ..Self::default() };
+    /// Reads what the node has applied. The `first` rules hold until others are stored.
+    pub(super) fn read(node: &Node, first: &Self) -> Self {
+        let mut rules = first.clone();
         for (key, value) in node.map(&RULES).iter().flatten() {
             match key.as_str() {
                 MAX_PLAYERS if value == NO_LIMIT => rules.max_players = None,
                 MAX_PLAYERS => rules.max_players = value.try_into().ok(),
                 CLOSED => rules.is_closed = value != 0,
                 ENDED => rules.has_ended = true,
+                KEEPS_VERSION => rules.keeps_version = true,
                 key if key.starts_with(LEAVING) => rules.leaving.push(NodeId::new(value)),
                 _ => {}
             }
@@ -48,6 +52,10 @@ pub(super) fn set_max_players(limit: Option<usize>) -> Write {
 
 pub(super) fn set_closed(is_closed: bool) -> Write {
     RULES.set(CLOSED, u64::from(is_closed))
+}
+
+pub(super) fn keep_version() -> Write {
+    RULES.set(KEEPS_VERSION, 1)
 }
 
 pub(super) fn end() -> Write {

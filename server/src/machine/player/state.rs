@@ -12,8 +12,8 @@ use super::admission;
 use super::calls::{Calls, Exit, POLL_INTERVAL, Situation, request};
 use super::mesh::Mesh;
 use super::rules::{self, Rules};
+use super::versions::Versions;
 use crate::lobby::LobbyStatus;
-use crate::machine::identity::card::Card;
 use crate::machine::identity::seats::is_replaced;
 use crate::machine::io::LobbyCall;
 use crate::machine::lobby::{Reach, ranked_entry};
@@ -38,9 +38,9 @@ pub(crate) struct Player {
     rules: Rules,
     /// The entry up to which the rules were read.
     applied: Option<Index>,
-    first_limit: Option<usize>,
-    /// Whether this player has a key or serves clients.
-    wants_latest_version: bool,
+    /// Those from the settings of a host.
+    first_rules: Rules,
+    versions: Versions,
     policy: Option<LobbyPolicy>,
     /// What the last review has seen, and the latest time of the next one.
     reviewed: Option<Basis>,
@@ -65,9 +65,6 @@ struct Basis {
     decides: bool,
 }
 
-/// The latest format version of release 0.1.2. A lobby keeps it, so that such players can join. Version 5 only
-/// concerns clients.
-const OPEN_VERSION: u8 = 4;
 const REVIEW_INTERVAL: Duration = Duration::from_millis(200);
 /// The election timeouts in which players that can connect to each other have done so.
 const DIAL_TIME: u32 = 3;
@@ -82,9 +79,16 @@ impl Player {
         now: Duration,
     ) -> Self {
         let is_host = settings.lobby.is_some_and(|lobby| lobby.is_new);
-        let first_limit = settings.max_players.filter(|_| is_host);
-        if first_limit.is_some() {
-            stepper.own_request(request(rules::set_max_players(first_limit)).until_known());
+        let first_rules = Rules {
+            max_players: settings.max_players.filter(|_| is_host),
+            keeps_version: settings.keeps_format_version && is_host,
+            ..Rules::default()
+        };
+        if let limit @ Some(_) = first_rules.max_players {
+            stepper.own_request(request(rules::set_max_players(limit)).until_known());
+        }
+        if first_rules.keeps_version {
+            stepper.own_request(request(rules::keep_version()).until_known());
         }
 
         Self {
@@ -97,8 +101,8 @@ impl Player {
             calls: Calls::new(config),
             rules: Rules::default(),
             applied: None,
-            first_limit,
-            wants_latest_version: settings.lobby_key.is_some() || settings.clients.is_some(),
+            first_rules,
+            versions: Versions::new(settings),
             policy: None,
             reviewed: None,
             next_review: now,
@@ -133,7 +137,7 @@ impl Player {
         let now = network.context.now;
         let status = slot.status();
         if self.applied.replace(status.applied) != Some(status.applied) {
-            let rules = Rules::read(&slot.node(), self.first_limit);
+            let rules = Rules::read(&slot.node(), &self.first_rules);
             if rules != self.rules {
                 self.rules = rules;
                 self.reviewed = None;
@@ -165,7 +169,7 @@ impl Player {
         let policy = self.policy(mesh, decides);
         if self.policy.as_ref() != Some(&policy) {
             slot.node_mut().set_lobby_policy(policy.clone());
-            if !policy.promotable.is_empty() {
+            if !policy.promotable.is_empty() || decides && policy.default_version > status.version {
                 stepper.push(Input::Tick(Ticks::ZERO));
             }
             self.policy = Some(policy);
@@ -261,22 +265,9 @@ impl Player {
     }
 
     fn policy(&self, mesh: Mesh<'_>, decides: bool) -> LobbyPolicy {
-        let mut conditions = mesh.network.own.survey.cards().filter_map(Card::condition);
-        let has_clients = conditions.any(|condition| condition.clients.is_some());
-        let max_version = if self.wants_latest_version || has_clients {
-            Config::LATEST_VERSION
-        } else {
-            OPEN_VERSION
-        };
-
+        let policy = self.versions.policy(mesh, &self.rules, decides);
         if !decides {
-            return LobbyPolicy {
-                index: Index::ZERO,
-                promotable: Vec::new(),
-                refusal: None,
-                replaced: None,
-                max_version,
-            };
+            return policy;
         }
 
         // After the end, a voter that stops would make room for a learner that stops next.
@@ -288,7 +279,7 @@ impl Player {
             promotable,
             refusal: admission::refusal(&self.status, members),
             replaced: members.voters().find(|voter| is_replaced(*voter, members)),
-            max_version,
+            ..policy
         }
     }
 }

@@ -27,6 +27,7 @@ pub(super) enum Action {
     Reset,
     SlowLink,
     NewAddress,
+    Ask,
 }
 
 impl Evening<'_> {
@@ -60,7 +61,7 @@ impl Evening<'_> {
             Leave | Quit | Shutdown => idle.is_some(),
             Recover => idle.is_some_and(|idle| idle.status.leader.is_none()),
             Remove => is_ready && idle.is_some_and(|idle| idle.seats().len() > 1),
-            End => is_ready,
+            End | Ask => is_ready,
             // One change at a time, so that their order is known.
             Close | Limit => {
                 let mut calls = self.players.iter().filter_map(|other| other.call());
@@ -85,6 +86,7 @@ impl Evening<'_> {
             Action::Shutdown => self.begin_call(n, Call::Shutdown),
             Action::Recover => self.begin_call(n, Call::Recover),
             Action::End => self.begin_call(n, Call::End),
+            Action::Ask => self.begin_call(n, Call::Ask),
             Action::Remove => self.remove_another(n, rng),
             Action::Close => self.begin_call(n, Call::SetClosed(rng.chance(700_000))),
             Action::Limit => {
@@ -137,9 +139,8 @@ impl Action {
     fn stream(self) -> Stream {
         use Action::*;
         match self {
-            Join | Leave | Quit | Shutdown | Remove | Close | Limit | Recover | End | Lead => {
-                Stream::Operator
-            }
+            Join | Leave | Quit | Shutdown | Remove | Close | Limit | Recover | End | Lead
+            | Ask => Stream::Operator,
             Kill | PowerCut | Stall | Pause | Reset | SlowLink | NewAddress => Stream::ServerFault,
         }
     }
@@ -152,7 +153,7 @@ pub(super) const ALL: &[Action] = {
         Join, Join, Join, Join, Join, Join, Join, Join, Join, Join, Leave, Leave, Leave, Quit,
         Quit, Shutdown, Remove, Remove, Close, Close, Limit, Limit, Recover, Recover, End, Lead,
         Lead, Lead, Kill, Kill, Kill, PowerCut, PowerCut, Stall, Stall, Pause, Reset, SlowLink,
-        NewAddress, NewAddress,
+        NewAddress, NewAddress, Ask, Ask,
     ]
 };
 /// Those that only affect their own player.

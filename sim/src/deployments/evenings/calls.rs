@@ -9,6 +9,7 @@ use hamok_server::{Handle, Quit};
 use super::evening::{Call, Contents, Evening, PendingCall, Present, Rules};
 use super::reach::Bound;
 use super::rules::{DEPARTURES, QUIT_TIME};
+use super::versions::MOVES;
 
 impl Evening<'_> {
     pub(super) fn begin_call(&mut self, n: usize, call: Call) {
@@ -48,6 +49,7 @@ impl Evening<'_> {
                 pending.rules =
                     self.game.rules.take().filter(|rules| rules.group == player.status.group);
             }
+            Call::Ask => self.game.has_asked = true,
             Call::Shutdown => {}
         }
 
@@ -113,7 +115,7 @@ impl Evening<'_> {
             Call::SetMaxPlayers(max_players) => {
                 self.game.rules = pending.rules.map(|rules| Rules { max_players, ..rules });
             }
-            Call::Shutdown | Call::Recover | Call::Remove(_) => {}
+            Call::Shutdown | Call::Recover | Call::Remove(_) | Call::Ask => {}
         }
     }
 
@@ -169,6 +171,7 @@ async fn execute(node: &Handle, call: Call) -> Result<(), Box<dyn Error>> {
         Call::Remove(id) => node.call(change_members([MemberChange::Remove(id)])).await?,
         Call::SetClosed(is_closed) => node.set_closed(is_closed).await?,
         Call::SetMaxPlayers(limit) => node.set_max_players(limit).await?,
+        Call::Ask => _ = node.call(MOVES.ask(())).await?,
     }
     Ok(())
 }

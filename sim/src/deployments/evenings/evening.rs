@@ -57,6 +57,10 @@ pub(super) struct Match {
     pub(super) may_be_full: bool,
     /// Whether a player has called `end`.
     pub(super) may_end: bool,
+    /// The group whose host has forbidden a later format version.
+    pub(super) keeps_version: Option<GroupId>,
+    /// Whether a player has made a call that needs a later version.
+    pub(super) has_asked: bool,
     /// The players that have tried to leave, or that another one has tried to remove.
     pub(super) dismissed: BTreeSet<NodeId>,
 }
@@ -116,6 +120,7 @@ pub(super) struct Start {
     /// `None` for a host.
     pub(super) invitation: Option<Invitation>,
     pub(super) max_players: Option<usize>,
+    pub(super) keeps_format_version: bool,
     pub(super) replaces_other_lobby: bool,
 }
 
@@ -130,6 +135,8 @@ pub(super) enum Call {
     Remove(NodeId),
     SetClosed(bool),
     SetMaxPlayers(Option<usize>),
+    /// Pushes a job with a result, which needs a later format version than a new lobby has.
+    Ask,
 }
 
 pub(super) struct PendingCall {

@@ -9,6 +9,7 @@
 //! | `starts.rs`, `calls.rs`, `actions.rs` | what players do, and the checks of the results |
 //! | `advice.rs` | when the advice of a status is true, and how a player follows it |
 //! | `rules.rs`, `watch.rs`, `verdict.rs` | the rules: those that always hold, and those of a settled lobby |
+//! | `versions.rs` | when a lobby switches its format version |
 
 mod actions;
 mod advice;
@@ -18,6 +19,7 @@ mod reach;
 mod rules;
 mod starts;
 mod verdict;
+mod versions;
 mod watch;
 
 use std::time::Duration;
@@ -55,6 +57,7 @@ impl Evening<'_> {
                 2 => self.series(&[CRASHES, &[Action::Leave]], choices),
                 3 => self
                     .series(&[&[Action::Close, Action::Limit], CRASHES, &[Action::Join]], choices),
+                4 => self.ask_while_settled(choices),
                 _ => self.series(&vec![ALL; 1 + rng.below(7)], choices),
             }
             self.settle(Conduct::FollowAdvice);
@@ -79,11 +82,22 @@ impl Evening<'_> {
         let host = if is_dialed { drawn } else { 0 };
         let max_players = rng.chance(200_000).then(|| 2 + rng.below(self.players.len() - 1));
         self.game.may_be_full = max_players.is_some();
-        self.launch(host, Start { invitation: None, max_players, replaces_other_lobby: false });
+        let keeps_format_version = rng.chance(300_000);
+        let start = Start {
+            invitation: None,
+            max_players,
+            keeps_format_version,
+            replaces_other_lobby: false,
+        };
+        self.launch(host, start);
         self.note(host, format_args!("hosts match {number} for {max_players:?} players"));
 
         self.settle(Conduct::RelyOn(WAY_OUT));
         self.game.rules = self.game.rules.map(|rules| Rules { max_players, ..rules });
+        if keeps_format_version {
+            self.note(host, "keeps the format version");
+            self.game.keeps_version = self.find(host).and_then(|host| host.status.group);
+        }
     }
 
     /// Most players join. In some matches, further things happen before they have.

@@ -21,9 +21,23 @@ pub(super) const FOLDERS: Invariant =
     Invariant::new("NM", "a folder serves the next match exactly if it is free, or is replaced");
 pub(super) const INVITATIONS: Invariant =
     Invariant::new("IV", "an invitation has all addresses of the players, and no other one");
+pub(super) const VERSIONS: Invariant = Invariant::new(
+    "FV",
+    "a lobby switches to the version that a call needs, if its host allows that",
+);
 
-pub(crate) const RULES_OF_EVENINGS: [Invariant; 9] =
-    [WAY_OUT, VOTES, SUCCESSORS, ADMISSION, DEPARTURES, SILENCE, FOLDERS, INVITATIONS, GUARDS];
+pub(crate) const RULES_OF_EVENINGS: [Invariant; 10] = [
+    WAY_OUT,
+    VOTES,
+    SUCCESSORS,
+    ADMISSION,
+    DEPARTURES,
+    SILENCE,
+    FOLDERS,
+    INVITATIONS,
+    VERSIONS,
+    GUARDS,
+];
 
 /// A lock timeout and two election timeouts.
 pub(super) const SILENCE_TIME: Duration = Duration::from_secs(8);

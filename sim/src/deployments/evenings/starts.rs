@@ -32,6 +32,7 @@ impl Evening<'_> {
         let start = Start {
             invitation: player.invitation.clone(),
             max_players: None,
+            keeps_format_version: false,
             replaces_other_lobby: player.rng.chance(200_000),
         };
         self.launch(n, start);
@@ -126,6 +127,7 @@ impl Evening<'_> {
             None => settings.host(),
         }
         settings.max_players = start.max_players;
+        settings.keeps_format_version = start.keeps_format_version;
         settings.replaces_other_lobby = start.replaces_other_lobby;
         settings.ticket.clone_from(&player.ticket);
         if player.rng.chance(200_000) && !player.resident.addresses.is_empty() {

@@ -31,6 +31,7 @@ impl Evening<'_> {
 
         for player in &self.present {
             self.world.judge(self.check_refusal(player));
+            self.world.judge(self.check_version(player));
         }
         for former in before.iter().filter(|former| former.leads()) {
             let same = self.find(former.n).filter(|leader| leader.since == former.since);
