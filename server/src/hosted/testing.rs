@@ -20,6 +20,7 @@ pub(super) struct Party {
     milliseconds: Arc<AtomicU64>,
     /// The other end of each connection.
     ends: BTreeMap<(usize, Connection), (usize, Connection)>,
+    accepted: u64,
 }
 
 struct Player {
@@ -78,6 +79,11 @@ impl Party {
 
     pub(super) fn crash(&mut self, player: usize) {
         self.players[player].server = None;
+    }
+
+    /// Lets the connections of a player go silent. It can open new ones.
+    pub(super) fn change_address(&mut self, player: usize) {
+        self.ends.retain(|(one, _), (other, _)| *one != player && *other != player);
     }
 
     pub(super) fn node(&self, player: usize) -> Handle {
@@ -203,7 +209,8 @@ impl Party {
         }
 
         let peer: usize = number.parse().expect("it is a number");
-        let accepted = Connection::accepted(self.ends.len() as u64);
+        let accepted = Connection::accepted(self.accepted);
+        self.accepted += 1;
         self.ends.insert((player, connection), (peer, accepted));
         self.ends.insert((peer, accepted), (player, connection));
         self.pass(peer, Input::Accepted(accepted, player.to_string()));

@@ -196,6 +196,34 @@ fn a_guest_ends_the_lobby_for_all() {
 }
 
 #[test]
+fn the_end_reaches_a_guest_whose_address_has_just_changed() {
+    let [host, guest] = [0, 1];
+    for is_relayed in [false, true] {
+        let mut party = Party::new(&["ada", GUEST]);
+        if is_relayed {
+            let friend = party.start("ada", |_| {});
+            party.wait(|party| party.votes(friend));
+            assert_eq!(party.call(host, hand_over), Ok(()));
+            assert_eq!(party.call(guest, appear), Ok(()));
+            assert_eq!(party.node(guest).status().leader, Some(party.id(friend)));
+        }
+
+        party.change_address(guest);
+        let node = party.node(host);
+        let mut end = Pending::new(async move { node.end().await });
+        assert_eq!(end.try_take(), None);
+        party.run_for(1);
+        assert!(lobby(&party, host).has_ended && !lobby(&party, guest).has_ended);
+
+        party.run_for(2);
+        assert_eq!(end.try_take(), Some(Ok(())));
+        assert!(lobby(&party, guest).has_ended, "relayed: {is_relayed}");
+        let node = party.node(guest);
+        assert!(Pending::new(async move { node.stopped().await }).try_take().is_some());
+    }
+}
+
+#[test]
 fn an_end_needs_a_lobby_and_its_majority() {
     let end = |node: Handle| async move { node.end().await };
     let mut party = Party::new(&["open"; 2]);
