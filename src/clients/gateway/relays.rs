@@ -80,9 +80,10 @@ impl Gateway {
                 SubscriptionChange::Unsubscribe { event }
             };
 
+            // A busy member could refuse the request of each sweep, while a client waits for its first update.
+            let kind = RequestKind::Subscription { emitter: RELAYS, change, id: None };
+            let request = Request::new(kind).while_busy();
             self.relays.pending += 1;
-            let request =
-                Request::new(RequestKind::Subscription { emitter: RELAYS, change, id: None });
             add(self.requests.make(request, Purpose::Subscription(is_wanted.then_some(name))));
         }
     }

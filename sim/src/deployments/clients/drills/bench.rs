@@ -313,6 +313,15 @@ impl Bench {
         self.settle();
     }
 
+    /// Passes a call of the member to the node, and the withheld requests in the same step.
+    #[cfg(test)]
+    pub(super) fn release_behind<R>(&mut self, call: Call<R>) {
+        let (request, _) = call.into_parts().expect("the call is valid");
+        self.inputs.push(Input::Request(RequestId::new(1), request));
+        self.inputs.append(&mut self.withheld);
+        self.settle();
+    }
+
     #[track_caller]
     pub(super) fn expect_open(&mut self, peer: usize) {
         self.settle();

@@ -136,3 +136,34 @@ pub(super) fn leases(rng: &mut Rng) {
     }
     bench.finish();
 }
+
+#[cfg(test)]
+mod tests {
+    use hamok::Emitter;
+
+    use super::*;
+
+    /// A client waits only two seconds for its first update. So the relay cannot try again with each sweep.
+    #[test]
+    fn a_follower_of_events_resumes_while_the_calls_of_the_member_fill_its_session() {
+        let mut bench = Bench::with(|config, _| {
+            config.max_pending_requests = 1;
+            config.sessions.window = 1;
+        });
+        bench.on_member(Emitter::<()>::new("news").subscribe("any", ()));
+        let peer = bench.admit(&trusted());
+
+        bench.withholds = true;
+        bench.send(peer, "[Resume 0 [[news '']] null]");
+        bench.release_behind(hamok::sync());
+        assert_eq!(bench.count_withheld(), 1, "the relay subscribes");
+        assert_eq!(bench.node.status().counters.refused_busy, 0);
+
+        bench.release_behind(QUEUE.push(value(1)));
+        assert_eq!(bench.node.status().counters.refused_busy, 1, "the session is full");
+
+        bench.release();
+        bench.tick();
+        assert_eq!(bench.peers[peer].take("End").len(), 1, "the first update needs no sweep");
+    }
+}
