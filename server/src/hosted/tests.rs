@@ -9,7 +9,9 @@ use hamok::{
 };
 
 use super::testing::{GUEST, Party};
-use crate::{Handle, LobbyError, LobbyStatus, Pending, Quit, RecoverError, Server, Settings};
+use crate::{
+    Handle, LobbyError, LobbyKey, LobbyStatus, Pending, Quit, RecoverError, Server, Settings,
+};
 
 const ONLINE: Map<u64, ()> = Map::new("online").owned();
 const LAST_VOTER: Failure =
@@ -464,4 +466,21 @@ fn a_lobby_keeps_its_version_under_another_leader_if_its_host_says_so() {
     assert_eq!(party.call_all(&[successor, guest], ask), [const { Err(TOO_OLD) }; 2]);
     assert!(party.now() - begun < Duration::from_millis(100));
     assert_eq!(version(&party, successor), 4);
+}
+
+#[test]
+fn a_guest_keeps_the_version_under_a_leader_that_ignores_the_rule() {
+    let mut party = Party::default();
+    party.start("open", |settings| settings.keeps_format_version = true);
+
+    // With a key, it switches regardless of the rule, as release 0.1.3 does for clients.
+    let leader = party.start("open", |settings| settings.lobby_key = Some(LobbyKey([7; 32])));
+    let guest = party.start(GUEST, |_| {});
+    party.run_for(5);
+    assert_eq!(party.call(0, leave), Ok(()));
+    party.run_for(5);
+    assert_eq!(version(&party, leader), 4);
+
+    assert_eq!(party.call(guest, leave), Ok(()));
+    party.wait(|party| version(party, leader) == 5);
 }
