@@ -22,7 +22,7 @@ import { isBeacon } from './group/beacon.js';
 import type { HamokEvents } from './group/events.js';
 import { Heartbeat } from './group/heartbeat.js';
 import { type HamokJoinOptions, MAX_DELAY, Membership } from './group/membership.js';
-import { log } from './logging.js';
+import { type LogWriter, log, setLogWriter } from './logging.js';
 import { type HamokCollection, type OnExists, Registry } from './registry.js';
 import { run } from './run.js';
 import { requireStateLimit, watchStateSize } from './state-limit.js';
@@ -93,6 +93,11 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   /** @internal Creates the engine of a server. `hamok/node` reaches the code of this entry here. */
   static driverOf(config: HamokConfig, server: Value, module: WebAssembly.Module): Driver {
     return new Driver(settingsOf(config, server), module);
+  }
+
+  /** @internal Sets the writer in this entry's copy of `logging.ts`. */
+  static setLogWriter(writer: LogWriter): void {
+    setLogWriter(writer);
   }
 
   /** The options of this node, with the default times. */

@@ -23,6 +23,21 @@ export function setHamokLogLevel(level: HamokLogLevel): void {
 }
 
 /** @internal */
-export function log(level: 'error' | 'warn' | 'info' | 'debug', ...parts: unknown[]): void {
-  if (LEVELS.indexOf(level) <= LEVELS.indexOf(shared[LEVEL] ?? 'warn')) console[level](...parts);
+export type ConsoleLevel = 'error' | 'warn' | 'info' | 'debug';
+/** @internal */
+export type LogWriter = (level: ConsoleLevel, parts: unknown[]) => void;
+
+let writer: LogWriter | undefined;
+
+/** @internal Lets a function write the lines in place of the console. */
+export function setLogWriter(replacement: LogWriter): void {
+  writer = replacement;
+}
+
+/** @internal */
+export function log(level: ConsoleLevel, ...parts: unknown[]): void {
+  if (LEVELS.indexOf(level) <= LEVELS.indexOf(shared[LEVEL] ?? 'warn')) {
+    if (writer) writer(level, parts);
+    else console[level](...parts);
+  }
 }

@@ -3,9 +3,11 @@ import { checkConfig, warn } from '../browser/protocol.js';
 import type { Adapter, Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { Hamok, HamokError, type HamokJoinOptions } from '../index.js';
+import { setLogWriter } from '../logging.js';
 import { ClientPort, type ClientStatus } from './clients.js';
 import { type AnyServerConfig, type PortTlsConfig, settingsOf } from './config.js';
 import { Connections } from './connections.js';
+import { droppedLogLines, writeLog } from './console.js';
 import { serverEngine } from './engine.js';
 import { Folder } from './folder.js';
 import { requireText } from './rights.js';
@@ -16,6 +18,8 @@ import { PortCertificate } from './tls.js';
 export interface HamokServer extends Hamok {
   /** The load of the port for clients. Without one, all numbers are 0. */
   readonly clientStatus: ClientStatus;
+  /** The number of the package's lines that this process has dropped, since the console could not take them. */
+  readonly droppedLogLines: number;
   /**
    * Closes the connections of a user to this server. Its clients then present their tokens again. To
    * revoke rights, let `authorize` refuse the token, and then call this on each server.
@@ -48,6 +52,10 @@ export interface HamokServer extends Hamok {
  * `Unsupported`, `StorageFailed`, `Damaged`, `CopiedData`, `SameAddress` or `SecondGroup`.
  */
 export async function startServer(config: AnyServerConfig): Promise<HamokServer> {
+  // This entry and `hamok` each have a copy of `logging.ts`.
+  setLogWriter(writeLog);
+  Hamok.setLogWriter(writeLog);
+
   checkTypes(config);
   const { address, listen = address, seeds = [] } = config;
   [address, listen, ...seeds].forEach(split);
@@ -250,6 +258,10 @@ class ServerNode extends Hamok implements HamokServer {
 
   get clientStatus(): ClientStatus {
     return Object.fromEntries(this.#driver.ask('clients') as []) as never;
+  }
+
+  get droppedLogLines(): number {
+    return droppedLogLines();
   }
 
   disconnectUser(user: string): void {
