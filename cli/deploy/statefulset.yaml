@@ -57,7 +57,6 @@ spec:
             - {name: hamok, containerPort: 7401}
             - {name: clients, containerPort: 7501}
             - {name: http, containerPort: 8401}
-          startupProbe: {httpGet: {path: /live, port: http}, periodSeconds: 2, failureThreshold: 150}
           livenessProbe: {httpGet: {path: /live, port: http}, timeoutSeconds: 5}
           readinessProbe: {httpGet: {path: /ready, port: http}, periodSeconds: 3, timeoutSeconds: 3}
           volumeMounts:

@@ -1,9 +1,10 @@
 //! Results go to the standard output. Plans, questions and errors go to the standard error.
 //!
-//! All output passes through this file, which escapes control characters.
+//! All output passes through the functions of this file, which escape control characters.
 
 use std::fmt::Display;
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, StdinLock, Write, stderr, stdin, stdout};
+use std::sync::Arc;
 
 use hamok_tokio::admin::AdminError;
 use serde_json::{Value, json};
@@ -47,13 +48,21 @@ impl Console {
         unless_closed(writeln!(stdout(), "{}", escape_lines(shown)))
     }
 
-    pub(crate) fn fail(self, Failure { code, text }: &Failure) -> Code {
-        self.note(format_args!("error: {}", one_line(text)));
+    pub(crate) fn fail(self, failure: &Failure) -> Code {
+        self.note(error_line(failure));
+        self.fail_as_json(failure);
+        failure.code
+    }
+
+    pub(crate) fn fail_as_json(self, Failure { code, text }: &Failure) {
         if self.json {
             drop(self.result("", &json!({ "error": text, "code": *code as u8 })));
         }
-        *code
     }
+}
+
+pub(crate) fn error_line(failure: &Failure) -> String {
+    format!("error: {}", one_line(&failure.text))
 }
 
 pub(crate) fn note(text: impl Display) {
@@ -79,23 +88,22 @@ pub(crate) fn print_bare(text: &str) -> io::Result<()> {
     }
 }
 
-/// Writes the log to the standard error, with one line per event.
-pub(crate) fn start_log() {
-    tracing_subscriber::fmt().with_ansi(false).with_writer(|| Log).init();
+/// Passes the log to a function, with one line per event.
+pub(crate) fn start_log(print: impl Fn(String) + Send + Sync + 'static) {
+    tracing_subscriber::fmt().with_ansi(false).with_writer(Arc::new(Log(print))).init();
 }
 
-struct Log;
+struct Log<F>(F);
 
-impl Write for Log {
-    // The subscriber passes each event in one call.
+impl<F: Fn(String)> Write for &Log<F> {
+    // The subscriber passes each event in one call. If that failed, it would panic in `eprintln!`.
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        let line = one_line(String::from_utf8_lossy(event).trim_end_matches('\n')) + "\n";
-        stderr().write_all(line.as_bytes())?;
+        self.0(one_line(String::from_utf8_lossy(event).trim_end_matches('\n')));
         Ok(event.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        stderr().flush()
+        Ok(())
     }
 }
 
@@ -114,7 +122,7 @@ pub(crate) fn one_line(text: &str) -> String {
     line
 }
 
-fn escape_lines(text: impl Display) -> String {
+pub(crate) fn escape_lines(text: impl Display) -> String {
     text.to_string().split('\n').map(one_line).collect::<Vec<_>>().join("\n")
 }
 

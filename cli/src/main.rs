@@ -53,7 +53,7 @@ fn main() -> ExitCode {
     let pipes_backup = matches!(&command, Command::Backup { file, .. } if is_stream(file));
     let console = Console { json, yes, pipes_backup };
     let result = command.check_addresses().and_then(|()| match command {
-        Command::Serve(options) => run_logged(serve::serve(&options)),
+        Command::Serve(options) => serve::with_log(console, || run(serve::serve(&options))),
         Command::Data(command) => run(command.run(console)),
         Command::Lock(lock) => run(lock.run()),
         #[cfg(unix)]
@@ -87,9 +87,4 @@ fn main() -> ExitCode {
 /// A node and a client have their own threads, so one more is enough.
 fn run(command: impl Future<Output = Result>) -> Result {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(command)
-}
-
-fn run_logged(command: impl Future<Output = Result>) -> Result {
-    console::start_log();
-    run(command)
 }

@@ -35,7 +35,8 @@ type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+    let log = hamok_tokio::StderrLog::start()?;
+    tracing_subscriber::fmt().with_writer(log.writer()).init();
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let [players, address, seeds @ ..] = &arguments[..] else {
         return Err("expected PLAYERS_ADDRESS SERVER_ADDRESS SEED…".into());

@@ -1,12 +1,13 @@
 //! The first program of `docs/getting_started.md`. The README shows a part of it.
 
-use hamok_tokio::{Cbor, ClientPort, Map, Node, folder_name};
+use hamok_tokio::{Cbor, ClientPort, Map, Node, StderrLog, folder_name};
 
 const SCORES: Map<String, u64, Cbor> = Map::new("scores");
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    tracing_subscriber::fmt().init(); // shows which servers this one waits for
+    let log = StderrLog::start()?; // shows which servers this one waits for
+    tracing_subscriber::fmt().with_writer(log.writer()).init();
     let [_, address, client_address] = &std::env::args().collect::<Vec<_>>()[..] else {
         return Err("expected an address for servers, and one for clients".into());
     };

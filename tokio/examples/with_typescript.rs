@@ -35,7 +35,8 @@ const ORDERS: &str = "set, get, push, pop, lock, holds, unlock, lead, id, member
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+    let log = hamok_tokio::StderrLog::start()?;
+    tracing_subscriber::fmt().with_writer(log.writer()).init();
     let arguments: Vec<String> = env::args().collect();
     let [_, address, folder, seeds @ ..] = arguments.as_slice() else {
         return Err("expected `ADDRESS FOLDER SEED…`".into());

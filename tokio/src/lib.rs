@@ -112,6 +112,8 @@
 //! that the program installs for [`metrics`]. [The manual](hamok::manual::monitoring) lists all
 //! warnings and metrics.
 //!
+//! Let the subscriber write to a [`StderrLog`], so that a full or closed pipe cannot stall or end the node.
+//!
 //! [`Node::status`] returns the role, the progress, the sizes of all queues, and more counters.
 
 pub mod admin;
@@ -131,6 +133,7 @@ mod platform;
 mod report;
 mod sockets;
 mod start;
+mod stderr_log;
 mod stores;
 mod threads;
 mod tls;
@@ -161,6 +164,7 @@ pub use crate::builder::{Builder, OnDamage};
 pub use crate::clients::{Client, ClientPort, Connect, ConnectError};
 pub use crate::error::{StartError, StopError};
 pub use crate::node::{Member, Node};
+pub use crate::stderr_log::{LogWriter, StderrLog};
 #[cfg(feature = "postgres")]
 pub use crate::stores::PostgresStore;
 #[cfg(feature = "redis")]

@@ -31,6 +31,11 @@ pub(crate) fn dropped_message() {
     metrics::counter!("hamok_dropped_messages_total").increment(1);
 }
 
+/// Records the total of dropped log lines, which may have grown before the program installed its recorder.
+pub(crate) fn dropped_log_lines(total: u64) {
+    metrics::counter!("hamok_dropped_log_lines_total").absolute(total);
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Mutex;

@@ -6,7 +6,7 @@ use hamok_tokio::Missed;
 use serde_json::json;
 
 use crate::connection::{Connection, Servers};
-use crate::console::{Console, print_lines, start_log, unless_closed};
+use crate::console::{Console, note, print_lines, start_log, unless_closed};
 use crate::encoded::{Data, Encoded};
 use crate::exit::{Code, Result};
 use crate::input::Syntax;
@@ -65,7 +65,7 @@ impl Publish {
 
 impl Subscribe {
     pub(super) async fn run(self, console: Console) -> Result {
-        start_log();
+        start_log(note);
         let emitter = DataEmitter::named(self.emitter)?;
         let connection = Connection::open(&self.servers).await?;
 

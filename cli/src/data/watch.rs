@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::selection::{Prefix, Selection};
 use super::target::{Target, entry};
 use crate::connection::Connection;
-use crate::console::{Console, print_lines, start_log, unless_closed};
+use crate::console::{Console, note, print_lines, start_log, unless_closed};
 use crate::encoded::{Data, Key};
 use crate::exit::{Code, Result};
 
@@ -24,7 +24,7 @@ pub(crate) struct Watch {
 
 impl Watch {
     pub(super) async fn run(self, console: Console) -> Result {
-        start_log();
+        start_log(note);
         let mut selection = Selection::new(&self.target, &self.prefix)?;
         let connection = Connection::open(&self.target.servers).await?;
         selection.follow(console, &connection).await?;

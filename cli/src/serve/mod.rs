@@ -1,5 +1,6 @@
 //! `serve`: a member with a port for trusted clients.
 
+mod log;
 mod options;
 mod reloading;
 mod settings;
@@ -12,6 +13,7 @@ use std::io::ErrorKind;
 use hamok_tokio::{Builder, ClientPort, Node, PortCertificate, Rights, StartError, StopError, Tls};
 use tokio::sync::watch;
 
+pub(crate) use self::log::with_log;
 pub(crate) use self::options::Serve;
 use self::reloading::{Reloader, Watch};
 use self::signals::{Signal, Signals};
@@ -47,7 +49,7 @@ pub(crate) async fn serve(options: &Serve) -> Result {
     // Until here, Ctrl-C ends a read that waits for a pipe.
     let signals = Signals::new()?;
     let probes = match http {
-        Some(http) => Some(Probes::listen(http).await?),
+        Some(http) => Some(Probes::start(http).await?),
         None => None,
     };
     let port = client_port(options, tokens.subscribe(), tls.clone(), certificate);
@@ -56,7 +58,7 @@ pub(crate) async fn serve(options: &Serve) -> Result {
 
     // Probes and metrics must also work while the node is not ready.
     if let Some(probes) = probes {
-        tokio::spawn(probes.serve(node.clone()));
+        tokio::spawn(probes.follow(node.clone()));
     }
     tokio::spawn(announce(node.clone(), url(options)));
 

@@ -61,6 +61,28 @@ fn a_flood_ends_no_server_and_needs_no_restart() {
     }
 }
 
+/// Server 1 is stuck, 2 is idle, 3 is stopped, 4 waits for its peer, and 5 loads its data.
+#[test]
+fn only_a_stuck_node_fails_the_liveness_probe() {
+    let commands = r#"
+        live() { curl -fsS -m 20 127.0.0.1:840$1/live; }
+        for n in 1 2 3; do SEEDS=127.0.0.1:740$n; start $n; healthy $n 1; done
+        SEEDS=127.0.0.1:7404,127.0.0.1:7409; start 4
+        mkdir data/5; mkfifo data/5/id; SEEDS=127.0.0.1:7405; start 5
+        kill -STOP ${PIDS[3]}; sleep 5
+
+        thread=$(grep -lx hamok-node /proc/${PIDS[1]}/task/*/comm | cut -d / -f 5 | sort -n | head -n 1)
+        strace -o trace -p $thread -e inject=all:delay_enter=200s & tracer=$!
+        begun=$SECONDS; while live 1; do [ $((SECONDS - begun)) -lt 120 ]; sleep 1; done
+        exits 22 live 1; [ $((SECONDS - begun)) -ge 55 ]
+
+        kill -CONT ${PIDS[3]}; for n in 3 2 4 5; do live $n; done
+        kill -9 $tracer; until live 1; do sleep 0.2; done"#;
+    if can("strace -o /dev/null true") {
+        passes("bash", commands);
+    }
+}
+
 /// With `Parallel`, a rolling update of Kubernetes also deletes a pod while another one is down.
 #[test]
 fn kubernetes_does_not_replace_pods_by_itself() {

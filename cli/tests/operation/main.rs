@@ -19,6 +19,7 @@ mod members;
 mod monitoring;
 mod online;
 mod other_systems;
+mod output;
 mod permissions;
 mod pipes;
 mod pop;

@@ -83,6 +83,17 @@ fn a_full_and_a_hung_disk_are_reported() {
 }
 
 #[test]
+fn a_server_that_loads_its_data_is_live_but_not_ready() {
+    // Opening a pipe without a writer blocks the first read.
+    let commands = "
+        mkdir -p data/1; mkfifo data/1/id; SEEDS=127.0.0.1:7401; start 1
+        curl -fsS -m 20 --retry 20 --retry-max-time 20 --retry-connrefused 127.0.0.1:8401/live
+        exits 22 curl -fsS 127.0.0.1:8401/ready
+        exits 1 grep leader 1.log";
+    passes("bash", commands);
+}
+
+#[test]
 fn alerts_the_dashboard_and_the_chapter_use_the_metrics_of_a_server() -> Result {
     if !can("promtool --version") {
         return Ok(());
