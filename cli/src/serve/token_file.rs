@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind, Write};
 use std::path::{self, Path, PathBuf};
 
-use hamok_server::os::{create_folder, retry_while_held, sync_parents};
+use hamok_server::os::{create_folder, retry_while_held, sync_file, sync_parents};
 
 use super::options::Serve;
 use crate::arguments::is_stream;
@@ -60,7 +60,7 @@ fn create(path: &Path) -> io::Result<()> {
     create_folder(&folder)?;
     let mut file = tempfile::NamedTempFile::new_in(folder)?;
     writeln!(file, "{}", hex::encode(token))?;
-    file.as_file().sync_all()?;
+    sync_file(file.as_file())?;
 
     let mut unnamed = Some(file);
     retry_while_held(|| {

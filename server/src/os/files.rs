@@ -8,6 +8,7 @@ use std::thread;
 
 use super::access::{create_folder, explain, inherit, open_lock, private};
 use super::names::{recognize_held, recognize_held_name, rename};
+use super::sync::{sync_data, sync_file};
 use crate::disk::{File, Operation, Reply};
 
 /// The open files of a data folder.
@@ -71,7 +72,7 @@ impl Handles {
                 fs::remove_file(self.path.join(file.name())).map_err(recognize_held_name)?;
             }
             Operation::SyncFolder => {
-                self.folder.as_ref().map_or(Ok(()), fs::File::sync_all)?;
+                self.folder.as_ref().map_or(Ok(()), sync_file)?;
                 #[cfg(target_os = "linux")]
                 self.disposal.on_folder_synced();
             }
@@ -134,7 +135,7 @@ impl Handles {
 
     fn sync(&mut self, file: File) -> io::Result<()> {
         let handle = self.handle(file)?;
-        handle.sync_data()?;
+        sync_data(handle)?;
 
         // As in `release_cache`, the next part of the file then reuses this memory.
         #[cfg(target_os = "linux")]
@@ -222,7 +223,7 @@ fn close_in_background(file: fs::File) {
 /// # Errors
 /// If the folder cannot be opened or synced.
 pub fn sync_folder(folder: &Path) -> io::Result<()> {
-    if cfg!(unix) { fs::File::open(folder)?.sync_all() } else { Ok(()) }
+    if cfg!(unix) { sync_file(&fs::File::open(folder)?) } else { Ok(()) }
 }
 
 /// Makes the path of a folder durable.

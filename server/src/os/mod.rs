@@ -13,6 +13,7 @@ mod files;
 mod names;
 #[cfg(target_os = "linux")]
 mod reserve;
+mod sync;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +24,7 @@ pub use self::clock::{now, slept};
 pub use self::disk::Disk;
 pub use self::files::{sync_folder, sync_parents};
 pub use self::names::{folder_name, rename, retry_while_held};
+pub use self::sync::sync_file;
 
 /// Returns random bytes for a new server.
 ///

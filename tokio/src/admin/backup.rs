@@ -12,7 +12,7 @@ use tokio::task::unconstrained;
 use super::archive::{self, BLOCK_BYTES, MAGIC, Origin, Taken, read_up_to};
 use super::error::{AdminError, FileFault, io_at};
 use super::inspection::{Scan, is_log, open};
-use hamok_server::os::{inherit, rename, retry_while_held, sync_folder};
+use hamok_server::os::{inherit, rename, retry_while_held, sync_file, sync_folder};
 
 /// A backup whose contents are fixed, but not written yet.
 ///
@@ -76,7 +76,7 @@ impl Backup {
         let saved = self.write(file.as_file(), io_at(path))?;
         let publish = || {
             inherit(file.as_file(), path);
-            file.as_file().sync_all()?;
+            sync_file(file.as_file())?;
 
             let partial = file.into_temp_path().keep()?;
             if let Err(error) = retry_while_held(|| rename(&partial, path)) {
