@@ -54,7 +54,7 @@ pub use crate::interface::{
     Membership, NotExecuted, Outcome, Output, Problem, ProblemKind, Reply, Request, Role, Severity,
     Status, Unknown, WaitsFor,
 };
-pub use crate::log::{RestoreError, Stored, Write};
+pub use crate::log::{Preceding, RestoreError, Stored, Write};
 pub use crate::node::{Node, NodeView};
 pub use crate::running_node::RunningNode;
 pub use crate::types::{

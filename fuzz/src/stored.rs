@@ -51,7 +51,7 @@ pub(crate) struct File {
 }
 
 impl File {
-    /// Reads the bytes as frames, and corrects their versions, lengths and checksums.
+    /// Reads the bytes as frames, and corrects their kinds, lengths and checksums.
     pub(crate) fn with_valid_checksums(bytes: &[u8]) -> Self {
         let mut file = Self { bytes: bytes.to_vec(), ends: vec![0] };
         let mut rest = file.bytes.as_mut_slice();
@@ -63,11 +63,12 @@ impl File {
             let (body, next) = bodies.split_at_mut(length);
             let (last, next) = next.split_first_mut().expect("the body is shorter than the rest");
             *last = LAST;
-            header[0] = VERSION;
+            let kind = if MARKED.contains(&header[0]) { header[0] } else { UNMARKED };
+            header[0] = kind;
             let length = u32::try_from(length).expect("an input is smaller than 4 GiB");
             header[1..5].copy_from_slice(&length.to_le_bytes());
-            header[5..9].copy_from_slice(&checksum(body));
-            let sum = checksum(&header[..9]);
+            header[5..9].copy_from_slice(&checksum(kind, body));
+            let sum = checksum(kind, &header[..9]);
             header[9..].copy_from_slice(&sum);
             end += HEADER + body.len() + 1;
             file.ends.push(end);
@@ -87,9 +88,9 @@ impl File {
     }
 }
 
-/// Returns the checksum of a part of the file.
-fn checksum(bytes: &[u8]) -> [u8; 4] {
-    let [a, b, c, d, ..] = xxh3_64_with_seed(bytes, VERSION.into()).to_le_bytes();
+/// Returns the checksum of a part of a frame.
+fn checksum(kind: u8, bytes: &[u8]) -> [u8; 4] {
+    let [a, b, c, d, ..] = xxh3_64_with_seed(bytes, kind.into()).to_le_bytes();
     [a, b, c, d]
 }
 
@@ -99,10 +100,11 @@ pub(crate) fn damaged(bytes: &[u8], choice: u64) -> Vec<u8> {
     let [kind, from, length, ..] = choice.to_le_bytes().map(usize::from);
     let from = (from * 257 + length) % (bytes.len() + 1);
     let bits = (choice >> 32).to_le_bytes();
-    match kind % 4 {
+    match kind % 5 {
         0 => damaged.truncate(from),
         1 => damaged[from..].iter_mut().zip(bits).for_each(|(byte, bits)| *byte ^= bits),
         2 => damaged[from..].iter_mut().take(length).for_each(|byte| *byte = 0),
+        3 => damaged[from..bytes.len().min((from + 1).next_multiple_of(SECTOR))].fill(0),
         _ => damaged[from..].fill(0),
     }
     damaged
@@ -148,5 +150,9 @@ const TICKS: u64 = 25;
 const HEADER: usize = 13;
 /// The last byte of a frame.
 const LAST: u8 = 0xff;
-/// The version of the file format.
-const VERSION: u8 = 1;
+/// The first byte of a frame that does not record whether it follows a sync.
+const UNMARKED: u8 = 1;
+/// Those of the other frames.
+const MARKED: [u8; 4] = [6, 7, 14, 15];
+/// The unit that a power cut loses.
+const SECTOR: usize = 512;

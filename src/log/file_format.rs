@@ -1,10 +1,10 @@
-//! The records that a node writes to disk, and the format of the file that contains them.
+//! The records that a node writes to disk, and the frames that contain them.
 //!
 //! A file is a sequence of frames. A frame is a header of 13 bytes, a body and a last byte:
 //!
 //! | bytes | what |
 //! |---|---|
-//! | 1 | format version |
+//! | 1 | the kind of the frame |
 //! | 4 | length of the body, little-endian |
 //! | 4 | checksum of the body |
 //! | 4 | checksum of the nine bytes before it |
@@ -13,27 +13,30 @@
 //!
 //! The last byte is never zero. So zeros at the end of a frame show that its end was not written.
 //!
+//! | kind | meaning |
+//! |---|---|
+//! | 1 | *Unmarked.* Images have only this kind, and so have the files of groups before format version 6. |
+//! | 6 | *Marked.* All bytes before the frame were durable when it was appended. |
+//! | 7 | *Marked.* The frame shares its sync with the frame before it. |
+//! | 14, 15 | Like 6 and 7, but the body is *padded*: the byte 255 follows each 128 bytes, and the rest. |
+//!
+//! A marked frame is padded if its record has a long run of zeros, and its first byte has several set bits. So no
+//! flipped bit turns its part of a sector into zeros, and such zeros prove that the sector was lost.
+//!
 //! A snapshot consists of a frame for its head and one per chunk. Only images contain snapshots. An
 //! image is written to a new file, so a crash never leaves an incomplete snapshot.
 //!
-//! A node can be restored from every prefix of its frames that contains all confirmed ones.
-//! [`Stored::decode`](crate::Stored::decode) ignores an invalid frame, and all bytes after it, only
-//! in two cases: the file ends within the frame, or it only contains zeros from the start of the
-//! frame on, or from a sector boundary in it on. Most interrupted appends leave such a frame.
-//!
-//! Any other invalid frame is damage, and the node must start as a new incarnation. An interrupted
-//! append can cause this, too: a file system may write its pages in any order, so that one is
-//! missing before others that are complete. That cannot be distinguished from the damage of a
-//! confirmed frame, which must not be ignored.
+//! A node can be restored from every prefix of its frames that contains all confirmed ones. `scanner.rs`
+//! decides whether the bytes after an invalid frame can be ignored.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::fmt;
+use core::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
 use super::entries::LogSlice;
-use super::restore_error::RestoreError;
 use super::snapshot::SnapshotHead;
 use crate::types::{Bytes, EntryId, FILE_VERSION, GroupId, Index, Peer, Term, Writer, checksum};
 
@@ -141,91 +144,244 @@ impl fmt::Display for Record {
     }
 }
 
+/// Whether the bytes before an append are durable. See [`Write::encode_append`](crate::Write::encode_append).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Preceding {
+    /// The file was synced after its last append.
+    Synced,
+    /// The append shares its sync with the append before it.
+    Unsynced,
+}
+
 /// The result of reading a frame.
-pub(crate) enum Frame {
+pub(super) enum Frame {
     Complete {
         record: Record,
         end: usize,
     },
-    /// The file ends before the frame does.
+    /// The bytes end before the frame does, or within a sector of it that has only zeros so far.
     End,
-    /// An interrupted append has left zeros up to the end of the file.
-    Zeros,
+    /// The frame is invalid, and has only zeros in a sector.
+    Zeroed {
+        part: ZeroedPart,
+        /// The end of the last such sector.
+        sector_end: usize,
+    },
+    Damaged,
+    Unsupported {
+        kind: u8,
+    },
 }
+
+/// The part of a frame that a sector of zeros has made invalid.
+pub(super) enum ZeroedPart {
+    Header,
+    MarkedBody {
+        end: usize,
+    },
+    /// The zeros may also belong to its record, beside other damage.
+    UnmarkedBody,
+}
+
+/// A header with a valid checksum.
+pub(super) struct Header {
+    kind: Kind,
+    length: usize,
+    body_sum: [u8; 4],
+}
+
+/// The first byte of a frame.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Kind(u8);
 
 impl Frame {
-    pub(crate) fn read(bytes: &[u8], offset: usize) -> Result<Self, RestoreError> {
-        let damaged = RestoreError::Damaged { offset: offset as u64 };
+    /// Reads the frame at `offset`. `bytes` must begin at a sector boundary of the file.
+    pub(super) fn read(bytes: &[u8], offset: usize) -> Self {
         let rest = &bytes[offset..];
-        let Some(header) = rest.first_chunk::<HEADER>() else { return Ok(Self::End) };
-        let Some((length, body_sum)) = read_header(header) else {
-            let torn = may_be_interrupted(bytes, offset, offset + HEADER);
-            return if torn { Ok(Self::Zeros) } else { Err(damaged) };
+        let Some(first) = rest.first_chunk() else { return Self::End };
+        let Some(Header { kind, length, body_sum }) = Header::read(first) else {
+            if has_flipped_kind(*first) {
+                return Self::Damaged;
+            }
+            return Self::invalid(bytes, offset..offset + HEADER, ZeroedPart::Header);
         };
-        if header[0] != FILE_VERSION {
-            return Err(RestoreError::Version { offset: offset as u64, found: header[0] });
+        if !kind.is_supported() {
+            return Self::Unsupported { kind: kind.0 };
         }
+
         let Some((last, body)) = rest[HEADER..].get(..=length).and_then(<[u8]>::split_last) else {
-            return Ok(Self::End);
+            return Self::End;
         };
         let end = offset + HEADER + length + 1;
-        if *last != LAST || checksum(FILE_VERSION, body) != body_sum {
-            let torn = may_be_interrupted(bytes, offset, end);
-            return if torn { Ok(Self::Zeros) } else { Err(damaged) };
+        if *last != LAST || checksum(kind.0, body) != body_sum {
+            let part = if kind == Kind::UNMARKED {
+                ZeroedPart::UnmarkedBody
+            } else {
+                ZeroedPart::MarkedBody { end }
+            };
+            return Self::invalid(bytes, offset..end, part);
         }
-        match postcard::take_from_bytes(body) {
-            Ok((record, [])) => Ok(Self::Complete { record, end }),
-            Ok(_) | Err(_) => Err(damaged),
+
+        let unpadded = kind.is_padded().then(|| without_padding(body));
+        match postcard::take_from_bytes(unpadded.as_deref().unwrap_or(body)) {
+            Ok((record, [])) => Self::Complete { record, end },
+            Ok(_) | Err(_) => Self::Damaged,
         }
+    }
+
+    /// Looks for the last sector of an invalid part that has only zeros. A sector that the disk has not written
+    /// keeps its former bytes, so those before the frame do not count.
+    fn invalid(bytes: &[u8], range: Range<usize>, part: ZeroedPart) -> Self {
+        for sector in (range.start / SECTOR..range.end.div_ceil(SECTOR)).rev() {
+            let start = range.start.max(sector * SECTOR);
+            let sector_end = (sector + 1) * SECTOR;
+
+            if is_zero(&bytes[start..sector_end.min(bytes.len())]) {
+                let is_whole = sector_end <= bytes.len();
+                return if is_whole { Self::Zeroed { part, sector_end } } else { Self::End };
+            }
+        }
+        Self::Damaged
     }
 }
 
-/// Returns the length and checksum of the body, if the header is valid.
-fn read_header(header: &[u8; HEADER]) -> Option<(usize, [u8; 4])> {
-    let word = |at: usize| [header[at], header[at + 1], header[at + 2], header[at + 3]];
-    if checksum(header[0], &header[..9]) != word(9) {
-        return None;
+impl Header {
+    /// Returns the header of a supported kind with which `bytes` begin.
+    pub(super) fn at_start_of(bytes: &[u8]) -> Option<Self> {
+        let first = bytes.first_chunk()?;
+        if Kind(first[0]).is_supported() { Self::read(first) } else { None }
     }
-    Some((usize::try_from(u32::from_le_bytes(word(1))).ok()?, word(5)))
+
+    /// Whether the frame is marked as sharing its sync with the frame before it.
+    pub(super) fn shares_sync(&self) -> bool {
+        self.kind.shares_sync()
+    }
+
+    fn read(header: &[u8; HEADER]) -> Option<Self> {
+        let word = |at: usize| [header[at], header[at + 1], header[at + 2], header[at + 3]];
+        if checksum(header[0], &header[..9]) != word(9) {
+            return None;
+        }
+
+        let length = usize::try_from(u32::from_le_bytes(word(1))).ok()?;
+        Some(Self { kind: Kind(header[0]), length, body_sum: word(5) })
+    }
 }
 
-/// Whether an interrupted append may have left the frame from `start` to `end`: the file only
-/// contains zeros from `start` on, or from a sector boundary before `end` on.
-fn may_be_interrupted(bytes: &[u8], start: usize, end: usize) -> bool {
-    let last = bytes[start..].iter().rposition(|&byte| byte != 0);
-    let boundary = match last {
-        Some(last) => (start + last + 1).next_multiple_of(SECTOR),
-        None => start,
-    };
-    boundary < end.min(bytes.len())
+impl Kind {
+    const UNMARKED: Self = Self(FILE_VERSION);
+    const MARKED: u8 = 0b0110;
+    const SHARES_SYNC: u8 = 0b0001;
+    const PADDED: u8 = 0b1000;
+
+    fn marked(preceding: Preceding, is_padded: bool) -> Self {
+        let mut bits = Self::MARKED;
+        if preceding == Preceding::Unsynced {
+            bits |= Self::SHARES_SYNC;
+        }
+        if is_padded {
+            bits |= Self::PADDED;
+        }
+        Self(bits)
+    }
+
+    fn is_supported(self) -> bool {
+        self == Self::UNMARKED || self.is_marked()
+    }
+
+    fn is_marked(self) -> bool {
+        self.0 & !(Self::SHARES_SYNC | Self::PADDED) == Self::MARKED
+    }
+
+    fn shares_sync(self) -> bool {
+        self.is_marked() && self.0 & Self::SHARES_SYNC != 0
+    }
+
+    fn is_padded(self) -> bool {
+        self.is_marked() && self.0 & Self::PADDED != 0
+    }
 }
 
-/// Appends `record` as a frame to `bytes`.
+/// Whether an invalid header is an unmarked one with a wrong first byte. That byte has a single set bit, so at the
+/// end of a sector its flip would look like the loss of the sector.
+fn has_flipped_kind(mut header: [u8; HEADER]) -> bool {
+    header[0] = Kind::UNMARKED.0;
+    Header::read(&header).is_some()
+}
+
+/// Appends `record` as an unmarked frame to `bytes`.
 pub(crate) fn frame(record: &Record, mut bytes: Vec<u8>) -> Vec<u8> {
+    let start = begin_frame(record, &mut bytes);
+    finish_frame(Kind::UNMARKED, start, &mut bytes);
+    bytes
+}
+
+/// Appends `record` as a marked frame to `bytes`.
+pub(super) fn marked_frame(record: &Record, preceding: Preceding, bytes: &mut Vec<u8>) {
+    let start = begin_frame(record, bytes);
+
+    // A sector contains at least three whole pieces. So it has several set bits unless a piece is zero.
+    let is_padded = bytes[start + HEADER..].chunks_exact(PIECE).any(is_zero);
+    if is_padded {
+        let body = bytes.split_off(start + HEADER);
+        for piece in body.chunks(PIECE) {
+            bytes.extend_from_slice(piece);
+            bytes.push(LAST);
+        }
+    }
+
+    finish_frame(Kind::marked(preceding, is_padded), start, bytes);
+}
+
+/// Appends an empty header and the record. Returns the offset of the header.
+#[inline]
+fn begin_frame(record: &Record, bytes: &mut Vec<u8>) -> usize {
     let start = bytes.len();
     if let Record::Append(entries) = record {
         bytes.reserve(3 * HEADER + entries.encoded_bytes());
     } else if let Record::SnapshotChunk(chunk) = record {
         bytes.reserve(2 * HEADER + chunk.len());
     }
+
     bytes.resize(start + HEADER, 0);
-    Writer(&mut bytes).data(record);
-    let length =
-        u32::try_from(bytes.len() - start - HEADER).expect("a record is smaller than 4 GiB");
-    let body_sum = checksum(FILE_VERSION, &bytes[start + HEADER..]);
-    let header = &mut bytes[start..start + HEADER];
-    header[0] = FILE_VERSION;
-    header[1..5].copy_from_slice(&length.to_le_bytes());
-    header[5..9].copy_from_slice(&body_sum);
-    let header_sum = checksum(FILE_VERSION, &header[..9]);
-    header[9..].copy_from_slice(&header_sum);
-    bytes.push(LAST);
-    bytes
+    Writer(bytes).data(record);
+    start
 }
 
+/// Fills in the header at `start`, and ends its frame.
+#[inline]
+fn finish_frame(kind: Kind, start: usize, bytes: &mut Vec<u8>) {
+    let (header, body) = bytes[start..].split_at_mut(HEADER);
+    let length = u32::try_from(body.len()).expect("a record is smaller than 4 GiB");
+
+    header[0] = kind.0;
+    header[1..5].copy_from_slice(&length.to_le_bytes());
+    header[5..9].copy_from_slice(&checksum(kind.0, body));
+    let header_sum = checksum(kind.0, &header[..9]);
+    header[9..].copy_from_slice(&header_sum);
+    bytes.push(LAST);
+}
+
+fn without_padding(body: &[u8]) -> Vec<u8> {
+    let mut record = Vec::with_capacity(body.len());
+    for piece in body.chunks(PIECE + 1) {
+        record.extend_from_slice(&piece[..piece.len() - 1]);
+    }
+    record
+}
+
+fn is_zero(bytes: &[u8]) -> bool {
+    bytes.iter().all(|&byte| byte == 0)
+}
+
+/// The first format version in which appended frames can be marked. Earlier releases refuse such a file.
+pub(crate) const MARKS_FROM_VERSION: u8 = 6;
+
 /// The size of a frame's header.
-const HEADER: usize = 13;
+pub(super) const HEADER: usize = 13;
 /// The last byte of a frame. A single flipped bit does not make it zero.
 const LAST: u8 = u8::MAX;
 /// The smallest unit that a disk writes completely or not at all.
 pub(super) const SECTOR: usize = 512;
+/// The number of bytes before each byte of padding.
+const PIECE: usize = SECTOR / 4;

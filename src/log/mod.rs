@@ -1,7 +1,7 @@
 //! Log entries, snapshots, and their storage in memory and on disk.
 //!
-//! Begin with `entries.rs`. `file_format.rs` defines what a node writes to disk, and `stored.rs`
-//! the state that is restored from it.
+//! Begin with `entries.rs`. `file_format.rs` defines what a node writes to disk, `scanner.rs` what
+//! a crash may leave of it, and `stored.rs` the state that is restored from it.
 
 mod entries;
 mod entry_list;
@@ -9,6 +9,7 @@ mod file_format;
 mod memory;
 mod reader;
 mod restore_error;
+mod scanner;
 mod snapshot;
 mod snapshot_assembly;
 mod stored;
@@ -18,12 +19,13 @@ mod write;
 
 pub(crate) use self::entries::{Founding, LogSlice, Payload};
 pub(crate) use self::entry_list::EntryList;
-pub(crate) use self::file_format::{AutomaticReturn, HardState, Record, frame};
+pub(crate) use self::file_format::{AutomaticReturn, HardState, MARKS_FROM_VERSION, Record, frame};
 pub(crate) use self::memory::{Added, Log};
 pub(crate) use self::snapshot::{ChunkSum, Snapshot, SnapshotId};
 pub(crate) use self::snapshot_assembly::{ChunkOutcome, IncomingSnapshot, OutgoingSnapshot};
 
 pub use self::entries::Entry;
+pub use self::file_format::Preceding;
 pub use self::reader::{FileReader, Outline};
 pub use self::restore_error::RestoreError;
 pub use self::snapshot::SnapshotHead;

@@ -1,10 +1,9 @@
 //! Reads the file of a node in pieces.
 
-use alloc::vec::Vec;
-
 use super::entries::{Entry, Payload};
-use super::file_format::{Frame, Record, SECTOR};
+use super::file_format::Record;
 use super::restore_error::RestoreError;
+use super::scanner::{OutOfOrder, Scanner};
 use super::stored::Stored;
 use crate::types::{Configuration, EntryId, GroupId, Index, Peer};
 
@@ -15,14 +14,7 @@ pub struct FileReader {
     /// term, and the last.
     stored: Stored,
     drops_data: bool,
-    buffer: Vec<u8>,
-    /// The offset of the buffer in the file. Always a sector boundary.
-    start: u64,
-    /// The offset of the next frame in the buffer.
-    next: usize,
-    records: u64,
-    /// Whether the next frame ends with zeros. Only zeros may follow, and they are not kept.
-    is_interrupted: bool,
+    scanner: Scanner,
 }
 
 /// What the file of a node contains, without the collections.
@@ -41,6 +33,9 @@ pub struct Outline {
     pub configuration: Configuration,
     /// The size of the valid frames at the start of the file.
     pub valid_bytes: u64,
+    /// Whether a sector of zeros and further data follow the valid frames, as after a power cut.
+    /// See [`Write::encode_append`](crate::Write::encode_append).
+    pub has_gap: bool,
 }
 
 impl FileReader {
@@ -61,31 +56,11 @@ impl FileReader {
     /// # Errors
     /// If the file is damaged or of an unsupported version. The reader keeps the frames before that.
     pub fn push(&mut self, bytes: &[u8]) -> Result<(), RestoreError> {
-        if self.is_interrupted {
-            let damaged = RestoreError::Damaged { offset: self.start + self.next as u64 };
-            return if bytes.iter().all(|&byte| byte == 0) { Ok(()) } else { Err(damaged) };
-        }
-        let used = self.next - self.next % SECTOR;
-        self.buffer.drain(..used);
-        (self.start, self.next) = (self.start + used as u64, self.next - used);
-        self.buffer.extend_from_slice(bytes);
-        loop {
-            let offset = self.start + self.next as u64;
-            match Frame::read(&self.buffer, self.next) {
-                Ok(Frame::End) => return Ok(()),
-                Ok(Frame::Zeros) => {
-                    self.is_interrupted = true;
-                    return Ok(());
-                }
-                Ok(Frame::Complete { record, end }) => {
-                    self.apply(&record).ok_or(RestoreError::OutOfOrder { record: self.records })?;
-                    (self.next, self.records) = (end, self.records + 1);
-                }
-                Err(RestoreError::Version { found, .. }) => {
-                    return Err(RestoreError::Version { offset, found });
-                }
-                Err(_) => return Err(RestoreError::Damaged { offset }),
-            }
+        let Self { stored, drops_data, scanner } = self;
+        if *drops_data {
+            scanner.push(bytes, &mut |record| apply_without_data(stored, record))
+        } else {
+            scanner.push(bytes, &mut |record| stored.apply_record(record))
         }
     }
 
@@ -106,7 +81,8 @@ impl FileReader {
             starts: self.stored.life().number(),
             last: self.stored.last(),
             configuration: self.stored.latest_configuration(),
-            valid_bytes: self.start + self.next as u64,
+            valid_bytes: self.scanner.valid_bytes(),
+            has_gap: self.scanner.has_gap(),
         }
     }
 
@@ -115,40 +91,38 @@ impl FileReader {
     pub fn into_stored(self) -> Option<Stored> {
         (!self.drops_data).then_some(self.stored)
     }
+}
 
-    fn apply(&mut self, record: &Record) -> Option<()> {
-        let before = self.stored.entries.len();
-        self.stored.apply_record(record).ok()?;
-        if !self.drops_data {
-            return Some(());
-        }
-        self.stored.drop_incomplete_chunks();
-        if let Record::Truncate(kept) = record {
-            self.truncate(*kept);
-        } else {
-            self.thin_out(before.saturating_sub(1));
-        }
-        Some(())
+fn apply_without_data(stored: &mut Stored, record: &Record) -> Result<(), OutOfOrder> {
+    let before = stored.entries.len();
+    stored.apply_record(record)?;
+
+    stored.drop_incomplete_chunks();
+    if let Record::Truncate(kept) = record {
+        truncate(stored, *kept);
+    } else {
+        thin_out(stored, before.saturating_sub(1));
     }
+    Ok(())
+}
 
-    /// `Stored` truncates by position, which removes too little where entries are left out.
-    fn truncate(&mut self, kept: Index) {
-        self.stored.entries.retain(|entry| entry.id.index <= kept);
-        let last = self.stored.last();
-        if last.index < kept {
-            let id = EntryId::new(kept, last.term);
-            self.stored.entries.push(Entry { id, payload: Payload::Noop });
-        }
+/// `Stored` truncates by position, which removes too little where entries are left out.
+fn truncate(stored: &mut Stored, kept: Index) {
+    stored.entries.retain(|entry| entry.id.index <= kept);
+    let last = stored.last();
+    if last.index < kept {
+        let id = EntryId::new(kept, last.term);
+        stored.entries.push(Entry { id, payload: Payload::Noop });
     }
+}
 
-    fn thin_out(&mut self, from: usize) {
-        let last = self.stored.last();
-        for entry in self.stored.entries.split_off(from) {
-            if entry.configuration().is_some() {
-                self.stored.entries.push(entry);
-            } else if entry.id == last || entry.id.term != self.stored.last().term {
-                self.stored.entries.push(Entry { id: entry.id, payload: Payload::Noop });
-            }
+fn thin_out(stored: &mut Stored, from: usize) {
+    let last = stored.last();
+    for entry in stored.entries.split_off(from) {
+        if entry.configuration().is_some() {
+            stored.entries.push(entry);
+        } else if entry.id == last || entry.id.term != stored.last().term {
+            stored.entries.push(Entry { id: entry.id, payload: Payload::Noop });
         }
     }
 }

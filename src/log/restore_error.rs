@@ -7,15 +7,17 @@ use crate::types::{EntryId, Peer, Term};
 
 /// A node could not be restored from its stored data.
 ///
-/// If the data is damaged or lost, delete the file and start the node with
-/// [`Node::new`](crate::Node::new), as a new incarnation. It then receives the data from the group.
+/// If the data is damaged or lost, keep the file, since it may be the only copy. While the other nodes have a
+/// majority, move it aside and start the node with [`Node::new`](crate::Node::new), as a new incarnation. It then
+/// receives the data from the group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RestoreError {
     /// There is no stored data. Start the node with [`Node::new`](crate::Node::new).
     Empty,
-    /// The data is damaged, or a crash left a gap within the last append. The two cannot be
-    /// distinguished, and ignoring damaged data could lose acknowledged changes.
+    /// The data is damaged, or has a gap that the file does not show as unconfirmed.
+    ///
+    /// To ignore it could lose acknowledged changes. See [`Write::encode_append`](crate::Write::encode_append).
     Damaged {
         /// The offset of the damaged frame in the file.
         offset: u64,
@@ -65,29 +67,29 @@ impl fmt::Display for RestoreError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Empty => f.write_str("no stored data; start as a new node"),
-            Self::Damaged { offset } => write!(f, "file damaged at byte {offset}; {START_ANEW}"),
+            Self::Damaged { offset } => write!(f, "file damaged at byte {offset}; {KEEP_FILE}"),
             Self::Version { offset, found } => write!(
                 f,
                 "format version {found} at byte {offset} is not supported, expected \
                  {FILE_VERSION}; use the version of hamok that wrote the file"
             ),
             Self::OutOfOrder { record } => {
-                write!(f, "record {record} does not match earlier ones; {START_ANEW}")
+                write!(f, "record {record} does not match earlier ones; {KEEP_FILE}")
             }
             Self::Inconsistent { last, term } => {
-                write!(f, "log up to {last} contradicts the stored {term} or group; {START_ANEW}")
+                write!(f, "log up to {last} contradicts the stored {term} or group; {KEEP_FILE}")
             }
-            Self::IncompleteSnapshot => write!(f, "incomplete snapshot; {START_ANEW}"),
-            Self::DataLost => write!(f, "disk lost data; {START_ANEW}"),
+            Self::IncompleteSnapshot => write!(f, "incomplete snapshot; {KEEP_FILE}"),
+            Self::DataLost => write!(f, "disk lost data; {KEEP_FILE}"),
             Self::InvalidMembers => {
                 f.write_str("the members do not include this node, or are too many")
             }
             Self::WrongNode { stored } => write!(f, "the data belongs to {stored}"),
             Self::Config(error) => error.fmt(f),
-            Self::TooManyLives => write!(f, "incarnation started too often; {START_ANEW}"),
+            Self::TooManyLives => write!(f, "incarnation started too often; {KEEP_FILE}"),
         }
     }
 }
 
 /// What to do if the data of a node cannot be used.
-const START_ANEW: &str = "delete the file and start as a new incarnation";
+const KEEP_FILE: &str = "keep the file, which may be the only copy of its data";

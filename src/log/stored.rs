@@ -7,8 +7,9 @@ use alloc::vec::Vec;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::entries::{Entry, Payload};
-use super::file_format::{AutomaticReturn, Frame, HardState, Record};
+use super::file_format::{AutomaticReturn, HardState, Record};
 use super::restore_error::RestoreError;
+use super::scanner::{OutOfOrder, Scanner};
 use super::snapshot::{ChunkSum, Snapshot, SnapshotHead};
 use super::write::Write;
 use crate::types::{Configuration, EntryId, GroupId, Index, Life, MAX_MEMBERS, Peer, Term};
@@ -36,8 +37,8 @@ struct IncompleteSnapshot {
     sum: ChunkSum,
 }
 
-/// A record does not match the records before it.
-pub(super) struct OutOfOrder;
+/// [`Stored::decode`] copies this many bytes at a time.
+const PIECE_BYTES: usize = 1 << 16;
 
 impl Stored {
     /// Creates the state of an empty disk.
@@ -64,27 +65,22 @@ impl Stored {
 
     /// Decodes the content of a node's file.
     ///
-    /// The last append is ignored if a crash cut it short: its end is missing, or consists of zeros
-    /// from a sector boundary on. The file need not be truncated, because the first write after
+    /// The end of the file is ignored if a crash has interrupted its appends: it is missing, or consists
+    /// of zeros from a sector boundary on. [`Write::encode_append`] explains when zeros may precede other
+    /// bytes. The file need not be truncated, because the first write after
     /// [`Node::restore`](crate::Node::restore) replaces it.
     ///
     /// A [`FileReader`](crate::backup::FileReader) needs less memory for a large file.
     ///
     /// # Errors
-    /// If the data is damaged, incomplete or of an unsupported version. An append of which only a
-    /// part in the middle is missing is reported as [damaged](RestoreError::Damaged). Any input is
-    /// safe to pass.
+    /// If the data is damaged, incomplete or of an unsupported version. Any input is safe to pass.
     pub fn decode(bytes: &[u8]) -> Result<Self, RestoreError> {
         let mut stored = Self::new();
-        let mut offset = 0;
-        let mut count = 0;
-        while let Frame::Complete { record, end } = Frame::read(bytes, offset)? {
-            stored
-                .apply_record(&record)
-                .map_err(|OutOfOrder| RestoreError::OutOfOrder { record: count })?;
-            offset = end;
-            count += 1;
+        let mut scanner = Scanner::default();
+        for piece in bytes.chunks(PIECE_BYTES) {
+            scanner.push(piece, &mut |record| stored.apply_record(record))?;
         }
+
         if stored.incomplete.is_some() {
             return Err(RestoreError::IncompleteSnapshot);
         }
@@ -133,6 +129,14 @@ impl Stored {
     #[must_use]
     pub fn is_lost(&self) -> bool {
         self.hard.lost
+    }
+
+    /// Accepts that the disk [has lost data](Stored::is_lost), in order to create a new group from the rest.
+    ///
+    /// Only use the result for [`Node::recover`](crate::Node::recover) or an [`Image`](crate::backup::Image).
+    /// In its former group, the node could undo acknowledged changes.
+    pub fn accept_loss(&mut self) {
+        self.hard.lost = false;
     }
 
     /// Returns the metadata of the snapshot.
@@ -349,7 +353,8 @@ mod tests {
 
     fn write(number: u64, starts_file: bool, records: Vec<Record>) -> Write {
         let records = records.into();
-        Write { id: WriteId { life: Life::FIRST, number }, starts_file, records, appended: None }
+        let id = WriteId { life: Life::FIRST, number };
+        Write { id, starts_file, has_marks: false, records, appended: None }
     }
 
     fn hard(term: u64) -> HardState {
@@ -567,14 +572,12 @@ mod tests {
     }
 
     #[test]
-    fn zeros_in_later_pieces_are_not_kept_and_other_bytes_are_damage() {
+    fn zeros_in_later_pieces_are_ignored_and_other_bytes_are_damage() {
         let (mut bytes, _, third) = file();
         bytes[1024..].fill(0);
         let mut reader = crate::log::FileReader::new();
         bytes.chunks(100).for_each(|piece| reader.push(piece).unwrap());
-        let before = alloc::format!("{reader:?}");
         assert_eq!(reader.push(&[0; 5000]), Ok(()));
-        assert_eq!(alloc::format!("{reader:?}"), before);
         assert_eq!(reader.outline().valid_bytes, third as u64);
         assert_eq!(reader.push(&[0, 1, 0]), Err(RestoreError::Damaged { offset: third as u64 }));
     }
@@ -614,15 +617,21 @@ mod tests {
 
     /// The file system has written the last page of an append, but not an earlier one.
     #[test]
-    fn a_gap_within_the_last_append_is_damage_with_instructions() {
-        let (mut bytes, _, third) = file();
-        bytes.truncate(third);
-        bytes.extend(write(3, false, vec![command(1, &[0xee; 20_000])]).encode());
-        bytes[4096..8192].fill(0);
-        let error = Stored::decode(&bytes).expect_err("the append may have been confirmed");
+    fn a_gap_within_the_last_append_is_only_ignored_if_the_append_has_marks() {
+        let (mut before, _, third) = file();
+        before.truncate(third);
+        let with_gap = |has_marks| {
+            let append = Write { has_marks, ..write(3, false, vec![command(1, &[0xee; 20_000])]) };
+            let mut bytes = before.clone();
+            append.encode_append(crate::Preceding::Synced, &mut bytes);
+            bytes[4096..8192].fill(0);
+            Stored::decode(&bytes)
+        };
+
+        assert_eq!(with_gap(true), Ok(Stored::decode(&before).unwrap()));
+        let error = with_gap(false).expect_err("the zeros may be a value beside other damage");
         assert_eq!(error, RestoreError::Damaged { offset: third as u64 });
-        let expected = "; delete the file and start as a new incarnation";
-        assert_eq!(error.to_string(), alloc::format!("file damaged at byte {third}{expected}"));
+        assert!(error.to_string().contains("keep the file"), "{error}");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use super::file_format::{Record, frame};
+use super::file_format::{Preceding, Record, frame, marked_frame};
 use crate::types::{List, WriteId};
 
 /// A write to the file of a node.
@@ -22,6 +22,8 @@ use crate::types::{List, WriteId};
 pub struct Write {
     pub(crate) id: WriteId,
     pub(crate) starts_file: bool,
+    /// Whether the group's format version permits marked frames.
+    pub(crate) has_marks: bool,
     pub(crate) records: List<Record>,
     /// The new records of an image that otherwise only makes the file smaller.
     pub(crate) appended: Option<Vec<Record>>,
@@ -50,7 +52,7 @@ impl Write {
     #[must_use]
     pub fn to_append(&self) -> Option<Self> {
         let records = self.appended.clone()?.into();
-        Some(Self { id: self.id, starts_file: false, records, appended: None })
+        Some(Self { starts_file: false, records, appended: None, ..*self })
     }
 
     /// Returns every incomplete form in which a crash may leave the write. It is meant for
@@ -60,10 +62,9 @@ impl Write {
     pub fn torn(&self) -> impl Iterator<Item = Self> + '_ {
         let count = if self.starts_file { 0 } else { self.records.len() };
         (1..count).map(|kept| Self {
-            id: self.id,
-            starts_file: false,
             records: self.records[..kept].into(),
             appended: None,
+            ..*self
         })
     }
 
@@ -79,6 +80,28 @@ impl Write {
     pub fn encode_to(&self, buffer: &mut Vec<u8>) {
         let bytes = core::mem::take(buffer);
         *buffer = self.records.iter().fold(bytes, |bytes, record| frame(record, bytes));
+    }
+
+    /// Like [`encode_to`](Self::encode_to), but also records whether the file was synced before this append.
+    ///
+    /// A power cut can leave a *gap*: the file system has written a later page of the last appends, but not an
+    /// earlier one. [`Stored::decode`](crate::Stored::decode) ignores the file from a gap on, unless a later append
+    /// shows that the gap was synced. Without these marks, it reports most gaps as damage.
+    ///
+    /// Pass [`Preceding::Synced`] for the first append after each sync, and [`Preceding::Unsynced`] for the others.
+    /// A disk that zeroes a sector of the last confirmed appends looks like a power cut, and loses them.
+    ///
+    /// Images have no marks. Appends get them once the log has the entry that switches the group to
+    /// [format version](crate::Config::newest_version) 6, since earlier releases cannot read them.
+    pub fn encode_append(&self, mut preceding: Preceding, buffer: &mut Vec<u8>) {
+        if self.starts_file || !self.has_marks {
+            return self.encode_to(buffer);
+        }
+
+        for record in &self.records {
+            marked_frame(record, preceding, buffer);
+            preceding = Preceding::Unsynced;
+        }
     }
 
     /// Encodes the write in several buffers, to be written one after the other.

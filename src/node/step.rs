@@ -483,7 +483,7 @@ mod tests {
         let write = driver.unconfirmed.back().expect("the new term is written");
         let identity = Record::Identity(driver.node.status().identity.peer);
         let image = [identity].into_iter().chain(write.records.clone()).collect();
-        let image = Write { id: write.id(), starts_file: true, records: image, appended: None };
+        let image = Write { starts_file: true, records: image, appended: None, ..write.clone() };
         let stored = Stored::decode(&image.encode()).expect("the image is valid");
         assert_eq!(stored.term(), Term::MAX);
     }

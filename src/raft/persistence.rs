@@ -31,6 +31,7 @@ impl Raft {
             hard: self.core.hard,
             snapshot: self.core.snapshots.latest.as_deref(),
             log: &self.core.log,
+            version: self.core.configurations.configuration().version(),
         })
     }
 

@@ -5,9 +5,10 @@ use std::time::Duration;
 use std::{iter, mem};
 
 use hamok::backup::FileReader;
-use hamok::{RestoreError, Stored, Write};
+use hamok::{Preceding, RestoreError, Stored, Write};
 
 use super::files::{Files, Host, is_held};
+use super::gap;
 use super::inherited::InheritedEnd;
 use super::job::{Job, Outcome};
 use super::operation::{File, Operation};
@@ -21,6 +22,8 @@ pub(super) struct Log {
     /// The frames that are appended next. Its memory is reused.
     buffer: Vec<u8>,
     replacement: Option<Replacement>,
+    /// Whether the file has a gap after its complete records, of which there is no copy yet.
+    has_gap: bool,
 }
 
 #[derive(Default)]
@@ -84,6 +87,7 @@ impl Log {
 
         self.state = state;
         self.bytes = reader.outline().valid_bytes;
+        self.has_gap = reader.outline().has_gap;
         Ok(reader.into_stored().map(|stored| Ok(Box::new(stored))))
     }
 
@@ -102,18 +106,22 @@ impl Log {
         files: &mut Files<impl Host>,
         mut write: Write,
     ) -> io::Result<Outcome> {
+        if mem::take(&mut self.has_gap) {
+            gap::keep_copy(files, self.bytes).await?;
+        }
+
         let mut count = 1;
         let id = loop {
             let id = write.id();
             if let Some(new) = write.to_append() {
-                new.encode_to(&mut self.buffer);
+                self.add_to_buffer(&new);
                 self.begin_replacement(files, write).await?;
             } else if write.starts_file() {
                 // It contains everything that was written before it.
                 self.buffer.clear();
                 self.replace(files, write).await?;
             } else {
-                write.encode_to(&mut self.buffer);
+                self.add_to_buffer(&write);
             }
 
             match files.jobs.pop_front() {
@@ -135,6 +143,13 @@ impl Log {
         self.buffer.clear();
         self.buffer.shrink_to(files.host.limits().part_bytes);
         Ok(Outcome::Persisted { id, bytes: self.bytes, duration: None })
+    }
+
+    /// The whole file is durable before the buffer is appended to it.
+    fn add_to_buffer(&mut self, write: &Write) {
+        let preceding =
+            if self.buffer.is_empty() { Preceding::Synced } else { Preceding::Unsynced };
+        write.encode_append(preceding, &mut self.buffer);
     }
 
     /// Adds the buffer to the end of the file, and makes it durable.

@@ -5,6 +5,7 @@
 
 mod files;
 mod folder;
+mod gap;
 mod inherited;
 mod job;
 mod log;

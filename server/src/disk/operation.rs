@@ -10,7 +10,7 @@ pub enum File {
     Log,
     /// A log that is being written, and then replaces the log.
     NewLog,
-    /// The last log that was damaged.
+    /// The last log that was damaged, followed by the ends of later logs that were cut off after a gap.
     DamagedLog,
     /// The log of a node that has left its group, or of a lobby that was replaced.
     LeftLog,
