@@ -12,8 +12,10 @@ use super::limits;
 use super::pid::Pid;
 use super::process::RareSteps;
 use super::spec::FolderId;
+use super::workload::VALUES;
 use super::world::{Subject, World};
 use crate::setup::Stream;
+use crate::world::sectors::SECTOR;
 
 #[derive(Clone, Copy, Debug)]
 enum Fault {
@@ -237,10 +239,16 @@ impl Deployment<'_> {
 
     /// Without a disk, the end of a server loses data, so only the operator causes it.
     fn crash(&mut self, Injection { fault, machine, pid, time, .. }: Injection) {
-        if self.machines[machine].folder.is_none() || !self.happens(fault) {
+        let Some(folder) = self.machines[machine].folder else { return };
+        let is_aimed = self.rng.chance(500_000);
+        let sizes = [(); 4].map(|()| self.rng.magnitude(100, 5_000) as usize);
+        if !self.happens(fault) {
             return;
         }
 
+        if is_aimed {
+            self.await_appends(pid, folder, sizes);
+        }
         if let Fault::Kill = fault {
             self.world.kill(pid);
         } else if let Fault::PowerCut = fault {
@@ -248,6 +256,27 @@ impl Deployment<'_> {
         } else {
             for pid in self.launched() {
                 self.world.cut_power(pid, time / 4);
+            }
+        }
+    }
+
+    /// Writes values of these sizes, and waits briefly until the log has several sectors that are not synced.
+    /// A sync is so short that a crash at a random time rarely finds any.
+    fn await_appends(&mut self, pid: Pid, folder: FolderId, sizes: [usize; 4]) {
+        if !self.world.has_node(pid) || self.world.processes[pid.0].has_ended() {
+            return;
+        }
+
+        for (key, size) in (0..).zip(sizes) {
+            let call = VALUES.set(key % 3, "x".repeat(size));
+            self.world.spawn(pid, async |node| drop(node.call(call).await));
+        }
+
+        let end = self.world.now() + Duration::from_millis(100);
+        self.world.run_for(Duration::ZERO);
+        while self.world.folders[folder.0].unsynced_bytes() < 2 * SECTOR {
+            if self.world.advance(end).is_none() {
+                break;
             }
         }
     }

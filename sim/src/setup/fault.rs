@@ -149,8 +149,9 @@ faults! {
     /// A disk confirms a write again, after later ones.
     RepeatConfirmation: "repeat-confirmation", "writes", (10_000, 50_000),
         "Confirm writes again, after later ones";
-    /// A crash loses any sectors of the unfinished writes. If the file is then damaged, the node
-    /// returns as a new incarnation. Happens only if the group can continue without it.
+    /// A crash loses any sectors of the unfinished writes, and the node must restart from its file.
+    /// Before format version 6, it may return as a new incarnation instead. The fault then happens only if
+    /// the group can continue without it.
     LostSectors: "lost-sectors", "crashes", (50_000, 200_000),
         "Lose any sectors of unfinished writes in a crash";
     /// The file of a crashed node has a flipped bit or an erased sector. The node must detect this, and

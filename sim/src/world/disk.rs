@@ -1,9 +1,10 @@
 //! The disk of one node: when writes become durable, and what a crash leaves.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
-use hamok::{RestoreError, Stored, Write, WriteId};
+use hamok::{Preceding, RestoreError, Stored, Write, WriteId};
 
+use super::sectors::{Order, SECTOR, lose_sectors};
 use crate::setup::{Draws, Fault, Plan, Rng, SimTime, Stream};
 
 /// The disk of one node. It contains one file.
@@ -11,6 +12,8 @@ use crate::setup::{Draws, Fault, Plan, Rng, SimTime, Stream};
 pub(crate) struct Disk {
     /// The durable writes that make up the file.
     file: Vec<Write>,
+    /// The positions of those that shared their sync with the write before them.
+    batched: BTreeSet<usize>,
     /// The part of an interrupted write after them. It stays until the next file replaces this one.
     torn: Vec<u8>,
     pending: VecDeque<Write>,
@@ -24,6 +27,16 @@ pub(crate) struct Disk {
     healed: bool,
     /// A write failed. All later ones fail, too, until the node restarts.
     failed: bool,
+}
+
+/// The bytes of a file.
+#[derive(Default)]
+struct Encoded {
+    bytes: Vec<u8>,
+    /// The size of the file at its last sync.
+    synced: usize,
+    /// The number of bytes that a later write shows as synced.
+    shown_as_synced: usize,
 }
 
 /// What a crash left on disk.
@@ -102,6 +115,7 @@ impl Disk {
     /// Replaces the file by an older copy. Returns its content.
     pub(crate) fn restore(&mut self, copy: Vec<Write>) -> Stored {
         self.file = copy;
+        self.batched.clear();
         self.torn.clear();
         content_of(&self.file).expect("the copy was a valid file")
     }
@@ -129,8 +143,11 @@ impl Disk {
         for write in self.pending.drain(..count) {
             if write.starts_file() {
                 self.file.clear();
+                self.batched.clear();
                 self.torn.clear();
                 first = 0;
+            } else if self.file.len() > first {
+                self.batched.insert(self.file.len());
             }
             self.file.push(write);
         }
@@ -154,57 +171,88 @@ impl Disk {
         let kept =
             draws.between(0, self.pending.len() as u64, Stream::SurvivingWrites, node, start);
         self.store(usize::try_from(kept).expect("at most all pending writes survive"));
-        let mut bytes = Vec::from_iter(self.file.iter().map(Write::encode)).concat();
-        let mut image = Stored::decode(&bytes).map_err(DiskError::Unreadable)?;
+
+        let mut file = self.encode();
+        let image = Stored::decode(&file.bytes).map_err(DiskError::Unreadable)?;
         if image != content_of(&self.file)? {
             return Err(DiskError::Differs);
         }
-        let occurs =
-            |fault| draws.chance(plan.rate(fault), fault.stream(), node, start).then_some(fault);
-        let rots = occurs(Fault::BitRot).is_some() && may_lose;
-        if rots && !bytes.is_empty() {
-            let last = self.file.last().map_or(0, |write| write.encode().len());
-            damage(&mut bytes, last, &mut draws.rng(Stream::BitRot, node, start));
-            return match Stored::decode(&bytes) {
+
+        let occurs = |fault| draws.chance(plan.rate(fault), fault.stream(), node, start);
+        if occurs(Fault::BitRot) && may_lose && !file.bytes.is_empty() {
+            file.damage(&mut draws.rng(Stream::BitRot, node, start));
+            return match Stored::decode(&file.bytes) {
                 Ok(_) => Err(DiskError::UndetectedDamage),
                 Err(_) => Ok(self.discard(Fault::BitRot)),
             };
         }
-        let lost_sectors = occurs(Fault::LostSectors).filter(|_| may_lose);
-        let fault = lost_sectors.or(occurs(Fault::TornWrite));
-        let length = bytes.len();
-        let fault = fault.filter(|&fault| {
-            let mut rng = draws.rng(Stream::TornWrite, node, start);
-            self.torn.is_empty() && self.interrupt(&mut bytes, fault, &mut rng)
-        });
-        self.torn.extend_from_slice(&bytes[length..]);
+
+        let begin = file.bytes.len();
+        let first_end = self.append_unfinished(&mut file, kept > 0);
+        let mut bytes = file.bytes;
+        let rng = &mut draws.rng(Stream::TornWrite, node, start);
+        let has_lost_sectors = occurs(Fault::LostSectors);
+        let may_be_damaged = has_lost_sectors && Order::of_log(&bytes, begin) != Order::Any;
+
+        let fault = if !self.torn.is_empty() || first_end == begin {
+            None
+        } else if has_lost_sectors && (may_lose || !may_be_damaged) {
+            lose_sectors(&mut bytes, begin, rng);
+            Some(Fault::LostSectors)
+        } else if occurs(Fault::TornWrite) {
+            bytes.truncate(first_end);
+            tear(&mut bytes, begin, rng);
+            Some(Fault::TornWrite)
+        } else {
+            None
+        };
+        if fault.is_some() {
+            self.torn = bytes[begin..].to_vec();
+        }
         self.pending.clear();
         self.old_copy.clone_from(&self.file);
-        if !self.torn.is_empty() {
-            bytes.truncate(length);
-            bytes.extend_from_slice(&self.torn);
-            image = match Stored::decode(&bytes) {
-                Ok(image) => image,
-                Err(_) if fault == Some(Fault::LostSectors) => {
-                    return Ok(self.discard(Fault::LostSectors));
-                }
-                Err(error) => return Err(DiskError::Unreadable(error)),
-            };
+        if self.torn.is_empty() {
+            return Ok(CrashImage { image, fault });
         }
-        Ok(CrashImage { image, fault })
+
+        bytes.truncate(begin);
+        bytes.extend_from_slice(&self.torn);
+        match Stored::decode(&bytes) {
+            Ok(image) => Ok(CrashImage { image, fault }),
+            Err(_) if may_be_damaged && fault == Some(Fault::LostSectors) => {
+                Ok(self.discard(Fault::LostSectors))
+            }
+            Err(error) => Err(DiskError::Unreadable(error)),
+        }
     }
 
-    /// Appends what a fault leaves of the unfinished writes. Returns false if there are none.
-    fn interrupt(&self, file: &mut Vec<u8>, fault: Fault, rng: &mut Rng) -> bool {
-        let mut appended = self.pending.iter().take_while(|write| !write.starts_file());
-        let begin = file.len();
-        if fault == Fault::LostSectors {
-            file.extend(appended.flat_map(Write::encode));
-            lose_sectors(file, begin, rng);
-        } else if let Some(write) = appended.next() {
-            tear(file, &write.encode(), rng);
+    fn encode(&self) -> Encoded {
+        let mut file = Encoded::default();
+        for (position, write) in self.file.iter().enumerate() {
+            if !self.batched.contains(&position) {
+                file.sync();
+            }
+            file.append(write);
         }
-        file.len() > begin
+        file
+    }
+
+    /// Appends the unfinished writes up to the next image. All share one sync, also with the last writes of the
+    /// file if those were unfinished, too. Returns the end of the first one that has records.
+    fn append_unfinished(&self, file: &mut Encoded, continues_batch: bool) -> usize {
+        if !continues_batch {
+            file.sync();
+        }
+
+        let begin = file.bytes.len();
+        let mut first_end = begin;
+        for write in self.pending.iter().take_while(|write| !write.starts_file()) {
+            file.append(write);
+            if first_end == begin {
+                first_end = file.bytes.len();
+            }
+        }
+        first_end
     }
 
     /// Erases a damaged disk.
@@ -236,13 +284,10 @@ pub(super) fn content_of(file: &[Write]) -> Result<Stored, DiskError> {
     Ok(stored)
 }
 
-/// Appends the remains of an interrupted write: a prefix, or the full length with zeros from a
+/// Interrupts the write from `begin` on. It leaves a prefix, or the full length with zeros from a
 /// sector boundary on.
-fn tear(file: &mut Vec<u8>, write: &[u8], rng: &mut Rng) {
-    let begin = file.len();
-
-    file.extend_from_slice(write);
-    let cut = begin + rng.below(write.len());
+fn tear(file: &mut Vec<u8>, begin: usize, rng: &mut Rng) {
+    let cut = begin + rng.below(file.len() - begin);
     if rng.chance(500_000) {
         file.truncate(cut);
     } else {
@@ -251,28 +296,37 @@ fn tear(file: &mut Vec<u8>, write: &[u8], rng: &mut Rng) {
     }
 }
 
-/// Loses any sectors of the unfinished writes, which begin at `begin`. The first one also contains
-/// earlier data, which stays.
-fn lose_sectors(file: &mut [u8], begin: usize, rng: &mut Rng) {
-    let mut at = begin;
-    while at < file.len() {
-        let end = (at + 1).next_multiple_of(SECTOR).min(file.len());
-        if rng.chance(500_000) {
-            file[at..end].fill(0);
-        }
-        at = end;
+impl Encoded {
+    fn sync(&mut self) {
+        self.synced = self.bytes.len();
     }
-}
 
-/// Flips a bit of a file, or erases a sector before the last write, which has `last` bytes. An erased
-/// sector without a valid write after it would look like an interrupted write.
-fn damage(file: &mut [u8], last: usize, rng: &mut Rng) {
-    let sectors = (file.len() - last) / SECTOR;
-    if sectors > 0 && rng.chance(500_000) {
-        let begin = rng.below(sectors) * SECTOR;
-        file[begin..begin + SECTOR].fill(0);
-    } else {
-        file[rng.below(file.len())] ^= 1 << rng.below(8);
+    fn append(&mut self, write: &Write) {
+        let begin = self.bytes.len();
+        let preceding = if begin == self.synced { Preceding::Synced } else { Preceding::Unsynced };
+        write.encode_append(preceding, &mut self.bytes);
+
+        if let Some(kind) = self.bytes.get(begin)
+            && (preceding == Preceding::Synced || *kind == UNMARKED_FRAME)
+        {
+            self.shown_as_synced = begin;
+        }
+        if write.starts_file() {
+            self.sync();
+        }
+    }
+
+    /// Flips a bit, or erases a sector that the file shows as synced. A later erased sector would look like an
+    /// interrupted write.
+    fn damage(&mut self, rng: &mut Rng) {
+        let sectors = self.shown_as_synced / SECTOR;
+        if sectors > 0 && rng.chance(500_000) {
+            let begin = rng.below(sectors) * SECTOR;
+            self.bytes[begin..begin + SECTOR].fill(0);
+        } else {
+            let offset = rng.below(self.bytes.len());
+            self.bytes[offset] ^= 1 << rng.below(8);
+        }
     }
 }
 
@@ -282,7 +336,8 @@ const LATE_IMAGES: u32 = 300_000;
 const SLOWEST: u64 = 5_000_000;
 /// The interval between two bursts of confirmations.
 const BURST: u64 = 700_000;
-const SECTOR: usize = 512;
+/// The first byte of a frame that does not record whether it follows a sync.
+const UNMARKED_FRAME: u8 = 1;
 
 #[cfg(test)]
 mod tests {
@@ -399,18 +454,17 @@ mod tests {
     }
 
     #[test]
-    fn damaged_files_are_discarded_or_contain_all_confirmed_writes() {
-        for (fault, always) in [(Fault::BitRot, true), (Fault::LostSectors, false)] {
-            let is_discarded = |left: &CrashImage| left.image == Stored::new();
-            let crashes = crashes(fault, true);
-            assert_eq!(
-                crashes.iter().position(|it| !it.1 && !is_discarded(&it.0)),
-                None,
-                "{fault}"
-            );
-            let discarded = crashes.iter().filter(|it| is_discarded(&it.0)).count();
-            assert!(discarded > 50 && (discarded == 300) == always, "{fault}: {discarded} of 300");
-        }
+    fn damaged_files_are_discarded() {
+        let crashes = crashes(Fault::BitRot, true);
+        assert!(crashes.iter().all(|(left, _)| left.image == Stored::new()));
+    }
+
+    #[test]
+    fn lost_sectors_cost_no_confirmed_write_although_the_group_needs_the_disk() {
+        let crashes = crashes(Fault::LostSectors, false);
+        assert_eq!(crashes.iter().position(|(_, is_complete)| !is_complete), None);
+        let lost = crashes.iter().filter(|(left, _)| left.fault.is_some()).count();
+        assert!(lost > 200, "{lost} of 300 have lost sectors");
     }
 
     #[test]

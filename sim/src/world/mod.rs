@@ -27,6 +27,7 @@ mod quorum;
 mod recorder;
 mod records;
 mod replays;
+pub(crate) mod sectors;
 mod state;
 mod steady_load;
 mod step;

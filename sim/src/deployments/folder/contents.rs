@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::setup::Rng;
+use crate::world::sectors::{Order, SECTOR, lose_sectors};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Contents {
@@ -31,6 +32,15 @@ impl Contents {
 
     pub(super) fn bytes(&self) -> &[u8] {
         &self.bytes
+    }
+
+    pub(super) fn unsynced_bytes(&self) -> usize {
+        self.bytes.len() - self.synced
+    }
+
+    /// Returns the order in which a power cut may find the appends to this log written.
+    pub(super) fn order_of_log(&self) -> Order {
+        Order::of_log(&self.bytes, self.synced)
     }
 
     pub(super) fn write(&mut self, offset: usize, bytes: &[u8]) {
@@ -84,9 +94,8 @@ impl Contents {
     /// Keeps a prefix of the bytes that are not durable. The file then ends, or continues with
     /// zeros from a sector boundary on, or with what it contained before its truncation.
     ///
-    /// A real disk can also lose a page before others that it has written. A server reports that as
-    /// damage, so it is a separate fault.
-    pub(super) fn power_cut(&mut self, rng: &mut Rng) {
+    /// If the bytes reach the disk in any order, it may lose any of their sectors instead.
+    pub(super) fn power_cut(&mut self, order: Order, rng: &mut Rng) {
         let Self { mut bytes, synced, before_truncation, gaps } = std::mem::take(self);
         let length = bytes.len();
         let torn = rng.between(synced as u64, length as u64) as usize;
@@ -97,6 +106,8 @@ impl Contents {
             && rng.chance(500_000)
         {
             bytes.extend(before.iter().skip(kept));
+        } else if order == Order::Any && rng.chance(700_000) {
+            lose_sectors(&mut bytes, synced, rng);
         } else if kept < length && rng.chance(500_000) {
             bytes.truncate(synced.max(kept - kept % SECTOR));
             bytes.resize(length, 0);
@@ -119,5 +130,3 @@ impl Contents {
         true
     }
 }
-
-const SECTOR: usize = 512;

@@ -7,6 +7,7 @@ use hamok_server::disk::{File, Operation, Reply};
 
 use super::contents::Contents;
 use crate::setup::Rng;
+use crate::world::sectors::Order;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct FileSystem {
@@ -80,7 +81,11 @@ impl FileSystem {
     }
 
     pub(super) fn bytes(&self, file: File) -> Option<&[u8]> {
-        Some(self.inodes[self.names.get(&file)?].bytes())
+        self.contents(file).map(Contents::bytes)
+    }
+
+    pub(super) fn contents(&self, file: File) -> Option<&Contents> {
+        self.inodes.get(self.names.get(&file)?)
     }
 
     pub(super) fn contents_mut(&mut self, file: File) -> Option<&mut Contents> {
@@ -106,8 +111,10 @@ impl FileSystem {
 
         self.is_durable |= !self.names.is_empty();
         self.sync_folder();
-        for contents in self.inodes.values_mut() {
-            contents.power_cut(rng);
+        for (inode, contents) in &mut self.inodes {
+            let is_log = self.names.get(&File::Log) == Some(inode);
+            let order = if is_log { contents.order_of_log() } else { Order::Any };
+            contents.power_cut(order, rng);
         }
     }
 

@@ -13,6 +13,7 @@ use std::time::Duration;
 use hamok_server::Limits;
 use hamok_server::disk::{self, DiskJob, Done, File, Operation, Reply};
 
+use self::contents::Contents;
 use self::file_system::FileSystem;
 use self::usage::Usage;
 use crate::setup::{Draws, Rng, Stream};
@@ -163,6 +164,11 @@ impl Folder {
 
     pub(crate) fn bytes(&self, file: File) -> Option<&[u8]> {
         self.files.bytes(file)
+    }
+
+    /// Returns the number of bytes at the end of the log that no sync has covered.
+    pub(crate) fn unsynced_bytes(&self) -> usize {
+        self.files.contents(File::Log).map_or(0, Contents::unsynced_bytes)
     }
 
     /// Replaces or removes a file while no process uses the folder.
