@@ -28,6 +28,9 @@ pub(crate) const FIELDS: &[&str] = &[
     "damage",
 ];
 
+const GAP: &str = "The last append has a gap, as after a power cut. A server cuts the log after its valid \
+    bytes, and starts.";
+
 pub(crate) fn describe(file: &Path, outline: &Outline, taken: Option<Taken>) -> Value {
     // Later years than 9999 cannot be formatted.
     let time = |it: Taken| UNIX_EPOCH + Duration::from_secs(it.unix_time.min(1 << 37));
@@ -75,12 +78,17 @@ pub(crate) fn inspect(console: Console, path: &Path) -> Result {
     let (members, collections): (Vec<_>, Vec<_>) = (members.collect(), collections.collect());
     let mut all = describe(&path, &outline, taken);
     all["damage"] = json!(fault.as_ref().map(ToString::to_string));
+    all["gap"] = json!(outline.has_gap);
     let text = format!(
         "{}\n{}\n\n{}\n\n{}",
         list(FIELDS, &all),
         table(&["address", "role", "id"], &members),
         table(&["collection", "kind", "items", "bytes", "types"], &collections),
-        fault.as_ref().map_or("No damage.".into(), |it| format!("Not usable: {it}.")),
+        match &fault {
+            Some(fault) => format!("Not usable: {fault}."),
+            None if outline.has_gap => GAP.into(),
+            None => "No damage.".into(),
+        },
     );
     (all["members"], all["collections"]) = (members.into(), collections.into());
     console.result(text, &all)?;

@@ -3,7 +3,9 @@
 use std::io::{IsTerminal, stdout};
 use std::path::{Path, PathBuf};
 
-use hamok_tokio::admin::{AdminError, Backup, FileFault, NewGroup, Recovery, Restoration, Saved};
+use hamok_tokio::admin::{
+    AdminError, Backup, FileFault, Loss, NewGroup, Recovery, Restoration, Saved, Survivor,
+};
 use pollster::block_on;
 use serde_json::{Value, json};
 
@@ -112,11 +114,17 @@ pub(crate) fn recover(
     folders: &[PathBuf],
     reused: &[String],
     without: &[String],
+    uses_damaged: bool,
 ) -> Result {
     let without: Vec<_> = without.iter().map(String::as_str).collect();
-    let plan = Recovery::plan(folders, reused)?.without(&without)?;
-    let sources: Vec<_> =
-        plan.survivors().iter().map(|it| describe(&it.path, &it.outline, None)).collect();
+    let plan = if uses_damaged {
+        Recovery::plan_with_damaged(folders, reused)?
+    } else {
+        Recovery::plan(folders, reused).map_err(with_advice_for_damage)?
+    };
+    let plan = plan.without(&without)?;
+
+    let sources: Vec<_> = plan.survivors().iter().map(describe_survivor).collect();
     console.note(table(&["file", "group", "server", "last_term", "last_index"], &sources));
     for folder in folders.iter().filter(|folder| !folder.join("log").exists()) {
         console.note(format!(
@@ -124,6 +132,13 @@ pub(crate) fn recover(
             folder.display()
         ));
     }
+    for damage in plan.survivors().iter().filter_map(damage_of) {
+        console.note(damage);
+    }
+    for folder in plan.unusable() {
+        console.note(format!("{} is damaged, and none of its data can be used.", folder.display()));
+    }
+
     let newest = plan.survivors()[0].path.display();
     if plan.is_done() {
         console.note(format!("\n{newest} is already recovered."));
@@ -143,6 +158,36 @@ pub(crate) fn recover(
     finish(console, &group, &group.folder, &sources, &without)
 }
 
+fn with_advice_for_damage(error: AdminError) -> Failure {
+    if matches!(&error, AdminError::File { fault, .. } if fault.is_damage()) {
+        return Code::BadFile.with(format!(
+            "{error}; pass --damaged to use what is intact, and to see what is lost"
+        ));
+    }
+    error.into()
+}
+
+fn describe_survivor(survivor: &Survivor) -> Value {
+    let mut description = describe(&survivor.path, &survivor.outline, None);
+    description["damage"] = json!(damage_of(survivor));
+    description
+}
+
+fn damage_of(survivor: &Survivor) -> Option<String> {
+    let cause = match survivor.loss? {
+        Loss::End { bytes } => format!(
+            "is damaged at byte {}, so the last {bytes} bytes of its log cannot be used",
+            survivor.outline.valid_bytes
+        ),
+        Loss::Outdated | _ => "is an old copy or has lost data".to_owned(),
+    };
+    Some(format!(
+        "{} {cause}. It has lost all changes after index {}, even acknowledged ones.",
+        survivor.path.display(),
+        survivor.outline.last.index
+    ))
+}
+
 fn what_ends(without: &[&str]) -> String {
     let left_out = without.iter().map(|name| format!("\nThe collection {name:?} is left out."));
     [WHAT_ENDS.to_owned()].into_iter().chain(left_out).collect()
@@ -154,7 +199,8 @@ fn possible_loss(plan: &Recovery) -> String {
             Recover only if that fails.".into();
     }
     let newest = &plan.survivors()[0].outline;
-    let is_here = |peer| plan.survivors().iter().any(|it| it.outline.peer == Some(peer));
+    let undamaged = plan.survivors().iter().filter(|it| it.loss.is_none());
+    let is_here = |peer| undamaged.clone().any(|it| it.outline.peer == Some(peer));
     let lost = newest.configuration.members().filter(|(peer, _)| !is_here(*peer));
     let lost = lost.map(|(peer, member)| match String::from_utf8_lossy(&member.metadata) {
         address if address.is_empty() => format!("{} (address unknown, so not checked)", peer.id),

@@ -99,7 +99,7 @@ impl From<AdminError> for Failure {
     fn from(error: AdminError) -> Self {
         let (code, advice) = match &error {
             AdminError::File { fault, .. } => (Code::of_fault(fault), ""),
-            AdminError::NoSurvivor => (Code::BadFile, ""),
+            AdminError::NoSurvivor | AdminError::NothingBeforeDamage(_) => (Code::BadFile, ""),
             AdminError::Connection { .. }
             | AdminError::Rejected(Rejection::Unavailable(_) | Rejection::Busy) => {
                 (Code::Unavailable, "")

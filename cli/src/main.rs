@@ -67,8 +67,8 @@ fn main() -> ExitCode {
         Command::Restore { file, folder, replace, without } => {
             copies::restore(console, &file, &folder, replace, &without)
         }
-        Command::Recover { folders, reused, without } => {
-            copies::recover(console, &folders, &reused, &without)
+        Command::Recover { folders, reused, without, damaged } => {
+            copies::recover(console, &folders, &reused, &without, damaged)
         }
         Command::Status { server, wait, voters, only_members } => {
             status::status(console, &server, wait, (voters, only_members))

@@ -88,6 +88,9 @@ pub(crate) enum Command {
         /// Leave this collection out. Repeat it for several
         #[arg(long, value_name = "COLLECTION")]
         without: Vec<String>,
+        /// Also use damaged folders, up to their damage. Later changes are lost, even acknowledged ones. The damaged logs are kept
+        #[arg(long)]
+        damaged: bool,
     },
     /// Show the leader, the members, the spare voters and all problems
     Status {

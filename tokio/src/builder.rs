@@ -39,7 +39,7 @@ pub enum OnDamage {
     /// receives the data from the other members.
     ///
     /// The group must have a majority without this node. If the data of a majority is damaged,
-    /// recover the group with [`Builder::recover`] instead. Without other
+    /// [recover the group](crate::admin::Recovery::plan_with_damaged) instead. Without other
     /// [seeds](Builder::seeds) than the node itself, this is the same as `Fail`, because the node
     /// could not find its group.
     Rejoin,

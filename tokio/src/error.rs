@@ -154,7 +154,8 @@ impl fmt::Display for StartError {
             Self::File { path, error } => write!(f, "{}: {error}", path.display()),
             Self::Damaged { path, error } => write!(
                 f,
-                "{}: {error}; `on_damage(OnDamage::Rejoin)` does this automatically",
+                "{}: {error}; if other servers have a majority, start with `on_damage(OnDamage::Rejoin)`; \
+                 otherwise run `hamok recover --damaged` with all folders, or restore a backup",
                 path.display()
             ),
             Self::Restore { path, error } => write!(f, "{}: {error}", path.display()),

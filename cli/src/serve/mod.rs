@@ -30,6 +30,9 @@ const USER: &str = "";
 const NEEDS_TLS: &str =
     "without TLS, a server only listens on loopback; pass --ca, --cert and --key";
 
+const AFTER_DAMAGE: &str = "if other servers have a majority, start this one with their --seeds and \
+    --on-damage rejoin; otherwise run `hamok recover --damaged` with all folders, or restore a backup";
+
 pub(crate) async fn serve(options: &Serve) -> Result {
     let Serve { address, listen, seeds, clients, http, .. } = options;
     let optional = [listen, http, &options.advertise_clients].into_iter().flatten();
@@ -86,9 +89,9 @@ async fn run(node: &Node, mut signals: Signals, reloader: &Reloader) -> Result {
     }
 
     stopped.map(|()| Code::Done).map_err(|error| match error {
-        StopError::DataLost => Code::BadFile.with(
-            "the log is an old copy or has lost data; start this server with an empty folder",
-        ),
+        StopError::DataLost => {
+            Code::BadFile.with(format!("the log is an old copy or has lost data; {AFTER_DAMAGE}"))
+        }
         StopError::Storage { .. } | StopError::Panicked | StopError::Recovery(_) | _ => {
             Code::Failed.with(error)
         }
@@ -112,6 +115,7 @@ fn member(options: &Serve, tls: Option<Tls>) -> Builder {
     let Serve { address, seeds, data, cluster, .. } = options;
     let mut builder = Node::builder(address).seeds(seeds).cluster(cluster).omit_change_events();
     builder = if options.in_memory { builder.in_memory() } else { builder.data_dir(data) };
+    builder = builder.on_damage(options.on_damage.into());
     if let Some(listen) = &options.listen {
         builder = builder.listen(listen);
     }
@@ -216,10 +220,9 @@ fn not_started(error: StartError, options: &Serve) -> Failure {
             let flag = if *address == options.clients { "--clients" } else { of_members };
             Code::Failed.with(format!("{error}; change {flag}"))
         }
-        StartError::Damaged { path, error } => Code::BadFile.with(format!(
-            "{}: {error}; if the other servers have a majority, start this one with an empty folder",
-            path.display()
-        )),
+        StartError::Damaged { path, error } => {
+            Code::BadFile.with(format!("{}: {error}; {AFTER_DAMAGE}", path.display()))
+        }
         StartError::Restore { .. } => Code::BadFile.with(error),
         StartError::InvalidAddress { .. } | StartError::AddressTooLong { .. } => {
             Code::Usage.with(error)

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use super::settings::Settings;
 use crate::arguments::TokenFile;
@@ -15,6 +15,9 @@ pub(crate) struct Serve {
     /// Use no data folder. The data is lost unless a majority of the servers keeps running
     #[arg(long, conflicts_with_all = ["data", "create_token"])]
     pub(crate) in_memory: bool,
+    /// What to do if the log in the data folder is damaged
+    #[arg(long, value_name = "ACTION", value_enum, default_value_t, conflicts_with = "in_memory")]
+    pub(crate) on_damage: OnDamage,
     /// Where other servers and operators reach this one
     #[arg(long, default_value = "127.0.0.1:7401")]
     pub(crate) address: String,
@@ -68,4 +71,22 @@ pub(crate) struct Serve {
     pub(crate) unencrypted_members: bool,
     #[command(flatten)]
     pub(crate) settings: Settings,
+}
+
+#[derive(Clone, Copy, Default, ValueEnum)]
+pub(crate) enum OnDamage {
+    /// Exit with code 6, and change nothing
+    #[default]
+    Fail,
+    /// Keep the log as log.damaged, and get the data from the other servers, which must have a majority
+    Rejoin,
+}
+
+impl From<OnDamage> for hamok_tokio::OnDamage {
+    fn from(action: OnDamage) -> Self {
+        match action {
+            OnDamage::Fail => Self::Fail,
+            OnDamage::Rejoin => Self::Rejoin,
+        }
+    }
 }

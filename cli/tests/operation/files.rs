@@ -109,7 +109,6 @@ fn a_damaged_folder_shows_the_position_and_replaces_no_backup() -> Result {
     }
     assert_eq!(files_in(root.path())?, before);
 
-    // The last resort of the manual.
     fs::write(&log, &bytes[..offset as usize])?;
     hamok(&root, "inspect old").ends(0, "No damage");
     let full_disk = Backup::of_folder(&log)?.write_to(&mut [0; 100][..]);

@@ -6,6 +6,7 @@
 
 mod certificates;
 mod client_protocol;
+mod damage;
 mod data;
 mod drills;
 mod entries;

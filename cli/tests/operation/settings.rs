@@ -9,7 +9,7 @@ use crate::support::*;
 /// The settings that need no flag of their name, after the reason.
 const WITHOUT_FLAG: &[(&str, &str)] = &[
     ("their flags have other names", "data_dir tls certificate advertise allow_unencrypted"),
-    ("`hamok recover` and an empty folder replace them", "recover on_damage"),
+    ("`hamok recover` replaces it", "recover"),
     ("the server chooses them", "id incarnation seed tick"),
     ("it runs no application", "max_keys max_values max_stream_bytes stuck_after"),
     ("it has no lobby", "host host_encrypted join replaces_other_lobby"),

@@ -120,7 +120,13 @@ impl From<hamok_server::Error> for Error {
             _ => "InvalidConfig",
         };
         let outcome = if code == "StorageFailed" { UNKNOWN } else { NOT_EXECUTED };
-        Self::new(code, &translated(&error), outcome)
+
+        let mut text = translated(&error);
+        if matches!(error, ServerError::Damaged { .. } | ServerError::DataLost) {
+            text += "; if other servers have a majority, start with `onDamage: 'rejoin'`; otherwise run \
+                     `hamok recover --damaged` with all folders, or restore a backup";
+        }
+        Self::new(code, &text, outcome)
     }
 }
 

@@ -45,6 +45,8 @@ pub enum AdminError {
     System(io::Error),
     /// The collection with this name is to be left out, but does not exist.
     NoCollection(String),
+    /// The log in this folder is damaged within its snapshot or before its first entry, and no other folder has data.
+    NothingBeforeDamage(PathBuf),
 }
 
 /// What is wrong with a backup or a log.
@@ -120,6 +122,19 @@ pub enum Rejection {
 }
 
 impl FileFault {
+    /// Returns whether the file is damaged or has lost data. For a log, see
+    /// [`Recovery::plan_with_damaged`](super::Recovery::plan_with_damaged).
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        use RestoreError::{DataLost, Inconsistent};
+        matches!(
+            self,
+            Self::Damaged { .. }
+                | Self::Truncated { .. }
+                | Self::Unusable(ImageError::Stored(DataLost | Inconsistent { .. }))
+        )
+    }
+
     pub(super) fn at(self, path: &Path) -> AdminError {
         AdminError::File { path: Some(path.to_owned()), fault: self }
     }
@@ -194,12 +209,18 @@ impl fmt::Display for AdminError {
                 "none of the folders has a file `log` with data; check the paths and mounts, and \
                  restore a backup only if all disks are lost",
             ),
+            Self::NothingBeforeDamage(path) => write!(
+                f,
+                "the log in {} is damaged within its snapshot or before its first entry, so none of its data \
+                 can be used; keep it, and recover from another folder or restore a backup",
+                path.display()
+            ),
             Self::DifferentGroups(folders) => {
                 f.write_str("the folders belong to different groups:")?;
                 for (path, group) in folders {
                     write!(f, " {} to {group};", path.display())?;
                 }
-                f.write_str(" if one is already recovered, start it, and empty the others")
+                f.write_str(" if one is already recovered, start it, and move the others aside")
             }
             Self::MemberAnswers(address) => write!(
                 f,

@@ -12,7 +12,8 @@ use hamok::{GroupId, Incarnation, NodeId, Peer, Stored};
 use super::error::{AdminError, FileFault, io_at};
 use super::inspection::{LOG, Scan, open};
 use hamok_server::os::{
-    create_folder, explain, inherit, open_lock, rename, retry_while_held, sync_folder, sync_parents,
+    create_folder, explain, inherit, open_lock, rename, retry_while_held, sync_file, sync_folder,
+    sync_parents,
 };
 
 /// The result of a restore or a recovery.
@@ -86,6 +87,11 @@ impl Locked {
         }
     }
 
+    /// Returns the size of the log.
+    pub(super) fn log_bytes(&self) -> Result<u64, AdminError> {
+        open(&self.path).map(|(_, log)| log.limit())
+    }
+
     pub(super) fn read(&self, scan: &mut Scan) -> Result<Outline, AdminError> {
         let (path, log) = open(&self.path)?;
         scan.read_log(log).map_err(|fault| fault.at(&path))
@@ -100,7 +106,7 @@ impl Locked {
             let mut file = retry_while_held(|| create(&path))?;
             inherit(&file, &self.path.join(LOG));
             image.frames().try_for_each(|frame| file.write_all(&frame))?;
-            file.sync_all()
+            sync_file(&file)
         };
         write().inspect_err(|_| drop(remove(&path))).map_err(io_at(&path))
     }
@@ -113,7 +119,7 @@ impl Locked {
                 let mut copy = create(to)?;
                 inherit(&copy, log);
                 io::copy(&mut File::open(log)?, &mut copy)?;
-                copy.sync_all()
+                sync_file(&copy)
             })
         };
         let switch = || {

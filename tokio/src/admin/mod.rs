@@ -49,7 +49,7 @@ pub use self::inspection::{Inspection, inspect, inspect_stream};
 pub use self::local::{Admin, MemberAction};
 #[doc(hidden)]
 pub use self::protocol::{decode_status, reencode_request};
-pub use self::recovery::{Recovery, Survivor};
+pub use self::recovery::{Loss, Recovery, Survivor};
 pub use self::restoration::Restoration;
 pub use crate::health::group::{
     CollectionSize, GroupStatus, Health, MemberState, MemberStatus, StateSize,

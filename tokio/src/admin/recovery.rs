@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, thread};
 
-use hamok::GroupId;
 use hamok::backup::{FileReader, Image, Outline};
+use hamok::{EntryId, GroupId, RestoreError};
 
-use super::error::{AdminError, io_at};
+use super::error::{AdminError, FileFault, io_at};
 use super::folder::{Locked, NewGroup, found};
 use super::inspection::{LOG, Scan};
 
@@ -25,6 +25,8 @@ pub struct Recovery {
     /// The newest is first. There is at least one.
     survivors: Vec<Survivor>,
     empty: Vec<Locked>,
+    /// The damaged folders that have no usable data. They are also in `empty`.
+    unusable: Vec<PathBuf>,
     addresses: BTreeSet<String>,
     /// The new group, if collections are left out of it.
     reduced: Option<(GroupId, Image)>,
@@ -37,7 +39,37 @@ pub struct Survivor {
     pub path: PathBuf,
     /// What it contains.
     pub outline: Outline,
+    /// What it has lost. Only [`Recovery::plan_with_damaged`] accepts such a folder.
+    pub loss: Option<Loss>,
     folder: Locked,
+}
+
+/// What a damaged folder has lost. Acknowledged changes after [its last entry](Outline::last) may be among that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Loss {
+    /// The log is damaged after its [valid bytes](Outline::valid_bytes), so the rest cannot be used.
+    End {
+        /// The size of the rest.
+        bytes: u64,
+    },
+    /// Other members had proof that the log is an old copy, or has lost entries.
+    Outdated,
+}
+
+/// The folders of a recovery, sorted by what they contain.
+#[derive(Default)]
+struct Folders {
+    survivors: Vec<Survivor>,
+    empty: Vec<Locked>,
+    unusable: Vec<PathBuf>,
+}
+
+/// What a recovery does with a damaged folder.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum IfDamaged {
+    Refuse,
+    UseValidPart,
 }
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -53,21 +85,31 @@ impl Recovery {
         folders: impl IntoIterator<Item = impl AsRef<Path>>,
         reused: &[String],
     ) -> Result<Self, AdminError> {
-        let (mut survivors, mut empty, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
-        for path in folders {
-            let path = path.as_ref();
-            if seen.insert(fs::canonicalize(path).map_err(io_at(path))?) {
-                let folder = Locked::new(path)?;
-                match folder.outline()? {
-                    Some(outline) => {
-                        survivors.push(Survivor { path: path.into(), outline, folder })
-                    }
-                    // Even a log without entries may tie its server to the former group.
-                    None if path.join(LOG).exists() => empty.push(folder),
-                    None => {}
-                }
-            }
+        Self::of_folders(Folders::read(folders, IfDamaged::Refuse)?, reused)
+    }
+
+    /// Like [`plan`](Self::plan), but also uses damaged folders, each up to its damage.
+    ///
+    /// **All changes after the damage are lost unless another folder has them, even acknowledged ones.**
+    /// [`Survivor::loss`] describes that. [`execute`](Self::execute) keeps each damaged log under a new name.
+    ///
+    /// # Errors
+    /// As for `plan`. [`AdminError::NothingBeforeDamage`] if only [unusable](Self::unusable) folders have data.
+    pub fn plan_with_damaged(
+        folders: impl IntoIterator<Item = impl AsRef<Path>>,
+        reused: &[String],
+    ) -> Result<Self, AdminError> {
+        Self::of_folders(Folders::read(folders, IfDamaged::UseValidPart)?, reused)
+    }
+
+    fn of_folders(folders: Folders, reused: &[String]) -> Result<Self, AdminError> {
+        let Folders { mut survivors, empty, unusable } = folders;
+        if survivors.is_empty()
+            && let Some(path) = unusable.first()
+        {
+            return Err(AdminError::NothingBeforeDamage(path.clone()));
         }
+
         // Raft §5.4.1: the most up-to-date log contains the committed entries of all others.
         survivors.sort_by_key(|it| Reverse((it.outline.last.term, it.outline.last.index)));
         let group = survivors.first().ok_or(AdminError::NoSurvivor)?.outline.group;
@@ -78,7 +120,7 @@ impl Recovery {
         let members = survivors.iter().flat_map(|it| it.outline.configuration.members());
         let addresses = members.map(|(_, it)| String::from_utf8_lossy(&it.metadata).into_owned());
         let addresses = addresses.filter(|it| !it.is_empty() && !reused.contains(it)).collect();
-        let plan = Self { survivors, empty, addresses, reduced: None };
+        let plan = Self { survivors, empty, unusable, addresses, reduced: None };
         plan.require_silence().map(|()| plan)
     }
 
@@ -102,11 +144,19 @@ impl Recovery {
         &self.survivors
     }
 
-    /// Returns whether the folders are those of a majority of the voters in the newest one. Unless they are
+    /// Returns the folders whose logs are damaged within the snapshot, or before their first entry. None of their
+    /// data can be used.
+    #[must_use]
+    pub fn unusable(&self) -> &[PathBuf] {
+        &self.unusable
+    }
+
+    /// Returns whether the undamaged folders are those of a majority of the voters in the newest one. Unless they are
     /// outdated copies, their servers can then simply start again.
     #[must_use]
     pub fn has_majority(&self) -> bool {
-        let is_here = |peer| self.survivors.iter().any(|it| it.outline.peer == Some(peer));
+        let undamaged = self.survivors.iter().filter(|it| it.loss.is_none());
+        let is_here = |peer| undamaged.clone().any(|it| it.outline.peer == Some(peer));
         self.survivors[0].outline.configuration.is_quorum(is_here)
     }
 
@@ -114,7 +164,8 @@ impl Recovery {
     /// nothing is to be left out of it.
     #[must_use]
     pub fn is_done(&self) -> bool {
-        self.survivors[0].outline.starts == 0 && self.reduced.is_none()
+        let newest = &self.survivors[0];
+        newest.outline.starts == 0 && newest.loss.is_none() && self.reduced.is_none()
     }
 
     /// Writes the new group to the newest folder, and renames all former logs. After an interruption, plan
@@ -146,9 +197,18 @@ impl Recovery {
     }
 
     fn load(&self, without: &[&str]) -> Result<(GroupId, Image), AdminError> {
+        let newest = &self.survivors[0];
         let mut scan = Scan(FileReader::new());
-        self.survivors[0].folder.read(&mut scan)?;
-        found(scan.into_stored(), without)
+        if let Err(error) = newest.folder.read(&mut scan) {
+            let is_planned = newest.loss.is_some() && scan.0.outline() == newest.outline;
+            if !is_planned {
+                return Err(error);
+            }
+        }
+
+        let mut stored = scan.into_stored();
+        stored.accept_loss();
+        found(stored, without)
     }
 
     /// Any process counts, so the check needs no certificate, and also finds a group that is already recovered.
@@ -164,5 +224,70 @@ impl Recovery {
                 self.addresses.iter().map(|it| scope.spawn(move || check(it))).collect();
             checks.into_iter().try_for_each(|it| it.join().expect("connecting does not panic"))
         })
+    }
+}
+
+impl Folders {
+    /// Locks and checks each folder once.
+    fn read(
+        paths: impl IntoIterator<Item = impl AsRef<Path>>,
+        if_damaged: IfDamaged,
+    ) -> Result<Self, AdminError> {
+        let mut folders = Self::default();
+        let mut seen = BTreeSet::new();
+        for path in paths {
+            let path = path.as_ref();
+            if seen.insert(fs::canonicalize(path).map_err(io_at(path))?) {
+                folders.add(path, if_damaged)?;
+            }
+        }
+        Ok(folders)
+    }
+
+    fn add(&mut self, path: &Path, if_damaged: IfDamaged) -> Result<(), AdminError> {
+        let folder = Locked::new(path)?;
+        let mut scan = Scan(FileReader::without_data());
+
+        match folder.read(&mut scan) {
+            Ok(outline) => {
+                self.survivors.push(Survivor { path: path.into(), outline, loss: None, folder });
+            }
+            Err(AdminError::File { fault: FileFault::Empty, .. }) => {
+                // Even a log without entries may tie its server to the former group.
+                if path.join(LOG).exists() {
+                    self.empty.push(folder);
+                }
+            }
+            Err(AdminError::File { fault, .. })
+                if fault.is_damage() && if_damaged == IfDamaged::UseValidPart =>
+            {
+                self.add_damaged(path, folder, &scan.0)?;
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// `reader` has read the log up to its damage.
+    fn add_damaged(
+        &mut self,
+        path: &Path,
+        folder: Locked,
+        reader: &FileReader,
+    ) -> Result<(), AdminError> {
+        let outline = reader.outline();
+        let loss = match reader.check_end() {
+            Ok(()) => Some(Loss::End { bytes: folder.log_bytes()? - outline.valid_bytes }),
+            Err(RestoreError::DataLost) => Some(Loss::Outdated),
+            Err(_) => None,
+        };
+
+        if loss.is_some() && outline.last != EntryId::ZERO {
+            self.survivors.push(Survivor { path: path.into(), outline, loss, folder });
+        } else {
+            self.unusable.push(path.into());
+            self.empty.push(folder);
+        }
+        Ok(())
     }
 }

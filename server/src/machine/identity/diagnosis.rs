@@ -87,7 +87,7 @@ pub(crate) fn of_restored(me: &Card, survey: &Survey) -> Option<Problem> {
     let other = survey.deployment(me).find(|card| card.is_foreign_to(me))?;
     let text = format!(
         "this folder was restored or recovered as the new {}, but {} belongs to {}; keep the data \
-         of one group, and start all other servers with empty data folders",
+         of one group, move the other folders aside, and start their servers with empty data folders",
         me.group_name(),
         other.address,
         other.group_name(),
@@ -138,7 +138,7 @@ fn second_group(me: &Card, survey: &Survey) -> Option<Problem> {
     let is_seed = survey.at_seeds(me).any(|card| card == other);
     let text = format!(
         "this server belongs to {}, but the {} at {} belongs to {}, a different group with other \
-         data; to unite them, stop the servers of one group and start them with empty data folders, \
+         data; to unite them, back up one group, stop its servers and start them with empty data folders, \
          which discards its data; to keep both, correct `seeds`",
         me.group_name(),
         if is_seed { "seed" } else { "server" },
