@@ -18,7 +18,7 @@ prepare() {
     mkdir -p "$built" "$CARGO_TARGET_DIR/debug"
     (
         flock 9
-        inputs=$(echo "$root" && cat Cargo.{toml,lock} tests/released/{run,workspace.sh} tokio/tests/released/*.rs)
+        inputs=$(echo "$root" "${commits[@]}" && cat Cargo.{toml,lock} tests/released/workspace.sh tokio/tests/released/*.rs)
         inputs=$(sha256sum <<<"$inputs")
         if [ "$inputs" != "$(cat "$copies/inputs" 2>/dev/null)" ]; then
             rm -f "$copies/inputs"
@@ -84,7 +84,10 @@ use_todays_crates() {
         s#^(hamok-(app|server|sim|tokio) = .*path = )\"[^\"]*\"#\1\"$root/\2\"#
         s/^name = \"(hamok(-app|-server|-sim|-tokio)?)\"/name = \"released-\1\"/
     " {.,app,benches,cli,examples,js/engine,server,sim,tokio}/Cargo.toml
+    # Cargo would build the released commands for their tests, which use today's. As examples, they are only checked.
+    sed -i 's/^\[\[bin\]\]/[[example]]/; /^\[package\]/a autobins = false' {cli,sim}/Cargo.toml
     sed -i "/^\[dependencies\]/a hamok.path = \"$root\"" Cargo.toml
+    sed -i "/^\[dependencies\]/a hamok-app.path = \"$root/app\"" app/Cargo.toml
     sed -i "/^\[dependencies\]/a hamok-sim.path = \"$root/sim\"" sim/Cargo.toml
     sed -i "/^\[dependencies\]/a hamok-tokio = { path = \"$root/tokio\", features = $features }" tokio/Cargo.toml
     sed -i "/^\[features\]/a default = $features" tokio/Cargo.toml
@@ -107,7 +110,8 @@ write_documentation() {
     } >"$1/Cargo.toml"
     git grep -hE '^\s*//[/!]' "${commits[$latest]}" -- {.,app,server,sim,tokio}/src | sed -E 's#^\s*//[/!] ?##' |
         awk '/^```/ { inside = !inside; print; next } inside' >"$1/src/comments.md"
-    cp "$1"/../docs/*.md "$1/../README.md" "$1/src"
+    cp "$1"/../docs/*.md "$1/src"
+    cp "$1/../README.md" "$1/src/front_page.md"
     for page in $(basename -s .md "$1"/src/*.md); do
         echo "#[cfg(doctest)] #[doc = include_str!(\"$page.md\")] mod ${page,,} {}"
     done >"$1/src/lib.rs"
@@ -137,7 +141,8 @@ write_server() {
         *) printf '%s\n' 'clients = ["hamok-tokio/clients"]' 'default = ["clients"]' ;;
         esac
     } >"$folder/Cargo.toml"
-    cp tokio/tests/released/{contents,format_3,format_4}.rs "$folder/src"
+    cp tokio/tests/released/{contents,format_3,format_4,format_5}.rs "$folder/src"
     cp tokio/tests/released/server.rs "$folder/src/main.rs"
     [ "$version" != 0.1.0 ] || cp tokio/tests/released/without_format_3.rs "$folder/src/format_3.rs"
+    [ "$version" != 0.1.2 ] || cp tokio/tests/released/without_format_5.rs "$folder/src/format_5.rs"
 }

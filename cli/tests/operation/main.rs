@@ -29,6 +29,9 @@ mod proxy;
 mod readme;
 mod recovery;
 mod released;
+#[path = "../../../tokio/tests/released/releases.rs"]
+#[expect(dead_code, reason = "only the first release refuses operators")]
+mod releases;
 mod restored;
 mod secrets;
 mod seeded;

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use hamok_tokio::admin::{AdminError, Client, MemberAction, Rejection};
 
+use crate::releases;
 use crate::support::*;
 
 /// Repeats a command while the group has no leader. A busy machine causes elections.
@@ -132,12 +133,12 @@ fn without_tls_operators_need_a_loopback_address() -> Result {
 }
 
 #[test]
-fn a_released_server_refuses_operators_and_is_administered_through_a_newer_one() -> Result {
-    if !can(r#"test -x "$HAMOK_RELEASED_SERVER""#) {
+fn the_first_release_refuses_operators_and_is_administered_through_a_newer_server() -> Result {
+    if !releases::FIRST.is_tested() {
         return Ok(());
     }
     let (root, seeds) = (TempDir::new()?, addresses::<2>());
-    let ([old, new], mut command) = (&seeds, Command::new(env::var("HAMOK_RELEASED_SERVER")?));
+    let ([old, new], mut command) = (&seeds, Command::new(releases::FIRST.server()));
     // It ends when its input is closed.
     let mut released = spawn(command.current_dir(&root).args(["serve", old, "old"]).args(&seeds))?;
     let node = server(new, &seeds).blocking_start()?;

@@ -1,13 +1,20 @@
-//! The flags, the JSON fields, the exit codes and the metrics of release 0.1.2 remain. There may be more of each.
+//! The flags, the JSON fields, the exit codes and the metrics of release 0.1.3 remain. There may be more of each.
 
 use std::collections::BTreeSet;
 
 use crate::support::*;
 
 const ACCESS: &str = "--cluster --ca --cert --key HAMOK_CLUSTER HAMOK_CA HAMOK_CERT HAMOK_KEY";
-const CLIENT: &str = "--token-file --ca --timeout HAMOK_TOKEN_FILE HAMOK_CA";
+const CLIENT: &str = "--token-file --ca --timeout --allow-unencrypted HAMOK_TOKEN_FILE HAMOK_CA \
+    HAMOK_ALLOW_UNENCRYPTED";
 const SERVER: &str =
     "--cluster --ca --cert --key --operators --token-file HAMOK_CLUSTER HAMOK_TOKEN_FILE";
+const SETTINGS: &str = "--data --in-memory --address --listen --seeds --clients --advertise-clients \
+    --create-token --http --clients-cert --clients-key --unencrypted-clients --unencrypted-members \
+    --max-servers --election-timeout --request-timeout --lock-timeout --remove-after --lease-time \
+    --max-clients --max-waiting-bytes --max-total-waiting-bytes --history-bytes --max-log-bytes \
+    --max-snapshot-bytes --max-entry-bytes --max-message-bytes --snapshot-chunk-bytes \
+    --step-budget-bytes --newest-version --schema-version";
 
 #[test]
 fn flags_remain() -> Result {
@@ -25,10 +32,23 @@ fn flags_remain() -> Result {
         ("collections", "clear drop", ACCESS),
         ("limit", "", ACCESS),
         ("snapshot", "", ACCESS),
-        ("serve", "--data --address --listen --seeds --clients --http", SERVER),
-        ("get", "--prefix", CLIENT),
-        ("set", "", CLIENT),
-        ("watch", "--prefix", CLIENT),
+        ("serve", SETTINGS, SERVER),
+        ("get", "--prefix --string --raw", CLIENT),
+        ("set", "--string --ttl --if-absent --if-value", CLIENT),
+        ("delete", "--prefix --string --if-value", CLIENT),
+        ("add", "--string", CLIENT),
+        ("expire", "--string", CLIENT),
+        ("ttl", "--string", CLIENT),
+        ("count", "--prefix --string", CLIENT),
+        ("watch", "--prefix --string", CLIENT),
+        ("push", "--string", CLIENT),
+        ("pop", "--raw", CLIENT),
+        ("publish", "--string", CLIENT),
+        ("subscribe", "", CLIENT),
+        ("jobs", "--failed", CLIENT),
+        ("retry", "--all", CLIENT),
+        ("lock", "--wait", CLIENT),
+        ("import", "--collection --replace", CLIENT),
     ] {
         let help = hamok(&root, &format!("{command} --help")).ends(0, "").output;
         for flag in format!("--json --yes {flags} {access}").split_whitespace() {
@@ -164,6 +184,7 @@ const METRICS: &str = "
     hamok_client_follows gauge
     hamok_client_leases gauge
     hamok_client_reloads_total counter
+    hamok_client_result_bytes gauge
     hamok_client_too_slow_total counter
     hamok_client_unauthorized_total counter
     hamok_client_waiting_bytes gauge
@@ -187,7 +208,8 @@ const METRICS: &str = "
     hamok_problem gauge problem second_group wrong_group unknown_size same_address copied_data halted
     hamok_problem gauge problem state_near_limit state_full state_too_large snapshot_too_large
     hamok_problem gauge problem state_limit_too_high disk_nearly_full disk_slow certificate_expiring
-    hamok_problem gauge problem certificate_expired slow_network message_too_large
+    hamok_problem gauge problem certificate_expired slow_network message_too_large tokens_differ
+    hamok_problem gauge problem wrong_version incompatible lobby_full lobby_closed lobby_ended
     hamok_role gauge role leader follower candidate
     hamok_spare_voters gauge
     hamok_state_bytes gauge

@@ -3,12 +3,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { build, type Plugin } from 'esbuild';
 import { PACKAGE, until, type World } from '../servers/support.js';
 import { FLAGS, serve } from '../support/chromium.js';
-import { program } from '../support/needs.js';
+import { program, releasedPackage } from '../support/needs.js';
 
 type Ask = <T>(method: string, params?: object) => Promise<T>;
 
@@ -69,7 +69,7 @@ export function startBrowser(world: World, ...options: string[]) {
 async function buildPage(site: string, version: string): Promise<void> {
   const [alias, plugins] = [{} as Record<string, string>, new Array<Plugin>()];
   if (version === 'released') {
-    const release = dirname(program('HAMOK_RELEASED_NODEJS'));
+    const release = releasedPackage('0.1.1');
     copyFileSync(join(release, 'released.wasm'), join(site, 'released.wasm'));
     alias.hamok = join(release, 'js/src/index.ts');
     const contents = `

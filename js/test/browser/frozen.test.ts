@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { scenario, until } from '../servers/support.js';
+import { scenario, until, type World } from '../servers/support.js';
+import { isTested } from '../support/needs.js';
 import { startTabs, type RealTab } from './devtools.js';
 
 const read = (tab: RealTab, key: string) =>
@@ -90,8 +91,12 @@ scenario('a tab takes over from a frozen one, and from a dialog', ['chromium'], 
   await assertNoProblems(first, second);
 });
 
-const NEEDS = ['chromium', 'HAMOK_RELEASED_NODEJS'];
-scenario('no tab takes over from release 0.1.1, which shares the data', NEEDS, async (world) => {
+if (isTested('0.1.1')) {
+  const needs = ['chromium', 'HAMOK_RELEASED_NODEJS'];
+  scenario('no tab takes over from release 0.1.1, which shares the data', needs, withOlderTab);
+}
+
+async function withOlderTab(world: World): Promise<void> {
   const open = await startTabs(world, 'current', 'released');
   const older = await open('released');
   await older.run(`map.set('a', 1)`);
@@ -113,4 +118,4 @@ scenario('no tab takes over from release 0.1.1, which shares the data', NEEDS, a
   await setState(newer, 'active');
   assert.equal(await read(newer, 'a'), 3);
   await assertNoProblems(older, newer);
-});
+}

@@ -1,4 +1,4 @@
-// The clients of release 0.1.2 use current servers, and current clients use its servers.
+// The clients of releases use current servers, and current clients use the servers of releases.
 // `tokio/tests/released/format_4.rs` has the same collections, rights and calls.
 
 import assert from 'node:assert/strict';
@@ -17,17 +17,19 @@ interface Version {
   client: typeof import('hamok/client');
 }
 
-const RELEASE = '0.1.2';
+const RELEASES = ['0.1.2', '0.1.3'];
 const NEEDS = ['released_server', 'python3', 'HAMOK_RELEASED_SERVER', 'HAMOK_RELEASED_NODEJS'];
 
-for (const [language, serve] of Object.entries({ Rust: serveInRust, 'Node.js': serveInNode })) {
-  scenario(`clients of ${RELEASE} use a current server in ${language}`, NEEDS, async (world) => {
-    await useClients(world, await released(), await serve(world, await current()));
-  });
+for (const release of RELEASES) {
+  for (const [language, serve] of Object.entries({ Rust: serveInRust, 'Node.js': serveInNode })) {
+    scenario(`clients of ${release} use a current server in ${language}`, NEEDS, async (world) => {
+      await useClients(world, await released(release), await serve(world, await current()));
+    });
 
-  scenario(`current clients use a server of ${RELEASE} in ${language}`, NEEDS, async (world) => {
-    await useClients(world, await current(), await serve(world, await released()));
-  });
+    scenario(`current clients use a server of ${release} in ${language}`, NEEDS, async (world) => {
+      await useClients(world, await current(), await serve(world, await released(release)));
+    });
+  }
 }
 
 async function current(): Promise<Version> {
@@ -39,11 +41,11 @@ async function current(): Promise<Version> {
   };
 }
 
-async function released(): Promise<Version> {
-  const folder = releasedPackage(RELEASE);
+async function released(release: string): Promise<Version> {
+  const folder = releasedPackage(release);
   const urlOf = (file: string): string => pathToFileURL(join(folder, file)).href;
   return {
-    rust: releasedServer(RELEASE),
+    rust: releasedServer(release),
     pythonPath: join(folder, 'cli/examples'),
     node: (await import(urlOf('node.mjs'))) as Version['node'],
     client: (await import(urlOf('client.mjs'))) as Version['client'],

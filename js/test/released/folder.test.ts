@@ -1,14 +1,44 @@
 import assert from 'node:assert/strict';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { PACKAGE, PATIENCE, scenario, until, type World } from '../servers/support.js';
+import {
+  PACKAGE,
+  PATIENCE,
+  Program,
+  insist,
+  scenario,
+  until,
+  type World,
+} from '../servers/support.js';
+import { releasedPackage } from '../support/needs.js';
 import { LONG, openAll, PLACES, VALUES } from './contents.js';
 
-for (const release of ['0.1.1', '0.1.2']) {
+for (const release of ['0.1.1', '0.1.2', '0.1.3']) {
   scenario(`the data folder of release ${release} opens whole`, [], (world) =>
     open(world, release),
   );
 }
+
+scenario(
+  'an upgrade from release 0.1.3 is undone while the group has its format version',
+  ['HAMOK_RELEASED_NODEJS'],
+  async (world) => {
+    const [[address], dataDir] = [await world.addresses(), world.folder()];
+    const script = [join(releasedPackage('0.1.3'), 'server.mjs'), address, dataDir];
+    const released = new Program(world, process.execPath, script, {});
+    await insist(released, 'set ada 1');
+    await released.kill();
+
+    const upgraded = await world.local({ address, dataDir, formatVersion: 5 });
+    assert.equal(await insist(upgraded, 'get ada'), '1');
+    await insist(upgraded, 'set ada 2');
+    await insist(upgraded, 'set ada 3');
+    await upgraded.hamok.close();
+
+    released.start();
+    assert.equal(await insist(released, 'get ada'), '3');
+  },
+);
 
 async function open(world: World, release: string): Promise<void> {
   const [[address], dataDir] = [await world.addresses(), world.folder()];

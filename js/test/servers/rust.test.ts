@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe } from 'node:test';
 import { inspect, promisify } from 'node:util';
 import { createRelay } from 'hamok/node';
-import { releasedPackage, releasedServer } from '../support/needs.js';
+import { isTested, releasedPackage } from '../support/needs.js';
 import { assertShared, insist, Program, scenario, until, type World } from './support.js';
 
 /** Creates an authority and a certificate, and returns their folder and their content. */
@@ -116,7 +116,7 @@ describe('with servers in Rust', { concurrency: 3 }, () => {
     await assertShared(founder, node, world.rust([c, world.folder(), b]));
   });
 
-  for (const release of ['0.1.1', '0.1.2']) {
+  for (const release of ['0.1.1', '0.1.2', '0.1.3'].filter(isTested)) {
     scenario(
       `Node.js of release ${release} founds a group, and is upgraded on its folder`,
       ['with_typescript', 'HAMOK_RELEASED_NODEJS'],
@@ -149,15 +149,16 @@ describe('with servers in Rust', { concurrency: 3 }, () => {
     ['0.1.0', 1],
     ['0.1.1', 3],
     ['0.1.2', 4],
+    ['0.1.3', 5],
   ] as const) {
+    if (!isTested(release)) continue;
     scenario(
       `release ${release} founds a group with Node.js`,
       ['HAMOK_RELEASED_SERVER'],
       async (world) => {
         const [a, b, c] = await world.addresses();
         const [seeds, dataDir, folder] = [[a, b, c], world.folder(), world.folder()];
-        const server = releasedServer(release);
-        const released = new Program(world, server, ['serve', a, folder, ...seeds], {});
+        const released = world.released(release, [a, folder, ...seeds]);
         const one = await world.local({ address: b, seeds });
         let other = await world.local({ address: c, seeds, dataDir });
         await assertShared(one, other);

@@ -1,9 +1,10 @@
 //! The sessions of clients outlast an upgrade: in recorded data, and in a running group.
 
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use hamok::{Config, Sequence};
+use hamok::{Config, JobResult, Sequence, Ticks};
 use hamok_tokio::{Client, Node};
 use tempfile::TempDir;
 
@@ -13,13 +14,15 @@ use crate::format_4::{
     CLEARED, COUNTS, LINE, LOCK, SESSIONS, STATE_LIMIT, TEXTS, TOKENS, administer, kept_value,
     make_calls, start,
 };
-use crate::mixed_group::{STARTING, Server, common_state, released_server};
+use crate::format_5::{ECHO, TICKETS, ask_and_answer, pusher_of};
+use crate::mixed_group::{STARTING, Server, common_state, spawn};
 use crate::ports::reserve_address;
+use crate::releases::{FOURTH, Release, THIRD};
 use crate::{in_time, pause};
 
 #[tokio::test]
 async fn recorded_clients_keep_their_results_and_leases() -> Result {
-    assert!(recorded("0.1.2/clients").exists());
+    assert!(recorded("0.1.2/clients").exists() && recorded("0.1.3/clients").exists());
     for (recording, _) in recordings() {
         let folder = recording.join("clients");
         if folder.exists() {
@@ -60,12 +63,70 @@ async fn open(folder: &Path) -> Result {
 }
 
 #[tokio::test]
-async fn released_and_current_clients_continue_while_their_servers_are_upgraded() -> Result {
-    let Some(program) = released_server() else { return Ok(()) };
-    in_time(upgrade(&program.with_file_name("server-0.1.2"))).await
+async fn a_recorded_lobby_keeps_its_key_and_the_results_of_its_jobs() -> Result {
+    assert!(recorded("0.1.3/lobby").exists());
+    for (recording, _) in recordings() {
+        let folder = recording.join("lobby");
+        if folder.exists() {
+            in_time(open_lobby(&folder)).await?;
+        }
+    }
+    Ok(())
 }
 
-async fn upgrade(program: &Path) -> Result {
+async fn open_lobby(folder: &Path) -> Result {
+    let root = TempDir::new()?;
+    let copy = root.path().join("data");
+    copy_folder(folder, &copy)?;
+
+    // The invitation has the key, and the former address of the host.
+    let address = reserve_address();
+    let invitation = fs::read_to_string(folder.with_extension("invitation"))?;
+    assert!(invitation.contains("127.0.0.1:7401"));
+    let invitation = invitation.replace("127.0.0.1:7401", &address);
+
+    let host = Node::builder(&address).join(invitation.parse()?).data_dir(copy).start().await?;
+    host.ready().await?;
+    let player = Node::builder(reserve_address()).join(invitation.parse()?).in_memory();
+    let player = player.start().await?;
+    player.ready().await?;
+
+    for place in PLACES {
+        for token in TOKENS {
+            let key = (place.to_owned(), token.to_owned());
+            let [answered, waiting] = player.retry(TICKETS.read(key)).await?.ok_or("no tickets")?;
+            assert_eq!(player.result_of(&ECHO, answered).await?, format!("{place} {token}"));
+            let result = player.retry(ECHO.read_result(waiting, Ticks::ZERO)).await?;
+            assert_eq!(result, JobResult::Pending);
+        }
+    }
+
+    let mut claimed = 0;
+    while claimed < PLACES.len() * TOKENS.len() {
+        let claim = player.retry(ECHO.jobs().claim(9, LONG)).await?;
+        for job in player.read(|view| Vec::from_iter(view.jobs(ECHO.jobs()).claimed(claim))) {
+            assert_eq!(job.pusher, pusher_of(&job.value?));
+            claimed += 1;
+        }
+        pause().await;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn clients_continue_while_servers_of_the_third_release_are_upgraded() -> Result {
+    in_time(upgrade(THIRD)).await
+}
+
+#[tokio::test]
+async fn clients_continue_while_servers_of_the_fourth_release_are_upgraded() -> Result {
+    in_time(upgrade(FOURTH)).await
+}
+
+async fn upgrade(release: Release) -> Result {
+    if !release.is_tested() {
+        return Ok(());
+    }
     let root = TempDir::new()?;
     let folders = ["1", "2", "3"].map(|name| root.path().join(name).display().to_string());
     let seeds = [(); 3].map(|()| reserve_address());
@@ -74,14 +135,14 @@ async fn upgrade(program: &Path) -> Result {
     let mut servers = Vec::new();
     for at in 0..3 {
         let arguments = ["serve-clients", &ports[at], &seeds[at], &folders[at]];
-        servers.push(spawn(Command::new(program).args(arguments).args(&seeds)).await?);
+        servers.push(spawn(Command::new(release.server()).args(arguments).args(&seeds)).await?);
     }
-    wait_for_format(&mut servers, 4).await?;
+    wait_for_format(&mut servers, release.format).await?;
 
     // These clients use the first server, so they meet both versions of a gateway in a mixed group.
     let mut lasting = Vec::new();
     for token in TOKENS {
-        lasting.push(Clients::connect(program, token, &ports[0]).await?);
+        lasting.push(Clients::connect(release, token, &ports[0]).await?);
     }
 
     let mut rounds = 0;
@@ -97,11 +158,17 @@ async fn upgrade(program: &Path) -> Result {
                 Server::Current(node) => assert_eq!(administer(node).await?, 0),
                 Server::Released(..) => assert_eq!(server.execute("format 4").await?, "0"),
             }
-            let mut brief = Clients::connect(program, "trusted", port).await?;
+            let mut brief = Clients::connect(release, "trusted", port).await?;
             brief.make_calls(&mut rounds).await?;
             brief.current.shutdown().await;
+
+            if release.format >= 5 {
+                let mut asker = spawn(Command::new(release.server()).args(["ask", port])).await?;
+                assert_eq!(asker.execute("released").await?, "RELEASED");
+                assert_eq!(ask_and_answer(port, "current").await?, "CURRENT");
+            }
         }
-        wait_for_format(&mut servers, 4).await?;
+        wait_for_format(&mut servers, release.format).await?;
 
         servers.remove(at).stop().await?;
         let _turn = STARTING.lock().await;
@@ -125,8 +192,8 @@ struct Clients {
 }
 
 impl Clients {
-    async fn connect(program: &Path, token: &'static str, port: &str) -> Result<Self> {
-        let released = spawn(Command::new(program).args(["client", token, port])).await?;
+    async fn connect(release: Release, token: &'static str, port: &str) -> Result<Self> {
+        let released = spawn(Command::new(release.server()).args(["client", token, port])).await?;
         let current = Client::connect([port]).token(token).await?;
         Ok(Self { token, released, current })
     }
@@ -139,11 +206,6 @@ impl Clients {
         assert_eq!(make_calls(&self.current, self.token, "current").await?, *rounds);
         Ok(())
     }
-}
-
-async fn spawn(command: &mut Command) -> Result<Server> {
-    let _turn = STARTING.lock().await;
-    Server::spawn(command)
 }
 
 /// Waits until all servers have the same state, with this format version.

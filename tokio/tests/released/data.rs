@@ -20,7 +20,7 @@ pub(crate) fn recorded(name: &str) -> PathBuf {
 /// Returns the folder of each recording, with its format version.
 pub(crate) fn recordings() -> impl Iterator<Item = (PathBuf, u8)> {
     let formats = (1..=Config::LATEST_VERSION).map(|it| (recorded(&format!("format-{it}")), it));
-    formats.chain([(recorded("0.1.1"), 3), (recorded("0.1.2"), 4)])
+    formats.chain([(recorded("0.1.1"), 3), (recorded("0.1.2"), 4), (recorded("0.1.3"), 5)])
 }
 
 /// The folders `format-1` to `format-3` have neither a backup nor the commands of format version 3.

@@ -25,7 +25,7 @@ pub(crate) const COUNTS: Map<String, i64, Cbor> = Map::new("counts");
 pub(crate) const TEXTS: Map<String, String, Cbor> = Map::new("texts");
 pub(crate) const LINE: Queue<String, Cbor> = Queue::new("line");
 pub(crate) const LOCK: Lock<String, Cbor> = Lock::new("lock");
-const JOBS: Jobs<String, Cbor> = Jobs::new("jobs");
+pub(crate) const JOBS: Jobs<String, Cbor> = Jobs::new("jobs");
 
 /// The recorded session of a client, by its place and its token. Its first command has popped [`kept_value`].
 pub(crate) const SESSIONS: Map<(String, String), SessionId> = Map::new("sessions");
@@ -56,11 +56,11 @@ pub(crate) async fn run(command: &str, arguments: &[String]) -> Result {
         ("play", [address, invitation]) => {
             play(Node::builder(address).join(invitation.parse()?)).await
         }
-        _ => Err("unknown command or arguments; see `server.rs` and `format_4.rs`".into()),
+        _ => crate::format_5::run(command, arguments).await,
     }
 }
 
-async fn play(builder: Builder) -> Result {
+pub(crate) async fn play(builder: Builder) -> Result {
     let node = builder.in_memory().start().await?;
     for order in io::stdin().lines() {
         match order?.as_str() {
@@ -91,7 +91,7 @@ pub(crate) async fn start(
     Ok(builder.data_dir(folder).start().await?)
 }
 
-fn client_port(address: &str) -> ClientPort {
+pub(crate) fn client_port(address: &str) -> ClientPort {
     let port = ClientPort::with_check(address, |token| async move { rights_of(&token) });
     port.configure(|settings| settings.lease_time = Duration::from_secs(3600))
 }

@@ -1,51 +1,77 @@
-//! Players of release 0.1.2 and of this version share a lobby.
+//! Players of releases and of this version share a lobby.
 
-use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use hamok_tokio::{Builder, Node};
 
 use crate::contents::Result;
-use crate::mixed_group::{STARTING, Server, common_state, released_server, write_through_all};
+use crate::mixed_group::{STARTING, Server, common_state, spawn, write_through_all};
 use crate::ports::reserve_address;
+use crate::releases::{FOURTH, Release, THIRD};
 use crate::{in_time, pause};
 
 #[tokio::test]
 async fn a_lobby_continues_after_its_released_host_has_left() -> Result {
-    let Some(program) = released_server() else { return Ok(()) };
-    in_time(async {
-        let mut host = start_released(&program, None).await?;
-        let invitation = host.execute("invitation").await?;
-        let current = start_current(|builder| Ok(builder.join(invitation.parse()?))).await?;
-        let released = start_released(&program, Some(&current)).await?;
+    in_time(with_released_host(THIRD, "play")).await?;
+    in_time(with_released_host(FOURTH, "play")).await
+}
 
-        play(vec![host, released, Server::Current(current.clone())], &current).await
-    })
-    .await
+#[tokio::test]
+async fn a_lobby_with_a_key_continues_after_its_released_host_has_left() -> Result {
+    in_time(with_released_host(FOURTH, "host-encrypted")).await
+}
+
+async fn with_released_host(release: Release, command: &str) -> Result {
+    if !release.is_tested() {
+        return Ok(());
+    }
+    let mut host =
+        spawn(Command::new(release.server()).args([command, &reserve_address()])).await?;
+    let invitation = host.execute("invitation").await?;
+    let current = start_current(|builder| Ok(builder.join(invitation.parse()?))).await?;
+    let released = spawn(&mut released_guest(release, &current)).await?;
+
+    play(vec![host, released, Server::Current(current.clone())], &current).await
 }
 
 #[tokio::test]
 async fn a_lobby_with_a_released_guest_continues_after_its_host_has_left() -> Result {
-    let Some(program) = released_server() else { return Ok(()) };
-    in_time(async {
-        let host = start_current(|builder| Ok(builder.host())).await?;
-        let mut released = start_released(&program, Some(&host)).await?;
-        let invitation = released.execute("invitation").await?;
-        let current = start_current(|builder| Ok(builder.join(invitation.parse()?))).await?;
-
-        play(vec![Server::Current(host), released, Server::Current(current.clone())], &current)
-            .await
-    })
-    .await
+    in_time(with_released_guest(THIRD, Builder::host)).await?;
+    in_time(with_released_guest(FOURTH, Builder::host)).await
 }
 
 #[tokio::test]
-async fn a_released_player_refuses_an_invitation_with_a_key() -> Result {
-    let Some(program) = released_server() else { return Ok(()) };
+async fn a_lobby_with_a_key_and_a_released_guest_continues_after_its_host_has_left() -> Result {
+    in_time(with_released_guest(FOURTH, Builder::host_encrypted)).await
+}
+
+async fn with_released_guest(release: Release, as_host: fn(Builder) -> Builder) -> Result {
+    if !release.is_tested() {
+        return Ok(());
+    }
+    let host = start_current(|builder| Ok(as_host(builder))).await?;
+    // While the host is alone, it could switch to a version that the guest lacks.
+    host.ready().await?;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert!(host.status().version <= release.format, "version {}", host.status().version);
+
+    let mut released = spawn(&mut released_guest(release, &host)).await?;
+    let invitation = released.execute("invitation").await?;
+    let current = start_current(|builder| Ok(builder.join(invitation.parse()?))).await?;
+
+    play(vec![Server::Current(host), released, Server::Current(current.clone())], &current).await
+}
+
+#[tokio::test]
+async fn a_player_of_the_third_release_refuses_an_invitation_with_a_key() -> Result {
+    if !THIRD.is_tested() {
+        return Ok(());
+    }
     let host = start_current(|builder| Ok(builder.host_encrypted())).await?;
 
     let _turn = STARTING.lock().await;
-    let output = released_player(&program, Some(&host)).output()?;
+    let output = released_guest(THIRD, &host).output()?;
     assert_eq!(String::from_utf8(output.stderr)?, "Error: NoInvitation\n");
     Ok(())
 }
@@ -83,16 +109,9 @@ async fn start_current(enter_lobby: impl FnOnce(Builder) -> Result<Builder>) -> 
     Ok(enter_lobby(Node::builder(reserve_address()))?.in_memory().start().await?)
 }
 
-async fn start_released(program: &Path, inviter: Option<&Node>) -> Result<Server> {
-    let _turn = STARTING.lock().await;
-    Server::spawn(&mut released_player(program, inviter))
-}
-
-fn released_player(program: &Path, inviter: Option<&Node>) -> Command {
-    let mut command = Command::new(program.with_file_name("server-0.1.2"));
-    command.args(["play", &reserve_address()]);
-    if let Some(inviter) = inviter {
-        command.arg(inviter.invitation().expect("it is in a lobby").to_string());
-    }
+fn released_guest(release: Release, inviter: &Node) -> Command {
+    let invitation = inviter.invitation().expect("it is in a lobby").to_string();
+    let mut command = Command::new(release.server());
+    command.args(["play", &reserve_address(), &invitation]);
     command
 }

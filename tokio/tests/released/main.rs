@@ -9,11 +9,14 @@ mod format_3;
 #[cfg(feature = "clients")]
 #[expect(dead_code, reason = "only `server.rs` has commands")]
 mod format_4;
+#[cfg(feature = "clients")]
+mod format_5;
 mod lobbies;
 mod mixed_group;
 mod nodejs;
 #[path = "../support/ports.rs"]
 mod ports;
+mod releases;
 
 use std::time::Duration;
 

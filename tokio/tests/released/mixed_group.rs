@@ -1,10 +1,7 @@
 //! Processes of the releases and nodes of this version form one group, and have the same state.
 
-use std::env;
-use std::io::{BufRead, BufReader, Write, stderr};
-use std::path::PathBuf;
+use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
-use std::sync::Once;
 
 use hamok::{Config, Map};
 use hamok_tokio::Node;
@@ -14,14 +11,11 @@ use tokio::sync::{Mutex, mpsc};
 use self::Version::{Current, Released};
 use crate::contents::{LONG, Result, execute, start};
 use crate::ports::reserve_address;
+use crate::releases::{FIRST, FOURTH, Release, SECOND, THIRD};
 use crate::{format_3, in_time, pause};
 
 /// A process that is being started shares the locks and sockets of all nodes in this one.
 pub(crate) static STARTING: Mutex<()> = Mutex::const_new(());
-
-const FIRST: Version = Released { number: "0.1.0", format: 1 };
-const SECOND: Version = Released { number: "0.1.1", format: 3 };
-const THIRD: Version = Released { number: "0.1.2", format: 4 };
 
 #[tokio::test]
 async fn a_group_of_the_first_release_is_upgraded_one_server_at_a_time() -> Result {
@@ -38,6 +32,57 @@ async fn a_group_of_the_third_release_is_upgraded_one_server_at_a_time() -> Resu
     upgrade_with_disks(THIRD).await
 }
 
+#[tokio::test]
+async fn a_group_of_the_fourth_release_is_upgraded_one_server_at_a_time() -> Result {
+    upgrade_with_disks(FOURTH).await
+}
+
+#[tokio::test]
+async fn an_upgrade_is_undone_without_a_loss_before_the_group_has_switched() -> Result {
+    for release in [THIRD, FOURTH] {
+        if release.is_tested() {
+            in_time(undo_upgrade(release)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Only folders that this version has written hold the last writes, so no other server can repair them.
+async fn undo_upgrade(release: Release) -> Result {
+    let folder = TempDir::new()?;
+    let folders = ["1", "2", "3"].map(|name| folder.path().join(name).display().to_string());
+    let seeds = [(); 3].map(|()| reserve_address());
+    let run =
+        async |at: usize, version| Server::start(version, &seeds[at], &folders[at], &seeds).await;
+
+    let mut servers = Vec::new();
+    for at in 0..3 {
+        servers.push(run(at, Released(release)).await?);
+    }
+    let mut writes = 0;
+    write_through_all(&mut servers, &mut writes).await?;
+    use_common_format(&mut servers, [Released(release); 3], writes).await?;
+
+    // The third server stays away, so the group cannot switch.
+    servers.clear();
+    for version in [Current, Released(release)] {
+        servers = vec![run(0, version).await?, run(1, version).await?];
+        for server in &mut servers {
+            assert_eq!(server.execute("count").await?, writes.to_string());
+        }
+
+        // The servers replace their logs, and append to the new ones.
+        write_through_all(&mut servers, &mut writes).await?;
+        let state = common_state(&mut servers).await?;
+        assert!(state.starts_with(&format!("version {},", release.format)), "{state}");
+
+        for server in servers.drain(..) {
+            server.stop().await?;
+        }
+    }
+    Ok(())
+}
+
 #[cfg(feature = "clients")]
 #[tokio::test]
 async fn a_client_follows_a_group_with_the_first_two_releases_and_writes_once_they_have_left()
@@ -45,19 +90,20 @@ async fn a_client_follows_a_group_with_the_first_two_releases_and_writes_once_th
     use hamok::{Collection, Failure, NotExecuted};
     use hamok_tokio::{Client, ClientPort};
 
-    let Some(program) = released_server() else { return Ok(()) };
+    if !FIRST.is_tested() {
+        return Ok(());
+    }
     let (seeds, port) = ([(); 3].map(|()| reserve_address()), reserve_address());
     let scores = Map::<u8, u8>::new("scores");
     in_time(async {
         let turn = STARTING.lock().await;
         let builder = Node::builder(&seeds[0]).seeds(&seeds).in_memory();
         let node = builder.clients(ClientPort::new(&port, "token")).start().await?;
-        let mut released = Vec::new();
-        for (number, address) in ["0.1.0", "0.1.1"].into_iter().zip(&seeds[1..]) {
-            let mut command = Command::new(program.with_file_name(format!("server-{number}")));
-            released.push(Server::spawn(command.args(["serve", address, "-"]).args(&seeds))?);
-        }
         drop(turn);
+        let mut released = Vec::new();
+        for (release, address) in [FIRST, SECOND].into_iter().zip(&seeds[1..]) {
+            released.push(Server::start(Released(release), address, "-", &seeds).await?);
+        }
         let client = Client::connect([&port]).token("token").await?;
         client.retry(scores.follow()).await?;
         for server in &mut released {
@@ -90,7 +136,11 @@ async fn a_client_follows_a_group_with_the_first_two_releases_and_writes_once_th
     .await
 }
 
-async fn upgrade_with_disks(release: Version) -> Result {
+async fn upgrade_with_disks(release: Release) -> Result {
+    if !release.is_tested() {
+        return Ok(());
+    }
+    let release = Released(release);
     let folder = TempDir::new()?;
     let folders = ["1", "2", "3"].map(|name| folder.path().join(name).display().to_string());
     // The upgrade of the first server is undone once.
@@ -99,22 +149,37 @@ async fn upgrade_with_disks(release: Version) -> Result {
 }
 
 #[tokio::test]
-async fn all_versions_found_a_group_and_replace_each_other_without_disks() -> Result {
+async fn early_releases_found_a_group_and_replace_each_other_without_disks() -> Result {
+    if !FIRST.is_tested() {
+        return Ok(());
+    }
+    let [first, second, third, fourth] = [FIRST, SECOND, THIRD, FOURTH].map(Released);
     // The group raises its format version at the third and the fifth restart, while it has servers of a release.
-    let restarts = [(0, FIRST), (1, Current), (0, SECOND), (2, THIRD), (0, Current), (2, Current)];
-    in_time(upgrade(["-"; 3].map(String::from), [Current, FIRST, SECOND], &restarts)).await
+    let restarts = [(0, first), (1, Current), (0, second), (2, third), (0, fourth), (2, Current)];
+    in_time(upgrade(["-"; 3].map(String::from), [Current, first, second], &restarts)).await
+}
+
+#[tokio::test]
+async fn recent_releases_found_a_group_and_replace_each_other_without_disks() -> Result {
+    if !THIRD.is_tested() {
+        return Ok(());
+    }
+    let [third, fourth] = [THIRD, FOURTH].map(Released);
+    // The group raises its format version at the second and the last restart.
+    let restarts = [(0, fourth), (1, Current), (2, Current), (0, Current)];
+    in_time(upgrade(["-"; 3].map(String::from), [Current, third, fourth], &restarts)).await
 }
 
 #[derive(Clone, Copy)]
 enum Version {
-    Released { number: &'static str, format: u8 },
+    Released(Release),
     Current,
 }
 
 impl Version {
     fn latest_format(self) -> u8 {
         match self {
-            Released { format, .. } => format,
+            Released(release) => release.format,
             Current => Config::LATEST_VERSION,
         }
     }
@@ -130,19 +195,9 @@ async fn upgrade(
     mut versions: [Version; 3],
     restarts: &[(usize, Version)],
 ) -> Result {
-    let Some(program) = released_server() else { return Ok(()) };
     let seeds = [(); 3].map(|()| reserve_address());
-    let run = async |at: usize, version| {
-        let _turn = STARTING.lock().await;
-        match version {
-            Current => Ok(Server::Current(start(&seeds[at], &folders[at], &seeds).await?)),
-            Released { number, .. } => Server::spawn(
-                Command::new(program.with_file_name(format!("server-{number}")))
-                    .args(["serve", &seeds[at], &folders[at]])
-                    .args(&seeds),
-            ),
-        }
-    };
+    let run =
+        async |at: usize, version| Server::start(version, &seeds[at], &folders[at], &seeds).await;
     let mut servers = Vec::new();
     for (at, version) in versions.into_iter().enumerate() {
         servers.push(run(at, version).await?);
@@ -215,20 +270,29 @@ pub(crate) async fn common_state(servers: &mut [Server]) -> Result<String> {
     }
 }
 
-/// Returns the path of `server.rs`, as built with the first release. The other releases are beside it.
-pub(crate) fn released_server() -> Option<PathBuf> {
-    static SKIPPED: Once = Once::new();
-    let program = env::var_os("HAMOK_RELEASED_SERVER").map(PathBuf::from);
-    if program.is_none() {
-        let reason = "a group with released servers; `tests/released/run group` builds them";
-        assert!(env::var_os("HAMOK_REQUIRE_ALL").is_none(), "cannot test {reason}");
-        SKIPPED.call_once(|| drop(writeln!(stderr(), "skipped: {reason}")));
-    }
-    program
+/// Starts a program of a release.
+pub(crate) async fn spawn(command: &mut Command) -> Result<Server> {
+    let _turn = STARTING.lock().await;
+    Server::spawn(command)
 }
 
 impl Server {
-    pub(crate) fn spawn(command: &mut Command) -> Result<Self> {
+    async fn start(
+        version: Version,
+        address: &str,
+        folder: &str,
+        seeds: &[String],
+    ) -> Result<Self> {
+        let _turn = STARTING.lock().await;
+        match version {
+            Current => Ok(Self::Current(start(address, folder, seeds).await?)),
+            Released(release) => Self::spawn(
+                Command::new(release.server()).args(["serve", address, folder]).args(seeds),
+            ),
+        }
+    }
+
+    fn spawn(command: &mut Command) -> Result<Self> {
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let output = BufReader::new(process.stdout.take().expect("it is piped"));
         let (sender, lines) = mpsc::unbounded_channel();

@@ -20,8 +20,10 @@ struct Player {
 
 #[tokio::test]
 async fn folders_of_nodejs_open_whole() -> Result {
-    open("0.1.1").await?;
-    open("0.1.2").await
+    for release in ["0.1.1", "0.1.2", "0.1.3"] {
+        open(release).await?;
+    }
+    Ok(())
 }
 
 async fn open(release: &str) -> Result {

@@ -4,12 +4,14 @@
 //!   ports 7401 to 7403.
 //! - `serve ADDRESS FOLDER SEED…` runs a server, and executes one order per line of its input.
 //!
-//! With the feature `clients`, it also has the commands of `format_4.rs`.
+//! With the feature `clients`, it also has the commands of `format_4.rs` and `format_5.rs`.
 
 mod contents;
 mod format_3;
 #[cfg(feature = "clients")]
 mod format_4;
+#[cfg(feature = "clients")]
+mod format_5;
 
 use std::path::Path;
 use std::time::Duration;
