@@ -187,43 +187,48 @@ impl Disk {
             };
         }
 
-        let begin = file.bytes.len();
+        let length = file.bytes.len();
         let first_end = self.append_unfinished(&mut file, kept > 0);
+        self.pending.clear();
+        self.old_copy.clone_from(&self.file);
+
         let mut bytes = file.bytes;
         let rng = &mut draws.rng(Stream::TornWrite, node, start);
-        let has_lost_sectors = occurs(Fault::LostSectors);
-        let may_be_damaged = has_lost_sectors && Order::of_log(&bytes, begin) != Order::Any;
-
-        let fault = if !self.torn.is_empty() || first_end == begin {
+        let may_be_damaged =
+            occurs(Fault::LostSectors) && Order::of_log(&bytes, length) != Order::Any;
+        let fault = if !self.torn.is_empty() || first_end == length {
             None
-        } else if has_lost_sectors && (may_lose || !may_be_damaged) {
-            lose_sectors(&mut bytes, begin, rng);
+        } else if occurs(Fault::LostSectors) && (may_lose || !may_be_damaged) {
+            lose_sectors(&mut bytes, length, rng);
             Some(Fault::LostSectors)
         } else if occurs(Fault::TornWrite) {
             bytes.truncate(first_end);
-            tear(&mut bytes, begin, rng);
+            tear(&mut bytes, length, rng);
             Some(Fault::TornWrite)
         } else {
             None
         };
-        if fault.is_some() {
-            self.torn = bytes[begin..].to_vec();
-        }
-        self.pending.clear();
-        self.old_copy.clone_from(&self.file);
-        if self.torn.is_empty() {
-            return Ok(CrashImage { image, fault });
-        }
 
-        bytes.truncate(begin);
-        bytes.extend_from_slice(&self.torn);
-        match Stored::decode(&bytes) {
+        if fault.is_some() {
+            self.torn = bytes[length..].to_vec();
+        }
+        bytes.truncate(length);
+        match self.decode_with_torn(bytes, image) {
             Ok(image) => Ok(CrashImage { image, fault }),
             Err(_) if may_be_damaged && fault == Some(Fault::LostSectors) => {
                 Ok(self.discard(Fault::LostSectors))
             }
             Err(error) => Err(DiskError::Unreadable(error)),
         }
+    }
+
+    /// Decodes the file with the remains of its interrupted writes. `image` is its content without them.
+    fn decode_with_torn(&self, mut bytes: Vec<u8>, image: Stored) -> Result<Stored, RestoreError> {
+        if self.torn.is_empty() {
+            return Ok(image);
+        }
+        bytes.extend_from_slice(&self.torn);
+        Stored::decode(&bytes)
     }
 
     fn encode(&self) -> Encoded {
