@@ -68,9 +68,9 @@ struct Basis {
 const REVIEW_INTERVAL: Duration = Duration::from_millis(200);
 /// The election timeouts in which players that can connect to each other have done so.
 const DIAL_TIME: u32 = 3;
-/// The election timeouts for which a player stays after the end. Another one may need the first of them to detect a
-/// silent connection.
-const END_TIME: u32 = 2;
+/// The election timeouts for which a player stays after the end. Another one may need the first to detect a silent
+/// connection. Stopping can take a further one, and the manual promises three in all.
+const END_TIME: f64 = 1.75;
 /// The election timeouts after which a refusal that was not repeated is over. A player asks once in each.
 const REFUSAL_TIME: u32 = 5;
 
@@ -232,7 +232,7 @@ impl Player {
             self.stops_at = Some(now);
         } else if self.status.has_ended {
             // The others need the leader, its majority and their relays until they have applied the end.
-            self.stops_at.get_or_insert(now + self.election_timeout * END_TIME);
+            self.stops_at.get_or_insert(now + self.election_timeout.mul_f64(END_TIME));
         }
     }
 
