@@ -7,16 +7,10 @@
 //! A demand takes the place of the supported version, with the bit [`DEMAND`]. Leaders up to release 0.1.3 conclude
 //! that the player supports all of their versions. That is true, since the lowest version that is demanded is 5.
 
+use super::replaceable::Demand;
 use crate::raft::roles::Leader;
 use crate::raft::state::{Core, Raft};
-use crate::types::{LobbyPolicy, Term};
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Demand {
-    version: u8,
-    term: Term,
-    since: u64,
-}
+use crate::types::LobbyPolicy;
 
 impl Raft {
     /// Demands a version for a call. Returns whether the call should wait for it. Always false outside a lobby.

@@ -1,7 +1,6 @@
-//! The state for the rules in [`seats`](super::seats) and [`lobby`](super::lobby).
+//! The state for the rules in [`seats`](super::seats), [`lobby`](super::lobby) and [`lobby_version`](super::lobby_version).
 
-use super::lobby_version::Demand;
-use crate::types::{LobbyPolicy, Peer, SortedMap, Ticks};
+use crate::types::{LobbyPolicy, Peer, SortedMap, Term, Ticks};
 
 #[derive(Debug, Default)]
 pub(crate) struct Seats {
@@ -13,4 +12,12 @@ pub(crate) struct Seats {
     pub(super) lobby: Option<LobbyPolicy>,
     /// The latest demand of this player for a format version.
     pub(super) demand: Option<Demand>,
+}
+
+/// A format version that a call needs, and when this player began to demand it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Demand {
+    pub(super) version: u8,
+    pub(super) term: Term,
+    pub(super) since: u64,
 }
