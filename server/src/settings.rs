@@ -27,6 +27,8 @@ pub struct Settings {
     /// Whether the adapter performs [disk jobs](crate::Output::Disk). By default, the data is only in memory.
     pub has_disk: bool,
     /// Whether a server with a damaged log joins again without it. By default, its start fails.
+    ///
+    /// Such a server founds no group, so the others must have a majority. Its log replaces the file `log.damaged`.
     pub rejoins_if_damaged: bool,
     /// Founds a new group with the stored data, if that belongs to this group. See [`hamok::Node::recover`].
     pub recover: Option<GroupId>,

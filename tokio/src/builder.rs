@@ -38,7 +38,7 @@ pub enum OnDamage {
     /// The node keeps the damaged file as `log.damaged`, joins its group again without data, and
     /// receives the data from the other members.
     ///
-    /// The group must have a majority without this node. If the data of a majority is damaged,
+    /// The group must have a majority without this node, which founds no other group. If the data of a majority is damaged,
     /// [recover the group](crate::admin::Recovery::plan_with_damaged) instead. Without other
     /// [seeds](Builder::seeds) than the node itself, this is the same as `Fail`, because the node
     /// could not find its group.

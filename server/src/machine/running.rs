@@ -67,6 +67,9 @@ impl Running {
     ) -> Self {
         let Claim { mut node, config, seeds, traced_data, begun, has_begun_to_join, .. } = claim;
         node.guard_codecs(|run| drop(catch_unwind(AssertUnwindSafe(run))));
+        if has_begun_to_join {
+            node.forbid_founding();
+        }
         let mut stepper = Stepper::new(&mut node, &config, settings);
         let status = node.status();
         install(slot, node, &config, settings);

@@ -29,14 +29,14 @@ pub(crate) struct Claim {
     pub(crate) seeds: Seeds,
     /// A copy of the data with which the node starts, if the machine is traced.
     pub(crate) traced_data: Option<Stored>,
-    /// Whether an earlier process has begun to join a group with this data.
+    /// Whether an earlier process has begun to join a group with this folder. If its log is damaged, it may have.
     pub(crate) has_begun_to_join: bool,
     /// Whether its id has never been used.
     is_new: bool,
     /// The id in the folder. A ticket may replace it.
     stored_id: Option<NodeId>,
-    /// Whether the folder has the data of another lobby, which this start discards.
-    discards_log: bool,
+    /// The name that the log gets if it is damaged, or has the data of another lobby.
+    sets_log_aside: Option<File>,
     /// Whether this is the first start of a folder that an operator has restored or recovered.
     is_restored: bool,
     /// Whether a survey has found a conflict.
@@ -142,16 +142,9 @@ impl Claim {
         Contents { id, log, can_append }: Contents,
     ) -> Result<Self, Error> {
         let mut folder = Folder { network, storage, settings };
+        let mut is_damaged = matches!(log, Some(Err(_)));
         let stored = folder.usable_data(log)?;
-
-        // The log repeats the id, so it can restore a missing file.
-        let logged = stored.as_ref().and_then(Stored::peer).map(|peer| peer.id);
-        if id.is_none()
-            && let Some(logged) = logged
-        {
-            folder.storage.submit(&mut folder.network.context, Job::StoreId(logged));
-        }
-        let stored_id = id.or(logged);
+        let stored_id = id.or_else(|| folder.restore_id(stored.as_ref()?));
 
         let has_group = stored.as_ref().is_some_and(|stored| stored.group().is_some());
         let stored = folder.check_lobby(stored, stored_id)?;
@@ -161,15 +154,15 @@ impl Claim {
         let is_restored = stored
             .as_ref()
             .is_some_and(|stored| stored.group().is_some() && stored.life().number() == 0);
-        let mut has_begun_to_join = stored.as_ref().is_some_and(Stored::forbids_founding);
+        let forbids_founding = stored.as_ref().is_some_and(Stored::forbids_founding);
         let mut traced_data = if folder.network.context.is_traced { stored.clone() } else { None };
         let restart = if can_append { Node::resume } else { Node::restore };
 
         let node = match stored.map(|stored| restart(config.clone(), stored)) {
             Some(Ok(node)) => node,
             Some(Err(error)) => {
-                folder.set_aside(error)?;
-                has_begun_to_join = false;
+                folder.require_rejoin(error)?;
+                is_damaged = true;
                 traced_data = None;
                 Node::new(config.clone()).map_err(Error::Config)?
             }
@@ -183,6 +176,8 @@ impl Claim {
             is_forwarded: settings.is_forwarded,
         };
 
+        let sets_log_aside =
+            if is_damaged { Some(File::DamagedLog) } else { discards_log.then_some(File::LeftLog) };
         let is_new = id.is_none();
         let begun = network.context.now;
         let stage = Stage::Waiting(begun);
@@ -191,10 +186,10 @@ impl Claim {
             config,
             seeds,
             traced_data,
-            has_begun_to_join,
+            has_begun_to_join: forbids_founding || is_damaged,
             is_new,
             stored_id,
-            discards_log,
+            sets_log_aside,
             is_restored,
             had_conflict: false,
             begun,
@@ -264,8 +259,8 @@ impl Claim {
         }
 
         // Only now, so that a refused start loses nothing. The log goes first, since it fits only the former id.
-        if self.discards_log {
-            folder.storage.submit(&mut folder.network.context, Job::SetAside(File::LeftLog));
+        if let Some(name) = self.sets_log_aside {
+            folder.storage.submit(&mut folder.network.context, Job::SetAside(name));
         }
         if self.stored_id != Some(self.config.id) {
             folder.storage.submit(&mut folder.network.context, Job::StoreId(self.config.id));
@@ -282,7 +277,7 @@ struct Folder<'a> {
 }
 
 impl Folder<'_> {
-    /// Returns the data in the log, unless that is missing or was set aside.
+    /// Returns the data in the log, unless that is missing or damaged.
     fn usable_data(
         &mut self,
         log: Option<Result<Box<Stored>, RestoreError>>,
@@ -290,11 +285,18 @@ impl Folder<'_> {
         match log {
             Some(Ok(stored)) => self.recover(*stored).map(Some),
             Some(Err(error)) => {
-                self.set_aside(error)?;
+                self.require_rejoin(error)?;
                 Ok(None)
             }
             None => Ok(None),
         }
+    }
+
+    /// The log repeats the id, so it can restore a missing file.
+    fn restore_id(&mut self, stored: &Stored) -> Option<NodeId> {
+        let id = stored.peer()?.id;
+        self.storage.submit(&mut self.network.context, Job::StoreId(id));
+        Some(id)
     }
 
     /// Makes the node the only member of a new group, if the settings name its group as lost. The first
@@ -349,8 +351,8 @@ impl Folder<'_> {
         if is_valid && stored.is_none() { Some(ticket.player) } else { id }
     }
 
-    /// Moves a log aside if it is damaged, and the group can replace it.
-    fn set_aside(&mut self, error: RestoreError) -> Result<(), Error> {
+    /// Fails unless the log is damaged, and the server may get its data from the group.
+    fn require_rejoin(&mut self, error: RestoreError) -> Result<(), Error> {
         let context = &mut self.network.context;
         let path = self.storage.path.clone();
         if !is_damage(error) {
@@ -360,9 +362,10 @@ impl Folder<'_> {
             return Err(Error::Damaged { path, error });
         }
 
-        let text = format!("the log is damaged; this node rejoins without its data error={error}");
+        let text = format!(
+            "the log is damaged; this node renames it to log.damaged, and rejoins without its data error={error}"
+        );
         context.log(Level::Warn, text);
-        self.storage.submit(context, Job::SetAside(File::DamagedLog));
         Ok(())
     }
 
@@ -547,7 +550,9 @@ mod tests {
             let storage = &mut Storage::new(true);
 
             let claim = Claim::new(&mut network("a"), storage, &mut settings, contents);
-            assert_eq!([claim.is_ok(), storage.is_busy()], [starts; 2], "{rejoins}, {seed}");
+            let new_name = claim.ok().and_then(|claim| claim.sets_log_aside);
+            assert_eq!(new_name, starts.then_some(File::DamagedLog), "{rejoins}, {seed}");
+            assert!(!storage.is_busy(), "the log keeps its name until the claim has succeeded");
         }
     }
 

@@ -43,6 +43,11 @@ impl World {
         self.cut(pid, Cut::Host, time);
     }
 
+    /// Flips a bit in the log of a folder.
+    pub fn damage_log(&mut self, folder: FolderId) {
+        assert!(self.folders[folder.0].damage(), "the folder has no log");
+    }
+
     /// Lets the disk of a folder hang, or continue.
     pub fn set_disk_hung(&mut self, folder: FolderId, is_hung: bool) {
         let now = self.now();

@@ -324,7 +324,7 @@ impl Watch {
     ) -> Result<Plan, Problem> {
         if self.has_begun_to_join {
             let text = "waiting for the group that this server has begun to join; start its servers, \
-                or if its data is lost, stop all servers and start them with empty data folders";
+                or recover it; only if all its data is lost, stop all servers and start them with empty data folders";
             return Err(Problem::new(ProblemKind::Waiting, text));
         }
 

@@ -146,3 +146,36 @@ fn a_server_without_seeds_is_joined_if_a_name_keeps_leading_to_it() {
     let second = world.start_ready(spec(&addresses[1], folder));
     assert_eq!(world.status(second).group, world.status(first).group);
 }
+
+#[test]
+fn servers_that_rejoin_after_damage_found_no_empty_group() {
+    for empty_folders in [0, 2] {
+        let mut world = World::new(1);
+        let (addresses, mut folders, nodes) = three_with_disks(&mut world);
+        for (n, node) in nodes.into_iter().enumerate() {
+            world.kill(node);
+            if n < empty_folders {
+                folders[n] = world.folder();
+            } else {
+                world.damage_log(folders[n]);
+            }
+        }
+
+        // The second start finds no damaged log.
+        for _ in 0..2 {
+            let nodes = [0, 1, 2].map(|n| {
+                let spec = Spec::new(&addresses[n], &addresses).folder(folders[n]);
+                world.launch(spec.with(|settings| settings.rejoins_if_damaged = true))
+            });
+            world.run_for(12 * SECOND);
+            assert!(world.is_logged("rejoins without its data"));
+            let text = world.report(nodes[2], ProblemKind::Waiting);
+            assert!(text.contains("or recover it"), "{text}");
+
+            for node in nodes {
+                assert_eq!(world.status(node).group, None);
+                world.kill(node);
+            }
+        }
+    }
+}
