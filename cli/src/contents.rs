@@ -28,7 +28,7 @@ pub(crate) const FIELDS: &[&str] = &[
     "damage",
 ];
 
-const GAP: &str = "The last append has a gap, as after a power cut. A server cuts the log after its valid \
+const GAP: &str = "The end of the log has a gap of zeros, as after a power cut. A server cuts the log after its valid \
     bytes, and starts.";
 
 pub(crate) fn describe(file: &Path, outline: &Outline, taken: Option<Taken>) -> Value {

@@ -159,8 +159,10 @@ pub(super) enum Frame {
         record: Record,
         end: usize,
     },
-    /// The bytes end before the frame does, or within a sector of it that has only zeros so far.
+    /// The bytes end before the frame does.
     End,
+    /// The frame is invalid, and the bytes end within a sector of it that has only zeros so far.
+    EndsWithZeros,
     /// The frame is invalid, and has only zeros in a sector.
     Zeroed {
         part: ZeroedPart,
@@ -237,8 +239,10 @@ impl Frame {
             let sector_end = (sector + 1) * SECTOR;
 
             if is_zero(&bytes[start..sector_end.min(bytes.len())]) {
-                let is_whole = sector_end <= bytes.len();
-                return if is_whole { Self::Zeroed { part, sector_end } } else { Self::End };
+                if sector_end > bytes.len() {
+                    return Self::EndsWithZeros;
+                }
+                return Self::Zeroed { part, sector_end };
             }
         }
         Self::Damaged

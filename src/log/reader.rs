@@ -33,7 +33,7 @@ pub struct Outline {
     pub configuration: Configuration,
     /// The size of the valid frames at the start of the file.
     pub valid_bytes: u64,
-    /// Whether a sector of zeros and further data follow the valid frames, as after a power cut.
+    /// Whether the valid frames end at a sector of zeros, as after a power cut.
     /// See [`Write::encode_append`](crate::Write::encode_append).
     pub has_gap: bool,
 }

@@ -66,7 +66,7 @@ impl core::error::Error for RestoreError {}
 impl fmt::Display for RestoreError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Empty => f.write_str("no stored data; start as a new node"),
+            Self::Empty => f.write_str("no stored data"),
             Self::Damaged { offset } => write!(f, "file damaged at byte {offset}; {KEEP_FILE}"),
             Self::Version { offset, found } => write!(
                 f,

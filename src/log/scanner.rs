@@ -1,7 +1,7 @@
 //! Finds the records of a file, and decides whether a crash can have left the bytes after them.
 //!
 //! A crash loses any sectors of the appends that no sync has covered: the file ends early, or has zeros in their
-//! place. File systems write pages in any order, so zeros can precede complete frames. That is a *gap*.
+//! place. Such zeros are a *gap*. File systems write pages in any order, so complete frames can follow it.
 //!
 //! The records end at the first invalid frame. The rest of the file is ignored if both of these hold:
 //!
@@ -33,6 +33,8 @@ pub(super) struct Scanner {
     valid_bytes: u64,
     /// The offset after the last byte that is not zero.
     data_end: u64,
+    /// Whether the next frame has lost a sector, unless further bytes change that.
+    ends_with_zeros: bool,
     /// `None` until a frame has lost a sector.
     rest: Option<Rest>,
 }
@@ -65,6 +67,7 @@ impl Scanner {
         apply: &mut dyn FnMut(&Record) -> Result<(), OutOfOrder>,
     ) -> Result<(), RestoreError> {
         self.add_to_buffer(bytes);
+        self.ends_with_zeros = false;
 
         while self.rest.is_none() {
             match Frame::read(&self.buffer, self.next) {
@@ -76,6 +79,10 @@ impl Scanner {
                     self.next = end;
                 }
                 Frame::End => return Ok(()),
+                Frame::EndsWithZeros => {
+                    self.ends_with_zeros = true;
+                    return Ok(());
+                }
                 Frame::Zeroed { part, sector_end } => {
                     let expected = self.skip(&part, sector_end);
                     self.rest = Some(Rest { zeros_end: self.start + sector_end as u64, expected });
@@ -94,9 +101,9 @@ impl Scanner {
         self.valid_bytes
     }
 
-    /// Whether other bytes than zeros follow a lost sector.
+    /// Whether the records end at a lost sector.
     pub(super) fn has_gap(&self) -> bool {
-        self.rest.is_some_and(|rest| self.data_end > rest.zeros_end)
+        self.rest.is_some() || self.ends_with_zeros
     }
 
     fn add_to_buffer(&mut self, bytes: &[u8]) {
@@ -117,7 +124,7 @@ impl Scanner {
             let next = match rest.expected {
                 Expected::Frame => self.skip_unsynced_frame()?,
                 Expected::Anything => self.skip_to_header(),
-                Expected::OnlyZeros if self.has_gap() => return Err(self.damage()),
+                Expected::OnlyZeros if self.data_end > rest.zeros_end => return Err(self.damage()),
                 Expected::OnlyZeros => {
                     self.next = self.buffer.len();
                     None
@@ -142,7 +149,7 @@ impl Scanner {
                 self.next = end;
                 Ok(Some(Expected::Frame))
             }
-            Frame::End => Ok(None),
+            Frame::End | Frame::EndsWithZeros => Ok(None),
             Frame::Zeroed { part, sector_end } => Ok(Some(self.skip(&part, sector_end))),
             Frame::Damaged | Frame::Unsupported { .. } => Err(self.damage()),
         }
@@ -300,6 +307,21 @@ mod tests {
     }
 
     #[test]
+    fn zeros_up_to_the_end_are_a_gap_and_a_missing_end_is_none() {
+        let mut file = File::new(300);
+        file.add_batch();
+        let last_sector = file.bytes.len() / SECTOR * SECTOR;
+
+        for start in [300, SECTOR, last_sector] {
+            let mut bytes = file.bytes.clone();
+            bytes[start..].fill(0);
+            let valid_bytes = file.intact(&bytes);
+            assert_eq!(scan(&bytes), Ok(Outcome { valid_bytes, has_gap: true }));
+            assert_eq!(scan(&bytes[..start]), Ok(Outcome { valid_bytes, has_gap: false }));
+        }
+    }
+
+    #[test]
     fn a_sector_may_end_with_an_earlier_append_of_the_same_sync() {
         let mut file = File::new(300);
         file.add_batch();
@@ -393,7 +415,7 @@ mod tests {
                 assert_eq!(scanner.push(piece, &mut |_| Ok(())), Ok(()));
                 assert!(scanner.buffer.len() <= 3000, "{}", scanner.buffer.len());
             }
-            assert_eq!(scanner.has_gap(), later != 0);
+            assert!(scanner.has_gap());
         }
     }
 }

@@ -27,8 +27,8 @@ pub(super) async fn keep_copy(files: &mut Files<impl Host>, valid: u64) -> io::R
 
     let bytes = copied.map_err(explain)?;
     files.warn(format!(
-        "the last append to the log has a gap, as after a power cut; cutting it off, and keeping a copy at the \
-         end of {name} offset={valid} bytes={bytes}"
+        "the end of the log has a gap of zeros, as after a power cut; cutting it off, and keeping a copy at \
+         the end of {name} offset={valid} bytes={bytes}"
     ));
     Ok(())
 }

@@ -500,7 +500,7 @@ fn a_failed_sync_of_inherited_records_leaves_no_gap_before_a_torn_end() {
 }
 
 impl Machine {
-    /// Cuts the power during syncs until the log has a gap. Returns the bytes from its last valid frame on.
+    /// Cuts the power during syncs until the log has a gap before other bytes. Returns the bytes from its last valid frame on.
     fn leave_gap(&mut self) -> Vec<u8> {
         for _ in 0..100 {
             let mut process = self.start();
@@ -512,7 +512,7 @@ impl Machine {
             let log = self.folder.bytes(File::Log).expect("it has a log");
             let mut reader = FileReader::without_data();
             reader.push(log).expect("a gap is no damage");
-            if reader.outline().has_gap {
+            if reader.outline().has_gap && log.last() != Some(&0) {
                 return log[reader.outline().valid_bytes as usize..].to_vec();
             }
         }
