@@ -117,6 +117,14 @@ pub(crate) fn recover(
     uses_damaged: bool,
 ) -> Result {
     let without: Vec<_> = without.iter().map(String::as_str).collect();
+    for folder in folders.iter().filter(|folder| folder.join("log.damaged").exists()) {
+        console.note(format!(
+            "{} has a file log.damaged, which is not used. If it may be the newest data, copy it to a file \
+             `log` in a new folder, and pass that folder and --damaged, too.",
+            folder.display()
+        ));
+    }
+
     let plan = if uses_damaged {
         Recovery::plan_with_damaged(folders, reused)?
     } else {
@@ -199,13 +207,14 @@ fn possible_loss(plan: &Recovery) -> String {
             Recover only if that fails.".into();
     }
     let newest = &plan.survivors()[0].outline;
-    let undamaged = plan.survivors().iter().filter(|it| it.loss.is_none());
-    let is_here = |peer| undamaged.clone().any(|it| it.outline.peer == Some(peer));
+    let is_here = |peer| plan.survivors().iter().any(|it| it.outline.peer == Some(peer));
     let lost = newest.configuration.members().filter(|(peer, _)| !is_here(*peer));
     let lost = lost.map(|(peer, member)| match String::from_utf8_lossy(&member.metadata) {
         address if address.is_empty() => format!("{} (address unknown, so not checked)", peer.id),
         address => address.into_owned(),
     });
+    let is_damaged = plan.survivors().iter().any(|it| it.loss.is_some());
+    let lost = lost.chain(is_damaged.then(|| "the damaged parts of logs".to_owned()));
     format!(
         "May be lost: acknowledged changes that only reached {}. This log ends at index {}.",
         lost.collect::<Vec<_>>().join(", "),

@@ -162,6 +162,12 @@ fn damaged_folders_are_no_majority_and_lose_to_a_newer_one() -> Result {
     flip_bit(&log, value)?;
     flip_bit(&folders[1].join("log"), 0)?;
 
+    fs::copy(&log, folders[2].join("log.damaged"))?;
+    hamok(&root, "recover 0 1 2 --damaged")
+        .ends(5, "2 has a file log.damaged")
+        .ends(5, "1 is damaged, and none of its data")
+        .ends(5, "the damaged parts of logs");
+
     let plan = Recovery::plan_with_damaged(&folders, &[])?;
     let [newest, older] = plan.survivors() else { panic!("{plan:?}") };
     assert_eq!((&newest.path, newest.loss), (&folders[2], None));
