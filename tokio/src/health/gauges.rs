@@ -39,6 +39,7 @@ pub(super) fn of_node(status: &Status) {
     describe_histogram!("hamok_write_seconds", "The duration of writes to the disk.");
     describe_gauge!("hamok_log_bytes", "The size of the log file.");
     describe_counter!("hamok_dropped_messages_total", "Messages dropped for a slow receiver.");
+    describe_counter!("hamok_dropped_log_lines_total", "Log lines that could not be written.");
     // A rate needs the value before the first drop.
     counter!("hamok_dropped_messages_total").increment(0);
 }
