@@ -238,7 +238,8 @@ impl fmt::Display for NotExecuted {
             Self::GroupTooOld { version, needed } => write!(
                 f,
                 "the call needs format version {needed}, but the group uses {version}; \
-                 upgrade all members, and start or remove those that are down"
+                 upgrade all members, and start or remove those that are down; a lobby stays at its \
+                 version if its host has set `keeps_format_version`"
             ),
             Self::CodecPanicked => {
                 f.write_str("the codec panicked while types or values were compared")

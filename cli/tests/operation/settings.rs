@@ -12,7 +12,7 @@ const WITHOUT_FLAG: &[(&str, &str)] = &[
     ("`hamok recover` replaces it", "recover"),
     ("the server chooses them", "id incarnation seed tick"),
     ("it runs no application", "max_keys max_values max_stream_bytes stuck_after"),
-    ("it has no lobby", "host host_encrypted join replaces_other_lobby"),
+    ("it has no lobby", "host host_encrypted join replaces_other_lobby keeps_format_version"),
     ("it has no external store", "remote_retry"),
     ("they are for code", "new configure with_fallible_check"),
 ];
