@@ -246,7 +246,8 @@ impl Deployment<'_> {
             return;
         }
 
-        if is_aimed {
+        // Without the workload of the servers, only clients may create collections.
+        if is_aimed && self.world.checks.workload.is_some() {
             self.await_appends(pid, folder, sizes);
         }
         if let Fault::Kill = fault {

@@ -73,6 +73,7 @@ enum Flaw {
     ReadOnlyLog,
     TornEnd,
     UnfinishedLog,
+    Gap,
 }
 
 impl Stage {
@@ -184,6 +185,7 @@ impl Stage {
             Flaw::MissingId,
             Flaw::InvalidId,
             Flaw::UnfinishedLog,
+            Flaw::Gap,
         ];
         for (key, flaw) in (1..).zip(flaws) {
             self.add_flaw(folder, flaw);
@@ -199,12 +201,16 @@ impl Stage {
             self.same(
                 &format!("warnings about {flaw:?}"),
                 warnings,
-                usize::from(flaw == Flaw::InvalidId),
+                usize::from(matches!(flaw, Flaw::InvalidId | Flaw::Gap)),
             );
             let is_replaced = self.folder(folder).usage.new_log.writes > 0;
             self.same(&format!("a new log after {flaw:?}"), is_replaced, flaw == Flaw::ReadOnlyLog);
             self.same("the stored id", &self.file(folder, File::Id), &id);
-            self.has_files(folder, &["log", "id"]);
+            if flaw == Flaw::Gap {
+                self.has_files(folder, &["log", "log.damaged", "id"]);
+            } else {
+                self.has_files(folder, &["log", "id"]);
+            }
         }
     }
 
@@ -280,7 +286,12 @@ impl Stage {
                 folder.refusal = Some(Refusal { applies, error: ErrorKind::PermissionDenied });
             }
             Flaw::TornEnd => {
-                log.resize(log.len() + self.rng.magnitude(1, 9_000) as usize, 0);
+                // The start of the first frame, which has at least 18 bytes.
+                log.extend_from_within(..self.rng.between(1, 17) as usize);
+                folder.replace(File::Log, Some(log));
+            }
+            Flaw::Gap => {
+                log.resize(log.len() + self.rng.magnitude(13, 9_000) as usize, 0);
                 folder.replace(File::Log, Some(log));
             }
         }

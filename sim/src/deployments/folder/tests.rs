@@ -518,6 +518,10 @@ impl Machine {
         }
         panic!("no power cut has left a gap");
     }
+
+    fn copies(&self) -> Vec<u8> {
+        self.folder.bytes(File::DamagedLog).unwrap_or_default().to_vec()
+    }
 }
 
 #[test]
@@ -527,10 +531,14 @@ fn a_server_starts_after_gaps_and_keeps_a_copy_of_each() {
     machine.folder.replace(File::DamagedLog, Some(kept.clone()));
 
     for _ in 0..5 {
-        kept.extend(machine.leave_gap());
+        let cut = machine.leave_gap();
+        let earlier = machine.copies();
+        assert!(earlier.starts_with(&kept));
+
+        kept = [earlier, cut].concat();
         machine.write(1).expect("it starts with all acknowledged keys");
         machine.folder.power_cut();
-        assert_eq!(machine.folder.bytes(File::DamagedLog), Some(&kept[..]));
+        assert_eq!(machine.copies(), kept);
     }
 }
 
@@ -558,6 +566,7 @@ fn no_power_cut_during_a_start_loses_the_bytes_after_a_gap() {
 fn a_gap_remains_while_the_disk_has_no_space_for_its_copy() {
     let mut machine = machine_with_long_log();
     let cut = machine.leave_gap();
+    let earlier = machine.copies();
     let before = machine.folder.bytes(File::Log).map(<[u8]>::to_vec);
 
     machine.folder.set_free_bytes(Some(10));
@@ -567,7 +576,7 @@ fn a_gap_remains_while_the_disk_has_no_space_for_its_copy() {
 
     machine.folder.set_free_bytes(None);
     machine.write(1).expect("it starts");
-    assert_eq!(machine.folder.bytes(File::DamagedLog), Some(&cut[..]));
+    assert_eq!(machine.copies(), [earlier, cut].concat());
 }
 
 #[test]
