@@ -51,7 +51,8 @@ export class Folder {
           throw Object.assign(new Error('the file has another hard link'), { code: 'EPERM' });
         }
         this.#files.set(name, await open(path, args[1] as string, 0o600));
-        if (args[1] === 'w') await inherit(this.#files.get(name)!, path.replace(/\.(new|damaged)$/, ''));
+        if (args[1] === 'w')
+          await inherit(this.#files.get(name)!, path.replace(/\.(new|damaged)$/, ''));
         return;
       case 'read':
         return read(path, offset, args[2] as number);
