@@ -144,6 +144,10 @@ pub struct Config {
     /// subscriptions are active again. A longer time than `demote_after` keeps a demoted member in
     /// the group for a while, with its metadata and subscriptions. With a shorter one, no voter is
     /// demoted.
+    ///
+    /// To return, the member must reach one of the members that it has stored, or a contact in its
+    /// `bootstrap`. A member that was removed before the last 63 must call [`join`](crate::join). If a
+    /// member must not return, also remove it with [`change_members`](crate::change_members).
     pub remove_after: Option<Ticks>,
     /// The minimum number of voters that remain after a demotion by `demote_after` or a removal by
     /// `remove_after`. Default 3.

@@ -19,6 +19,10 @@ use crate::types::{Index, MemberChange, NodeId, RequestId, SessionId};
 /// share one change. A call without an effect needs a majority, too. Every node emits
 /// [`Event::MembersChanged`](crate::Event) for each new configuration.
 ///
+/// A node sends a change only after its earlier ones have ended. So to remove several members quickly,
+/// pass them to one call. While the members change, the leader keeps one waiting request of each node.
+/// If the call times out meanwhile, its outcome is `Unknown`, and the change may still be made.
+///
 /// An impossible change ([`ChangeRefusal`](crate::ChangeRefusal)), or one whose voters have no
 /// responsive majority, fails with [`NotExecuted::Declined`](crate::NotExecuted).
 pub fn change_members(changes: impl IntoIterator<Item = MemberChange>) -> Call<()> {
@@ -48,6 +52,13 @@ pub fn join(voter: bool) -> Call<()> {
 /// Any number of members may leave at once. On the leader, the call completes when it has handed over,
 /// or after it has tried that for one election timeout. The last voter cannot leave:
 /// [`NotExecuted::Declined`](crate::NotExecuted). The node emits [`Event::Removed`](crate::Event).
+///
+/// The leader merges all waiting removals into one change, and completes that change before it hands
+/// over. If five of eight members leave together, all calls complete within six round trips. Give them
+/// a timeout of ten round trips, since the leader may change in between.
+///
+/// After `Unknown`, make the call again. A node that exits instead may remain a voter that does not
+/// respond.
 ///
 /// On a node that was already removed, the call stops any attempt to [`join`] again, also one from
 /// before a restart. A request to join may already be on its way. If it succeeds, the node is
@@ -139,7 +150,7 @@ pub fn remove_owned_entries() -> Call<bool> {
 }
 
 /// Closes the session of the client that executes this call, after its earlier commands have ended. The group then
-/// [keeps no result](crate::manual::client_results#kept-results) for it. A later command opens a new session.
+/// [keeps no result](crate::manual::clients#kept-results) for it. A later command opens a new session.
 ///
 /// Make this call before you drop a bare [`Client`](crate::clients::Client). `hamok-app` and `hamok-tokio` make it for
 /// you. It has no effect on a member, without a session, or before format version 5.

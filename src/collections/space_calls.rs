@@ -14,7 +14,7 @@ use crate::types::{Index, NameTooLong};
 /// Sets the limit of the state for the whole group, or removes it with `None`.
 ///
 /// While [`Load::data_bytes`](crate::Load::data_bytes) exceeds the limit, calls that add data fail with
-/// [`Refusal::StateFull`](crate::Refusal::StateFull). [The manual](crate::manual::guarantees#the-limit-of-the-state)
+/// [`Refusal::StateFull`](crate::Refusal::StateFull). [The manual](crate::manual::capacity#the-limit-of-the-state)
 /// lists which calls continue.
 ///
 /// A new group starts with the [limit of its founder](crate::Config::state_limit). A group that was upgraded

@@ -43,6 +43,19 @@ macro_rules! kinds {
         ///
         /// [`Status::problem`](crate::Status::problem) only has the kinds up to `MessageTooLarge`, and
         /// in a lobby those from `WrongVersion` to `LobbyEnded`.
+        ///
+        /// # Problems of the network
+        ///
+        /// They appear after three to six election timeouts plus a round trip, and disappear at most three
+        /// election timeouts after their cause. A node with [`Priority::Low`](crate::Priority::Low) needs longer
+        /// to report a missing leader.
+        ///
+        /// Only a node that can observe a problem reports it, so check all nodes:
+        ///
+        /// - While a leader stays in office, only the leader reports `SlowNetwork`.
+        /// - A node that has not received its first configuration reports neither `SlowNetwork` nor `Waiting`.
+        /// - The sender of a message reports `MessageTooLarge`. It does not report lost events of an emitter,
+        ///   but the result of `publish` lists the subscribers that did not answer.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         #[non_exhaustive]
         pub enum ProblemKind {
@@ -91,6 +104,9 @@ kinds! {
     WrongGroup: "wrong_group", Error;
     /// The node has a group, but a seed belongs to another one, or another one has the id of this
     /// node as a member. Both groups may accept changes.
+    ///
+    /// A bare node has then usually lost its file, and was started with `Bootstrap::Found`. Start it
+    /// without its data and with `Bootstrap::Join`, or remove its id from the other group.
     SecondGroup: "second_group", Error;
     /// The voters that still have their data are not a majority. Or a
     /// [lobby](crate::manual::lobbies#after-a-lost-majority) has had no majority for a lock timeout.
@@ -98,9 +114,14 @@ kinds! {
     /// A round trip to a majority of the voters takes at least
     /// [`Config::election_timeout`](crate::Config::election_timeout), so elections fail. A lobby
     /// reports it from half of that time on.
+    ///
+    /// Raise the election timeout to several round trips, or use longer ticks.
     SlowNetwork: "slow_network", Error;
     /// All copies of one large message to a node are lost, although heartbeats arrive. The message
-    /// is probably too large for the link.
+    /// is probably too large for the link. The node has sent it at least five times.
+    ///
+    /// Send large envelopes in pieces, or lower `max_message_bytes`, `snapshot_chunk_bytes` and
+    /// `max_entry_bytes`. An entry that is already in the log must still cross the link.
     MessageTooLarge: "message_too_large", Error;
     /// The server has no leader.
     NoLeader: "no_leader", Error;

@@ -176,7 +176,7 @@ pub struct Load {
     pub incoming_snapshot_bytes: u64,
     /// Open client sessions. Limit: [`SessionLimits::max_sessions`](crate::SessionLimits).
     pub sessions: u64,
-    /// Bytes of the results that the group [keeps for clients](crate::manual::client_results#kept-results). Limit, from format
+    /// Bytes of the results that the group [keeps for clients](crate::manual::clients#kept-results). Limit, from format
     /// version 5 on: 32 MiB for trusted clients, and as much for limited ones.
     pub client_result_bytes: u64,
     /// Operations on all remote maps that are queued for external stores. Limit per map:

@@ -35,7 +35,7 @@
 //!
 //! A process that nobody reaches within a second cannot be distinguished from one that has ended. A
 //! copy of its folder then counts as a move, and takes its seat. The
-//! [manual](hamok::manual::group) describes the consequences.
+//! [manual](hamok::manual::group#if-a-folder-was-copied) describes the consequences.
 //!
 //! # Founding
 //!
@@ -50,7 +50,24 @@
 //! The seeds may have lost their data while other members run. So each founder first listens for two
 //! election timeouts and 250 ms, which is 1.25 seconds by default. Running members connect within that
 //! time. All founders then publish the same list of founders. Two groups therefore need two sets of servers
-//! that do not reach each other.
+//! that do not reach each other. A member counts as cut off if the seeds cannot connect to it, and its own seeds
+//! contain only one of them.
+//!
+//! If a founder fails or is cut off before its first message arrives, a majority of [`max_servers`] founds the group
+//! without it. That founder has no data, and joins their group as a new incarnation once it reaches them. Its handles
+//! and pending calls continue. The servers may report `SecondGroup` for a few seconds.
+//!
+//! # Joining
+//!
+//! A server that has lost its data may reach another deployment at the address of a seed. It refuses to join that
+//! group in three cases:
+//!
+//! - The group has another cluster name.
+//! - Another seed of the server belongs to a different group.
+//! - The group's list of seeds contradicts the server's list.
+//!
+//! Otherwise it joins. With equal cluster names, that can happen if the other group has no seeds, or if the server has
+//! only that one seed.
 //!
 //! [`Node::builder`]: crate::Node::builder
 //! [`Node::status`]: crate::Node::status

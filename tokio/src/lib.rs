@@ -109,7 +109,7 @@
 //!
 //! The crate logs with [`tracing`]. At the level `INFO`, it only writes a few lines when the leader
 //! or the members change. A healthy group causes no warnings. The crate also reports to the recorder
-//! that the program installs for [`metrics`]. [The manual](hamok::manual::monitoring) lists all
+//! that the program installs for [`metrics`]. [The manual](hamok::manual::troubleshooting#metrics-and-alerts) lists all
 //! warnings and metrics.
 //!
 //! Let the subscriber write to a [`StderrLog`], so that a full or closed pipe cannot stall or end the node.

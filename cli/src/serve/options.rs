@@ -24,7 +24,7 @@ pub(crate) struct Serve {
     /// The local address for them, if it differs, such as 0.0.0.0:7401
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) listen: Option<String>,
-    /// The --address of each server of the group, separated by commas [default: only this server]
+    /// The --address of each server of the group, separated by commas. The first start needs all of them [default: only this server]
     #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
     pub(crate) seeds: Vec<String>,
     /// The local address for clients
@@ -66,7 +66,7 @@ pub(crate) struct Serve {
     /// Serve clients without TLS on any address, for a proxy that ends TLS. Tokens and data are readable on that network
     #[arg(long, conflicts_with_all = ["clients_cert", "clients_key"])]
     pub(crate) unencrypted_clients: bool,
-    /// Accept other servers without TLS on any address. Everyone who reaches that port can read and change all data
+    /// Accept other servers without TLS on any address. Everyone who reaches that port can read and change all data. Operators are only accepted on loopback
     #[arg(long, conflicts_with_all = ["ca", "cert", "key", "operators"])]
     pub(crate) unencrypted_members: bool,
     #[command(flatten)]

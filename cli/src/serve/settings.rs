@@ -25,13 +25,13 @@ pub(crate) struct Settings {
     /// Remove a member that is silent for this time, if three voters remain [default: never]
     #[arg(long, value_name = "TIME", value_parser = ticks)]
     remove_after: Option<Ticks>,
-    /// How long a silent client keeps what it owns [default: 15s]
+    /// How long a silent client keeps what it owns; at least five election timeouts [default: 15s]
     #[arg(long, value_name = "TIME", value_parser = time)]
     lease_time: Option<Duration>,
     /// The most connections of clients [default: 20000]
     #[arg(long, value_name = "COUNT")]
     max_clients: Option<NonZeroUsize>,
-    /// The most bytes that wait for one client [default: 64MiB]
+    /// The most bytes that wait for one client. One result may have half of them [default: 64MiB]
     #[arg(long, value_name = "BYTES", value_parser = size)]
     max_waiting_bytes: Option<u64>,
     /// The most bytes that wait for all clients [default: 256MiB]
@@ -46,7 +46,7 @@ pub(crate) struct Settings {
     /// The largest state that the server accepts from a leader [default: 1GiB]
     #[arg(long, value_name = "BYTES", value_parser = size)]
     max_snapshot_bytes: Option<u64>,
-    /// The largest command, with its keys and values [default: 1MiB]
+    /// The largest command, with its keys and values; at most 16MiB [default: 1MiB]
     #[arg(long, value_name = "BYTES", value_parser = size)]
     max_entry_bytes: Option<u64>,
     /// The most bytes of log entries in one message [default: 64KiB]

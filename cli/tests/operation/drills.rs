@@ -92,7 +92,7 @@ fn kubernetes_does_not_replace_pods_by_itself() {
 
 #[test]
 fn all_servers_restart_in_turn() {
-    drill("Upgrade", ADA);
+    drill("Upgrade a group", ADA);
 }
 
 #[test]

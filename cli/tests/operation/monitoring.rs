@@ -124,16 +124,17 @@ fn alerts_the_dashboard_and_the_chapter_use_the_metrics_of_a_server() -> Result 
         return Ok(());
     };
     let used = format!("{rules} {} {CHAPTER}", fs::read_to_string("deploy/alerts.yml")?);
+    // The variables in the configuration of nginx are no metrics.
+    let used = used.replace("$hamok_", "");
     for name in used.split(|it: char| !it.is_alphanumeric() && it != '_') {
         let is_metric = name.starts_with("hamok_") && name != "hamok_tokio";
         // `problems.rs` checks the metric that needs TLS.
         let is_metric = is_metric && !name.starts_with("hamok_certificate");
         assert!(!is_metric || exported.split(['\n', ' ', '{']).any(|it| it == name), "{name}");
     }
-    let clients = include_str!("../../../docs/clients.md");
     for name in exported.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next())
     {
-        assert!(CHAPTER.contains(name) || clients.contains(name), "{name}");
+        assert!(CHAPTER.contains(name), "{name}");
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::support::*;
 
-const PAGE: &str = "../docs/proxies.md";
+const PAGE: &str = "../docs/deployment.md";
 const CLIENTS: usize = 500;
 const WRITERS: usize = CLIENTS / 2;
 const LIMIT: Duration = Duration::from_secs(20);

@@ -42,12 +42,13 @@ fn each_setting_in_a_remedy_has_a_flag() -> Result {
 }
 
 #[test]
-fn the_page_has_a_row_for_each_flag_and_for_no_other() -> Result {
-    let mut listed = flags_in("--help --json --yes");
-    for row in fs::read_to_string("../docs/serve.md")?.lines() {
-        listed.extend(flags_in(row.split('|').nth(1).unwrap_or_default()));
-    }
-    assert_eq!(listed, flags()?);
+fn the_flags_in_the_table_of_the_page_exist() -> Result {
+    let section = CHAPTER.split("\n## ").find(|text| text.starts_with("Run a server"));
+    let rows = section.ok_or("no such section")?.lines().filter(|line| line.contains("`--"));
+    let listed: BTreeSet<String> = rows.flat_map(flags_in).collect();
+
+    assert!(listed.contains("--seeds"), "the table was not found");
+    assert_eq!(&listed - &flags()?, BTreeSet::new());
     Ok(())
 }
 

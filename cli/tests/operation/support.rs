@@ -24,14 +24,12 @@ pub(crate) const HAMOK: &str = env!("CARGO_BIN_EXE_hamok");
 pub(crate) const CHAPTER: &str = concat!(
     include_str!("../../../docs/operation.md"),
     include_str!("../../../docs/deployment.md"),
-    include_str!("../../../docs/serve.md"),
+    include_str!("../../../docs/group.md"),
     include_str!("../../../docs/capacity.md"),
-    include_str!("../../../docs/monitoring.md"),
     include_str!("../../../docs/troubleshooting.md"),
-    include_str!("../../../docs/maintenance.md"),
     include_str!("../../../docs/backups.md"),
-    include_str!("../../../docs/recovery.md"),
     include_str!("../../../docs/data_commands.md"),
+    include_str!("../../../docs/upgrades.md"),
 );
 
 /// A process that is being started shares the locks and sockets of all servers in this one.

@@ -1,6 +1,6 @@
 //! A clock that includes the sleep of the machine, during which the other nodes continue.
 //!
-//! `docs/platforms.md` cites the documentation of each system's clock.
+//! `docs/guarantees.md` cites the documentation of each system's clock.
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};

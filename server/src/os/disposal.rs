@@ -8,7 +8,9 @@
 //! - The file has no other name.
 //! - It was not opened since its creation, for example by a backup.
 //!
-//! Any other file is only closed, and the system frees it after its last reader.
+//! Any other file is only closed, and the system frees it after its last reader. So is the first large log since the start,
+//! and any log while the user has no instance of inotify left. A server takes up to three instances to detect readers,
+//! and they do not report a descriptor with `O_PATH`.
 
 use std::mem::{self, MaybeUninit};
 use std::os::fd::OwnedFd;

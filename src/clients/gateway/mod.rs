@@ -164,6 +164,23 @@ pub struct GatewaySettings {
     /// The same for all clients together. The one that is furthest behind is disconnected. Default: 256 MiB.
     ///
     /// If it is less than four times `max_waiting_bytes`, the results of calls may exceed it by up to that size.
+    ///
+    /// # Results
+    ///
+    /// The unwritten results of trusted clients may take 3/8 of it, and so may those of limited clients. Beyond that,
+    /// reads and pops above 32 KiB wait, and pops keep their order. Each of the two kinds of clients can also read only
+    /// 4 MiB in one step. Their connections take turns, and each step answers at least one read of any permitted size.
+    ///
+    /// Pings, renewals of leases and the reads of the member's own program have no such budget. The read of a remote
+    /// map is checked only after its store has returned the values.
+    ///
+    /// # Limited clients that read slowly
+    ///
+    /// A user has a share of 8 MiB by default. The gateway closes no connection of a user within its share.
+    ///
+    /// - If limited clients hold over 3/8 of this limit, it closes the connections whose update has taken longer than
+    ///   `lease_time`, beginning with the largest.
+    /// - If they hold over half of it, it also closes the other connections of users above their shares.
     pub max_total_waiting_bytes: u64,
 }
 

@@ -139,7 +139,7 @@ impl<T, C: Codec<T>> Queue<T, C> {
     ///   [session](crate::Call::in_session) such a call is rejected.
     /// - If the values exceed [`SessionLimits::max_reply_bytes`](crate::SessionLimits), a retry in
     ///   a session does not return them.
-    /// - On a client, values above the [limit of a result](crate::manual::client_results#pops) stay in the queue, and
+    /// - On a client, values above the [limit of a result](crate::manual::clients#large-results) stay in the queue, and
     ///   the call fails.
     /// - If one value cannot be decoded, [`ValueError::Removed`] contains the bytes of all of them.
     pub fn pop_many(&self, count: u64) -> Call<Vec<T>> {

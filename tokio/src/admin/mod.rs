@@ -1,6 +1,6 @@
 //! Backups, recovery and administration, as the command `hamok` does them.
 //!
-//! [The manual](hamok::manual::operation) describes the procedures.
+//! [The manual](hamok::manual::backups) describes the procedures.
 //!
 //! | to | use |
 //! |---|---|

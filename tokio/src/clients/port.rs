@@ -115,7 +115,7 @@ impl ClientPort {
         self
     }
 
-    /// Lets a port without TLS listen on any address, [behind a proxy](hamok::manual::clients#behind-a-proxy) that
+    /// Lets a port without TLS listen on any address, [behind a proxy](hamok::manual::deployment#behind-a-proxy) that
     /// ends TLS.
     ///
     /// Everyone who can read the traffic from the proxy gets the tokens. A port with a certificate still requires TLS.

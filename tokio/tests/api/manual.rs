@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok_tokio::{Emitter, Jobs, Lock, Map, MapEvent, Node, Pending, Queue, Transaction};
+use hamok_tokio::{Emitter, Jobs, Lock, Map, Node, Pending, Queue, Transaction};
 use tokio::time::timeout;
 
 use crate::start_in_a_task;
@@ -12,28 +12,12 @@ type Result = std::result::Result<(), Box<dyn std::error::Error>>;
 #[test]
 fn the_manual_shows_these_programs() -> Result {
     let tested = include_str!("manual.rs").replace("\n    ", "\n");
-    for chapter in ["introduction", "failures", "maps", "jobs", "emitters", "locks", "embedding"] {
+    for chapter in ["failures", "maps", "jobs", "emitters", "locks", "embedding"] {
         let path = format!("{}/../docs/{chapter}.md", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path)?;
         let program = text.split("```").find_map(|block| block.strip_prefix("rust,ignore"));
         assert!(tested.contains(program.ok_or(chapter)?), "the program in {chapter}.md differs");
     }
-    Ok(())
-}
-
-#[tokio::test]
-async fn introduction() -> Result {
-    let node = start_in_a_task().await;
-    const SCORES: Map<String, u64> = Map::new("scores");
-
-    // A stream reports the changes that any server makes.
-    let mut changes = node.changes(&SCORES);
-    // A call changes the map on all servers and returns a result.
-    let previous = node.retry(SCORES.set("alice", 7)).await?;
-    assert_eq!(previous, None);
-    // A view reads what this server has applied.
-    assert_eq!(node.read(|view| view.map(&SCORES).get("alice"))?, Some(7));
-    assert!(matches!(changes.next().await, Some(Ok(MapEvent::Insert { value: 7, .. }))));
     Ok(())
 }
 

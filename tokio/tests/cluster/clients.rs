@@ -324,7 +324,7 @@ async fn the_chapter_lists_the_metrics_of_a_gateway() {
     let _servers = start(&places).await;
     let is_of_clients = |name: &&str| name.starts_with("hamok_client");
     let listed = BTreeSet::from_iter(
-        include_str!("../../../docs/clients.md").split('`').filter(is_of_clients),
+        include_str!("../../../docs/troubleshooting.md").split('`').filter(is_of_clients),
     );
     assert!(!listed.is_empty());
     let is_equal = || {
