@@ -1,6 +1,7 @@
 //! The sources stay readable: short files and functions, and imports that only point downwards.
 
 mod imports;
+mod manual;
 mod versions;
 
 use std::fs;
@@ -208,23 +209,6 @@ fn imports_are_found_in_every_form() {
         let from_a = imports.iter().filter(|import| import.from == "a.rs").count();
         assert_eq!(from_a, 1, "{code}: {imports:?}");
         assert!(imports.iter().any(|import| (import.from, import.to) == ("lib.rs", "b.rs")));
-    }
-}
-
-#[test]
-fn documents_name_files_that_exist() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let pages = ["docs/architecture.md", "docs/operation.md"];
-    for document in ["README.md", "CONTRIBUTING.md", "tests/README.md"].into_iter().chain(pages) {
-        let text = fs::read_to_string(root.join(document)).expect("a document can be read");
-        let named = text.split(['`', '(', ')', ' ', '\n', '#']).filter(|word| {
-            ["src/", "app/", "cli/", "server/", "tokio/", "sim/", "tests/", "examples/", "docs/"]
-                .iter()
-                .any(|folder| word.starts_with(folder))
-                && !word.contains('*')
-        });
-        let missing: Vec<&str> = named.filter(|path| !root.join(path).exists()).collect();
-        assert!(missing.is_empty(), "{document} names files that do not exist: {missing:?}");
     }
 }
 

@@ -15,8 +15,6 @@ struct Exception {
 const EXCEPTIONS: &[Exception] = &[
     // It tests the constructor.
     Exception { path: "src/config.rs", calls: 1 },
-    // It searches the manual for the call.
-    Exception { path: "src/manual/mod.rs", calls: 1 },
     // They only need default settings or the id of a write, and run no group.
     Exception { path: "app/src/client_runner.rs", calls: 1 },
     Exception { path: "js/engine/src/questions.rs", calls: 1 },
@@ -87,7 +85,8 @@ fn lines_with_version_1(text: &str) -> Vec<usize> {
     lines
 }
 
-fn collect(folder: &Path, files: &mut Vec<PathBuf>) {
+/// Adds the sources in Rust and the documents below a folder.
+pub(crate) fn collect(folder: &Path, files: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(folder).expect("the folder can be listed") {
         let entry = entry.expect("the folder can be listed");
         let name = entry.file_name().to_string_lossy().into_owned();
