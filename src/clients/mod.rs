@@ -7,6 +7,9 @@
 //! Most programs use `hamok_tokio::Client` instead. For another runtime, `hamok_app::ClientRunner` adds retries,
 //! guards, workers and streams to a client, and `hamok_server::Server` contains a gateway.
 
+// `client/` and `gateway/` are the two machines, and `rights/` has what a limited client may do. Both machines use
+// the numbers in `ids.rs` and `limits.rs`, and send large frames with `pieces.rs`.
+
 mod client;
 mod gateway;
 mod ids;

@@ -4,6 +4,19 @@
 //! The functions in this file are the only place where the replicated state distinguishes between
 //! all kinds. To add a kind, extend them, the enums in `commands/` (begin with `kind.rs`) and
 //! `replica/apply.rs`, and add its view to `Node`.
+//!
+//! The other files serve all kinds:
+//!
+//! - Handles: `handle_basics.rs` and `collection.rs` have what they share. `call.rs` is what their methods return,
+//!   `encode_as.rs` what they accept, and `results.rs` decodes the answers.
+//! - Calls on no single collection: `group_calls.rs` for the members and the process, `space_calls.rs` for the limit
+//!   of the state. `export.rs` copies a collection.
+//! - Codecs: `codec.rs` and `codec_errors.rs`. `default_codec/` refuses a value that could not be read back, and
+//!   `trace.rs` describes a type, so that two programs can compare theirs.
+//! - CBOR of other programs: `converted_cbor.rs` reads `1` as a float, `cbor_tags.rs` has the tags of JavaScript, and
+//!   `plain_cbor.rs` checks what untrusted clients write.
+//! - Local reads: `visible.rs` has the part that a client can read, `local_process.rs` the reading process, and
+//!   `view_error.rs` the failures.
 
 mod call;
 mod cbor_tags;

@@ -2,6 +2,10 @@
 //!
 //! Begin with `entries.rs`. `file_format.rs` defines what a node writes to disk, `scanner.rs` what
 //! a crash may leave of it, and `stored.rs` the state that is restored from it.
+//!
+//! `memory.rs` is the log in memory, on the list of `entry_list.rs`. `snapshot.rs` and `snapshot_assembly.rs` have the
+//! chunks of a snapshot. `write.rs` is what a node asks its disk to do. `reader.rs` reads the file in pieces, and
+//! `restore_error.rs` has the reasons to refuse it.
 
 mod entries;
 mod entry_list;

@@ -1,4 +1,13 @@
 //! The node: combines consensus, the replicated state and pending requests in one state machine.
+//!
+//! - `step.rs` passes an input to the components in `engine.rs`. `apply.rs` applies what was committed, and
+//!   `status.rs` collects the status.
+//! - `locks.rs` ends silent processes and leases. `deployment.rs` takes what an embedder has detected about other
+//!   nodes.
+//! - `source.rs` provides the state for local reads while the node continues, `image.rs` for backups, and
+//!   `observed.rs` for the simulator.
+//! - For clients: `serving.rs` and `for_clients.rs` are what a gateway uses. `history.rs` keeps the latest changes,
+//!   and `shared_write.rs` lets it share large values with the log.
 
 mod apply;
 mod deployment;

@@ -2,6 +2,17 @@
 //! and loads snapshots.
 //!
 //! Start with `state_machine.rs`. This folder does not depend on consensus.
+//!
+//! - `state.rs` is the data, `apply.rs` applies one command to it, and `effects.rs` is the result. `transactions.rs`
+//!   applies several commands together, and `prefetch.rs` speeds up the next ones.
+//! - At most once: `duplicates.rs` detects a repeated command, with `sessions.rs` and `session.rs`. Clients have
+//!   `client_sessions.rs`, whose results `kept_results.rs` limits.
+//! - Before a command runs: `shapes.rs` compares its types, `limit.rs` checks the size of the state, `owners.rs` its
+//!   owner, and `pops.rs` the size of its result. `older_forms.rs` lets an older form of a value match.
+//! - `removal.rs` removes what has expired, or has lost its owner. `renewal.rs` and `marks.rs` record changes without
+//!   an event.
+//! - Snapshots: `snapshot_chunks.rs` writes the `snapshot_items.rs` with `chunk_builder.rs`, and `snapshot_loader.rs`
+//!   reads them. `difference.rs` compares the states before and after, and `backup.rs` has what ends with a restore.
 
 mod apply;
 mod backup;

@@ -7,6 +7,16 @@
 //! shared collection copies its lists of pages.
 //!
 //! Start with `collections.rs`.
+//!
+//! - `collections.rs` has all collections, which `directory.rs` finds by name. `collection.rs` is one of them, with
+//!   its `metadata.rs` and its `contents.rs`.
+//! - `keyed_slots.rs` keeps entries in the order of their insertion, and `keyed_entries.rs` operates on them.
+//!   `hash_index.rs` finds a key, `prefix_index.rs` a prefix, and `ranked_keys.rs` a rank. `indexed_range.rs` reads in
+//!   the order of the keys.
+//! - `lifetimes.rs`, `deadlines.rs` and `owners.rs` find the entries that end by themselves.
+//! - `pages.rs` grows without copying, and `discarded.rs` releases memory in steps.
+//! - `frozen.rs` is the state at one moment. `saved.rs` and `snapshot_slot.rs` are its form in a snapshot.
+//! - `journal.rs` has the latest edits that no event describes, for clients.
 
 mod collection;
 mod collections;

@@ -2,6 +2,14 @@
 //! of a group with their quorums.
 //!
 //! They depend on no other folder. Begin with `ids.rs`.
+//!
+//! - Members: `configuration.rs`, `member.rs`, `member_change.rs`, `absent.rs` and `lobby_policy.rs`. `quorum.rs`
+//!   counts their majority.
+//! - Values: `name.rs`, `bytes.rs`, `key_value.rs`, `lifetime.rs`, `shape.rs`, `fence.rs`, `versions.rs` and
+//!   `limits.rs`.
+//! - Encoding: `writer.rs`, `reader.rs`, `varint.rs`, `checksum.rs` and `digest.rs`.
+//! - Containers with a repeatable order: `sorted_map.rs`, `sorted_set.rs`, `recent_map.rs`, `small_map.rs` and
+//!   `list.rs`.
 
 mod absent;
 mod bytes;

@@ -2,6 +2,9 @@
 //!
 //! `message.rs` defines the messages of consensus and `event_message.rs` those for published
 //! events. `envelope.rs` adds the sender and receiver, and `encoding.rs` encodes all.
+//!
+//! `join.rs` has the requests to join a group, and `rules.rs` what a receiver checks. `bundle.rs` encodes several
+//! envelopes as one.
 
 mod bundle;
 mod encoding;

@@ -1,4 +1,8 @@
 //! The subcommands that are clients of one collection.
+//!
+//! `reads.rs` has `get` and `count`, and `writes.rs` has `set`, `delete` and `add`. `watch.rs`, `expiry.rs`,
+//! `queues.rs`, `events.rs` and `jobs.rs` have the other subcommands. Those for maps share `target.rs`, and
+//! `selection.rs` for `--prefix`. `output.rs` prints one value.
 
 mod events;
 mod expiry;

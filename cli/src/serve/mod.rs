@@ -1,4 +1,8 @@
 //! `serve`: a member with a port for trusted clients.
+//!
+//! `options.rs` and `settings.rs` have the flags. `token_file.rs` finds or creates the tokens, and `reloading.rs`
+//! applies replaced tokens and certificates. `signals.rs` stops the server, and `log.rs` keeps a blocked output from
+//! stalling it.
 
 mod log;
 mod options;

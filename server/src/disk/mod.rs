@@ -3,6 +3,11 @@
 //! A [`Folder`] turns the [`DiskJob`]s of a server into file [`Operation`]s, which the adapter
 //! performs. With the feature `os`, `os::Disk` performs them on a thread.
 
+// - `job.rs` is what a server asks for, and `operation.rs` what an adapter performs. `folder.rs` turns one into the
+//   other, by running `run.rs` on the calls of `files.rs`.
+// - `log.rs` appends to the log, and replaces it. At a start, `inherited.rs` makes the log of the earlier process
+//   durable, and `gap.rs` keeps the bytes that a power cut has cut off.
+
 mod files;
 mod folder;
 mod gap;

@@ -2,6 +2,10 @@
 //!
 //! It decides nothing about the group. It turns the calls of handles into inputs of the machine, and its outputs
 //! into results, streams and handles.
+//!
+//! `server.rs` is the machine with its clock, and `io.rs` has its inputs and outputs. An application uses it through
+//! `handle.rs`, which reads `overview.rs` and `runners.rs`. `guest.rs` serves members that use the connections of this
+//! server.
 
 pub(crate) mod guest;
 pub(crate) mod handle;

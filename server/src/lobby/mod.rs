@@ -2,6 +2,8 @@
 //!
 //! `machine/lobby.rs` decides which group a player joins, and who recovers a lobby. `machine/player/` has the rules for
 //! votes, seats, leaving and the end.
+//!
+//! This folder has the public types: `invitation.rs` with its `addresses.rs`, `ticket.rs`, `status.rs` and `error.rs`.
 
 pub(crate) mod addresses;
 mod error;

@@ -1,4 +1,9 @@
 //! A clock, random numbers and a thread for the data folder, from the operating system.
+
+// - `disk.rs` is the thread, which performs operations with `files.rs`. `sync.rs` makes them durable, `names.rs`
+//   renames files that another program may hold, and `access.rs` sets permissions.
+// - On ext4, `reserve.rs` reserves space ahead of a large log, and `disposal.rs` frees a replaced one in steps.
+// - `clock.rs` counts the sleep of the machine.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "this is an adapter")]
 
 mod access;

@@ -1,4 +1,8 @@
 //! Runs a workload as a test, with many seeds.
+//!
+//! `selection.rs` chooses the runs, and `case.rs` is one of them. `failure.rs` explains a failure, with the command
+//! from `invocation.rs`. `repetition.rs` detects a run that depends on more than its seed, `watchdog.rs` one that is
+//! stuck, and `situations.rs` a situation that no seed has reached.
 
 mod case;
 mod failure;

@@ -7,6 +7,11 @@
 //!
 //! Rules that concern one kind of collection are in [`collections`](crate::collections).
 
+// A file has the name of its invariant, which `sim/CHECKS.md` states. `list.rs` lists them, and `rule.rs` is the
+// short form of a checker. Several checkers use `committed_log.rs`, `committed_members.rs`, `contacts.rs`,
+// `closed.rs`, `reported_changes.rs`, `admin_queue.rs`, `by_index.rs` and `steps.rs`. `fork.rs` lets a checker follow
+// several continuations of a run.
+
 mod acknowledgement_durability;
 mod admin_queue;
 mod administration;

@@ -1,5 +1,9 @@
 //! The command line program. Prints results to standard output, and progress and notes to standard
 //! error.
+//!
+//! `arguments.rs` and `values.rs` parse the command line. The subcommands are in `runs.rs`, `swarms.rs`, `replays.rs`,
+//! `explorations.rs` and `power/`. They share `execution.rs`, `failures.rs` for the files of a failing run,
+//! `showing.rs`, `progress.rs`, `output.rs` and `signals.rs`. `usage/` checks `sim/USAGE.md`.
 
 // The macros panic if a pipe is closed. `output` has their replacements.
 #![deny(clippy::print_stdout, clippy::print_stderr)]

@@ -2,6 +2,9 @@
 //!
 //! A checker sees only what an application could see: inputs, outputs, the status before and after
 //! a step, and the state of each disk. Begin with [`Checker`] and [`Step`].
+//!
+//! `checker.rs` and `violation.rs` are the interface. `cluster.rs`, `commits.rs`, `seats.rs` and `phase.rs` are what a
+//! checker sees. `selection.rs` passes a step only to the checkers that have named its `subject.rs`.
 
 mod checker;
 mod cluster;

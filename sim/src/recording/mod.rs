@@ -2,6 +2,10 @@
 //!
 //! Runs are deterministic, so a run is only recorded when it is repeated to show it. Other runs pay
 //! nothing for it.
+//!
+//! `rows.rs` is the data. A row has a `place.rs`, and a `topic.rs` or a `summary.rs` of its node. `story.rs` has what
+//! an application has done. `editing.rs` changes a finished recording, and `renaming.rs` puts the short `names.rs` of
+//! servers into it.
 
 mod editing;
 mod names;

@@ -2,6 +2,9 @@
 //!
 //! Begin with [`RunResult`] and [`SwarmResult`]. A [`Picture`] shows what happened in a run.
 
+// `result.rs` and `exploration.rs` are the results. `json.rs` and `human.rs` print them, the latter with
+// `overview.rs`, `details.rs` and `lines.rs`.
+
 mod details;
 mod exploration;
 mod human;

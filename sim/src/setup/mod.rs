@@ -2,6 +2,11 @@
 //!
 //! Start with [`Settings`]. [`Plan::draw`] completes them from the seed, and every later decision
 //! of the run is a keyed draw ([`random`]).
+//!
+//! - `settings.rs`, `profile.rs`, `fault.rs` and `load.rs` are what a user chooses.
+//! - `plan.rs` is what a run does, with its `rates.rs`, its configuration of nodes in `knobs.rs`, and its
+//!   `options.rs`. Whole servers have `servers.rs`, `scenarios.rs` and `applications.rs`.
+//! - `validation.rs` rejects a plan that cannot be run, and `simplifications.rs` makes a plan smaller.
 
 mod applications;
 mod fast_map;

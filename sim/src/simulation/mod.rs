@@ -2,6 +2,10 @@
 //!
 //! Begin with [`Simulation`], the entry point, and [`run`], the main loop. [`Swarm`] runs many
 //! seeds, a [`Schedule`] saves a run to a file, and [`shrink()`] makes a failing run smaller.
+//!
+//! `phases.rs` and `progress.rs` lead a run from its faults to the group that `recovered.rs` accepts. The healthy
+//! group is then disturbed on purpose, by `service.rs`, `isolation.rs`, `transfer.rs`, `catch_up.rs` and
+//! `departure.rs`. `report.rs` is the result.
 
 mod catch_up;
 mod departure;

@@ -3,6 +3,12 @@
 //! To write a workload, begin with [`Workload`] and [`Context`]. [`Clients`] is the workload of the
 //! command `hamok-sim`. Beside its clients it runs a task at each node that uses an emitter,
 //! compares the events of each node with its contents, and exports and imports collections.
+//!
+//! - `api.rs` and `context.rs` are the interface, and `clients.rs` and `client.rs` the simulator's own workload.
+//! - `tasks.rs` lists the tasks, which use `rounds.rs`, `pending_call.rs` and `instant.rs`. They are `locks.rs`,
+//!   `order.rs`, `exports.rs`, `mistakes.rs`, `emitter_tasks.rs`, `event_copies.rs`, `consistency/`, `large/`,
+//!   `model/` and `scripts/`.
+//! - `application/` uses the application layer, and `servers/` runs the async functions of a user.
 
 mod api;
 mod application;

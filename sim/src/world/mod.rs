@@ -3,6 +3,14 @@
 //! The world does not depend on workloads or concrete checkers. It has a queue of future events,
 //! and a run passes them to it one after the other. Begin with [`World`], then read how a node
 //! takes a step (`step`) and how it starts and crashes (`lifecycle`).
+//!
+//! - Machines: `machine.rs`, with its `clock.rs` and its `disk.rs`. `lifecycle.rs` starts, crashes and pauses it, and
+//!   `quorum.rs` decides which may lose its disk. `writes.rs` and `sectors.rs` decide what becomes durable.
+//! - A step: `step.rs` runs it, `outputs.rs` carries out its outputs, and `panics.rs` catches its panics.
+//! - Messages: `network.rs` loses and delays them, between the addresses of `link.rs`. `cuts.rs` has partitions,
+//!   `replays.rs` old messages, and `transport.rs` bundles.
+//! - What the simulator knows: `members.rs`, `administration.rs`, `applied.rs`, `tails.rs` and `promises.rs`.
+//! - What it records: `trace_hash.rs`, `counts.rs`, `recorder.rs`, `records.rs` and `activity.rs`.
 
 mod activity;
 mod administration;

@@ -1,4 +1,10 @@
 //! Job queues: jobs that workers claim, and that return if a worker fails.
+//!
+//! - `handle.rs` has the calls, and `service.rs` those for jobs with results. `view.rs` has the local reads.
+//! - `state.rs` applies commands to the jobs and claims in `slots.rs`. `results.rs` keeps results for their pushers,
+//!   and `backup.rs` has what a restore does to jobs.
+//! - A client gets its own claims through `held.rs`, and all jobs through `details.rs`.
+//! - `model.rs` is a simple model for tests.
 
 pub(crate) mod backup;
 pub(crate) mod details;

@@ -1,4 +1,11 @@
 //! The replicated map.
+//!
+//! - `handle.rs` has the basic calls, `state.rs` applies them, and `view.rs` has the local reads.
+//! - `expiry.rs` adds entries that end by themselves. `numbers.rs` adds counters, which `cbor_number.rs` encodes in
+//!   CBOR.
+//! - `prefix.rs` selects keys by their first elements. `range.rs` selects them by a number, which `sorted_keys.rs`
+//!   encodes so that it sorts. `range_answer.rs` and `range_view.rs` read ranges.
+//! - `key_codecs.rs` has what counters, prefixes and ranges require of a codec.
 
 mod cbor_number;
 mod expiry;

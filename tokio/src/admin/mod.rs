@@ -25,6 +25,12 @@
 //!
 //! Backups are streamed. [`inspect`], [`Restoration`] and [`Recovery`] load the data once, as a server does.
 
+// - Requests: `client.rs` sends them over `connection.rs` in the frames of `protocol.rs`, and `server.rs` decides who
+//   may. `local.rs` makes them on a node of this process.
+// - Files: `backup.rs` writes the format of `archive.rs`, and `inspection.rs` reads it. `restoration.rs` and
+//   `recovery.rs` create a new group, with the steps of `folder.rs` that an interruption cannot harm.
+// - `error.rs` has the failures of both.
+
 mod archive;
 mod backup;
 mod client;

@@ -2,6 +2,10 @@
 //!
 //! `sim/REASONS.md` has a row for each variant, and the build fails without it. A run rejects a variant that
 //! these files do not list.
+//!
+//! `calls.rs` explains outcomes, with `busy.rs` and `queues.rs` for full queues, and `sessions.rs` for expired
+//! sessions. `events.rs` explains events, `members.rs` changes of the members, and `ignored.rs` a request that a
+//! leader does not answer.
 
 mod busy;
 mod calls;

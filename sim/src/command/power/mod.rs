@@ -1,5 +1,9 @@
 //! Measures what the simulator can detect: plants known bugs in a copy of the library, and runs
 //! seeds until a checker objects to each.
+//!
+//! `mutant.rs` reads the planted bugs, and `sample.rs` selects some. `planting.rs` inserts them into the workspace of
+//! `copy.rs`. `trial.rs` runs seeds and `exploration.rs` explores, each in a process of `child.rs`. `measurement.rs`
+//! is the result, which `table.rs` prints and `results.rs` saves.
 
 mod child;
 mod copy;

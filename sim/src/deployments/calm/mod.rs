@@ -1,6 +1,13 @@
 //! What must hold in a healthy deployment: true reports, working links, and no access for others.
 //!
 //! This file checks the servers of the deployment. The others have the [drills], which need exact conditions.
+//!
+//! `stage.rs` is the world of one drill. A drill may add a `terminal.rs` whose bytes it chooses, a `relay.rs`, or a
+//! `bare.rs` machine. The drills are about:
+//!
+//! - connections: `dialing.rs`, `links.rs`, `sending.rs`, `receiving.rs` and `visitors.rs`;
+//! - the life of a server: `starts.rs`, `waits.rs`, `disks.rs` and `handles.rs`;
+//! - problems: `members.rs`, `state.rs` and `measurements.rs`.
 
 mod bare;
 mod dialing;

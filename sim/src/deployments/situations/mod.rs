@@ -1,6 +1,9 @@
 //! Small deployments without random faults, in which the result and its time are known exactly.
 //!
 //! Some runs end with them. Each draws its sizes, roles, disks, links and forms of addresses.
+//!
+//! `stage.rs` starts the servers. The situations are about `founding.rs`, `joining.rs`, `seats.rs`, `conflicts.rs`,
+//! `diagnoses.rs`, `endings.rs` and `lobbies.rs`.
 
 mod conflicts;
 mod diagnoses;

@@ -3,6 +3,11 @@
 //! The model follows the committed log. It finds each call there by its session and sequence number, so it needs
 //! no search, and unknown outcomes hide nothing. It predicts every result, event and local read. To add a call,
 //! [pair](draw::pair) it with its effect.
+//!
+//! - `task.rs` makes the calls that `draw.rs` selects from `maps.rs`, `ranges.rs`, `jobs.rs`, `owners.rs`,
+//!   `transactions.rs` and `limit.rs`.
+//! - `follower.rs` applies the log to the model, which is `state.rs` on `table.rs`. `removal.rs` lets time pass there.
+//! - `views.rs` compares local reads, and `timing.rs` compares the time. `mistake.rs` has the invariants.
 
 mod draw;
 mod follower;
