@@ -23,6 +23,9 @@ use crate::types::{Index, MemberChange, NodeId, RequestId, SessionId};
 /// pass them to one call. While the members change, the leader keeps one waiting request of each node.
 /// If the call times out meanwhile, its outcome is `Unknown`, and the change may still be made.
 ///
+/// A leader that was replaced without noticing it must neither complete nor refuse this call, a [`join`]
+/// or a transfer. So it first commits an entry, or confirms its leadership with a round of heartbeats.
+///
 /// An impossible change ([`ChangeRefusal`](crate::ChangeRefusal)), or one whose voters have no
 /// responsive majority, fails with [`NotExecuted::Declined`](crate::NotExecuted).
 pub fn change_members(changes: impl IntoIterator<Item = MemberChange>) -> Call<()> {
