@@ -52,6 +52,26 @@ impl LimitedRights {
 }
 
 /// The limits of a user on one member. They count all connections of the user, and outlast them.
+///
+/// The fields determine all of these limits:
+///
+/// | limit | default | setting | beyond it |
+/// |---|---|---|---|
+/// | connections | 16 | `connections` | the connection ends with `TooMany` |
+/// | new connections, tokens, sessions and leases | a burst of 48; a rate of one per second | `3 × connections` | `TooFast` |
+/// | follows of each connection | 64, each with up to 512 bytes in its prefix, key or bounds | `follows` | `TooMany` |
+/// | calls, keys or values; 64 KiB of results or contents count as one, and so do 256 entries of contents | a burst of 200; a rate of 100 per second | `rate` | commands and events wait; reads and follows get `TooFast`; `TooManyItems` for one call |
+/// | the bytes of commands and events | a burst of 1,000 KiB; a rate of 200 KiB per second | `rate × max(2 KiB, call_bytes / 8)` | they wait |
+/// | other work: denied calls, claimed jobs, lock requests, and the checks after a reconnection | a burst of 12.5 MiB; half of that per second | `rate × 64 KiB` | calls wait, and so do first updates and those of clients with a lease |
+/// | the memory of waiting calls | 8 MiB | grows with `connections` and `call_bytes` | `Busy`; the client repeats commands |
+/// | messages, also denied ones; 1 KiB or 128 items of CBOR count as one, a ping as 20 | a burst of 8,000; a rate of 4,000 per second | `40 × rate` | the connection ends with `TooFast` |
+/// | the size of a call | 16 KiB | `call_bytes` | `TooLarge` |
+/// | the size of a frame | 128 KiB | grows with `call_bytes` and `follows` | the connection ends |
+/// | the contents of a follow; a result may have half of it | 4 MiB | `waiting_bytes` | `TooLarge` |
+/// | bytes that wait for a connection | 4 MiB | `waiting_bytes` | the connection ends with `TooSlow` |
+/// | the time to read one update | the TTL of a lease, and 1 s for each 2 kB | | the same |
+/// | bytes that wait for all its connections, while [memory is short](crate::manual::rights#slow-readers) | 8 MiB | `waiting_bytes × max(connections / 8, 2)` | the same |
+/// | pending commands of a connection | 16 | | the client lets further ones wait |
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct UserLimits {
