@@ -10,6 +10,7 @@ use hamok::{
     Call, Codec, Collection, Emitter, EncodeAs, EncodeError, Failure, Jobs, Lock, LockRequest, Map,
     MapRange, Reply, Request, RunningNode, Status, Ticks,
 };
+use hamok_future::future;
 
 use crate::changes::{Changes, EmittedEvents, Events, Observe};
 use crate::ending::{self, WoundDown};
@@ -117,6 +118,9 @@ impl AppNode {
     ///
     /// The call keeps its place in the [order](hamok::manual::guarantees#order-of-calls) of this node's calls.
     /// An event that is published with an [`Emitter`] may be delivered more than once.
+    ///
+    /// It does not split a bulk call that has [too many items](hamok::NotExecuted::TooManyItems) for one command.
+    /// On a member, [`call`](AppNode::call) does.
     ///
     /// # Errors
     /// See [`Failure`]. [`Failure::Unknown`] is only returned if the node stops, halts or is removed, or if
@@ -230,7 +234,7 @@ impl AppNode {
         &self,
         lock: &Lock<T, C>,
         value: impl EncodeAs<T, C>,
-    ) -> impl Future<Output = Result<LockGuard, Failure>> + '_ {
+    ) -> future!('_, Result<LockGuard, Failure>) {
         let index = |request: LockRequest| Some(request.index());
         let guard = Wanted::new(lock.name()).acquire(&self.0, lock.acquire(value), index);
         async { Ok(guard.await?.expect("`acquire` always makes a request")) }
@@ -246,7 +250,7 @@ impl AppNode {
         &self,
         lock: &Lock<T, C>,
         value: impl EncodeAs<T, C>,
-    ) -> impl Future<Output = Result<Option<LockGuard>, Failure>> + '_ {
+    ) -> future!('_, Result<Option<LockGuard>, Failure>) {
         let index = |request: Option<LockRequest>| request.map(LockRequest::index);
         Wanted::new(lock.name()).acquire(&self.0, lock.try_acquire(value), index)
     }
@@ -284,14 +288,36 @@ impl AppNode {
     /// # }
     /// ```
     ///
+    /// Workers can share state. Let an ordinary closure return an `async move` block, which takes references or clones:
+    ///
+    /// ```
+    /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
+    /// use std::sync::Mutex;
+    ///
+    /// use futures_util::future::try_join_all;
+    /// use hamok::Jobs;
+    ///
+    /// const MAILS: Jobs<String> = Jobs::new("mails");
+    ///
+    /// let sent = &Mutex::new(Vec::new());
+    /// let workers = (0..4).map(|worker| {
+    ///     node.work(&MAILS, move |job| async move {
+    ///         sent.lock().unwrap().push((worker, job.value));
+    ///         Ok::<(), String>(())
+    ///     })
+    /// });
+    /// try_join_all(workers).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// If the node is not a member, or if the name belongs to another collection.
-    // Not an `async fn`, whose future would borrow `jobs`: `&CONSTANT` is a temporary, which `select!` drops.
     pub fn work<'a, T: 'a, C: Codec<T> + 'a, F, E: Display + 'a>(
         &'a self,
         jobs: &Jobs<T, C>,
         execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> impl Future<Output = Result<(), Failure>> + 'a
+    ) -> future!('a, Result<(), Failure>)
     where
         F: Future<Output = Result<(), E>> + 'a,
     {
@@ -311,7 +337,7 @@ impl AppNode {
         jobs: &Jobs<T, C>,
         stop: impl Future + 'a,
         execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> impl Future<Output = Result<(), Failure>> + 'a
+    ) -> future!('a, Result<(), Failure>)
     where
         F: Future<Output = Result<(), E>> + 'a,
     {

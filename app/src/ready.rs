@@ -45,13 +45,13 @@ fn will_vote(status: &Status) -> bool {
 /// Returns the problem of a node if waiting cannot make it ready.
 fn obstacle(status: Status) -> Option<Problem> {
     use ProblemKind::{
-        MessageTooLarge, Removed, SecondGroup, SlowNetwork, SnapshotTooLarge, Waiting,
+        DiskSlow, MessageTooLarge, Removed, SecondGroup, SlowNetwork, SnapshotTooLarge, Waiting,
     };
     status.problem.filter(|problem| {
         // The group may have added a removed node again, which only the result of a call shows.
         let may_pass = matches!(
             problem.kind(),
-            Removed | SecondGroup | Waiting | SlowNetwork | MessageTooLarge
+            Removed | SecondGroup | Waiting | SlowNetwork | MessageTooLarge | DiskSlow
         );
         problem.kind() == SnapshotTooLarge || status.leader.is_none() && !may_pass
     })
@@ -75,6 +75,7 @@ mod tests {
             (ProblemKind::SlowNetwork, true),
             (ProblemKind::MessageTooLarge, true),
             (ProblemKind::SecondGroup, true),
+            (ProblemKind::DiskSlow, true),
             (ProblemKind::MajorityLost, false),
         ] {
             status.problem = Some(Problem::new(kind, ""));

@@ -8,6 +8,7 @@ use hamok::{
     Change, Codec, Collection, Denial, EncodeAs, Failure, JobResult, JobTicket, KeySpan,
     NotExecuted, Service,
 };
+use hamok_future::future;
 
 use crate::node::AppNode;
 use crate::watch::locked;
@@ -46,7 +47,7 @@ impl AppNode {
         let service = service.clone();
         async move {
             let ticket = self.retry(push).await.map_err(AskError::Push)?;
-            self.result_of(&service, ticket).await
+            self.await_result(service, ticket).await
         }
     }
 
@@ -54,9 +55,17 @@ impl AppNode {
     ///
     /// # Errors
     /// See [`AskError`].
-    pub async fn result_of<T, R, C: Codec<T> + Codec<R>>(
+    pub fn result_of<T, R, C: Codec<T> + Codec<R>>(
         &self,
         service: &Service<T, R, C>,
+        ticket: JobTicket,
+    ) -> impl Future<Output = Result<R, AskError>> + use<'_, T, R, C> {
+        self.await_result(service.clone(), ticket)
+    }
+
+    async fn await_result<T, R, C: Codec<T> + Codec<R>>(
+        &self,
+        service: Service<T, R, C>,
         ticket: JobTicket,
     ) -> Result<R, AskError> {
         // The read of a client waits in its gateway. A member waits for a change instead.
@@ -121,7 +130,7 @@ impl AppNode {
         &'a self,
         service: &Service<T, R, C>,
         execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> impl Future<Output = Result<(), Failure>> + 'a
+    ) -> future!('a, Result<(), Failure>)
     where
         F: Future<Output = Result<R, E>> + 'a,
     {
@@ -144,7 +153,7 @@ impl AppNode {
         service: &Service<T, R, C>,
         stop: impl Future + 'a,
         mut execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> impl Future<Output = Result<(), Failure>> + 'a
+    ) -> future!('a, Result<(), Failure>)
     where
         F: Future<Output = Result<R, E>> + 'a,
     {

@@ -29,6 +29,7 @@
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let random = [7; 32];
 //! let mut settings = Settings::new("ada");
+//! settings.is_in_memory = true;
 //! settings.host();
 //! let begun = Instant::now();
 //! // With the feature `os`, take `os::random()` and `os::now`.

@@ -26,6 +26,8 @@ pub struct Settings {
     pub cluster: String,
     /// Whether the adapter performs [disk jobs](crate::Output::Disk). By default, the data is only in memory.
     pub has_disk: bool,
+    /// Whether the data is meant to be only in memory. With neither this nor `has_disk`, the server logs a warning.
+    pub is_in_memory: bool,
     /// Whether a server with a damaged log joins again without it. By default, its start fails.
     ///
     /// Such a server founds no group, so the others must have a majority. Its log replaces the file `log.damaged`.
@@ -103,6 +105,7 @@ impl Settings {
             max_servers: None,
             cluster: "hamok".into(),
             has_disk: false,
+            is_in_memory: false,
             rejoins_if_damaged: false,
             recover: None,
             is_voter: true,

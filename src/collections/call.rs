@@ -11,6 +11,8 @@ use core::fmt;
 use core::marker::PhantomData;
 
 use super::codec::{EncodeError, ValueError};
+use super::record::instance::InstanceError;
+use super::view_error::ViewError;
 use crate::commands::{Answer, AnswerData, Refusal, RemoteOutcome, StoreError};
 use crate::interface::{ExpectedTypes, NotExecuted, Outcome, Problem, Reply, Request, Unknown};
 use crate::types::{Bytes, HandleTypes, Sequence, SessionId, Shape, Ticks};
@@ -86,6 +88,8 @@ pub enum Failure {
     /// The node cannot become ready until an administrator acts. Returned by `ready` of
     /// `hamok-tokio`, and by the retries of a player that a lobby refuses. The call has had no effect.
     Problem(Box<Problem>),
+    /// A local read has failed. No call returns this; it lets reads and calls share `?`.
+    View(Box<ViewError>),
 }
 
 /// The result of a call that may have been executed in part.
@@ -325,6 +329,18 @@ impl From<EncodeError> for Failure {
     }
 }
 
+impl From<ViewError> for Failure {
+    fn from(error: ViewError) -> Self {
+        Self::View(Box::new(error))
+    }
+}
+
+impl From<InstanceError> for Failure {
+    fn from(error: InstanceError) -> Self {
+        ViewError::Instance(error).into()
+    }
+}
+
 impl From<ValueError> for Failure {
     fn from(error: ValueError) -> Self {
         Self::Value(error)
@@ -345,6 +361,7 @@ impl fmt::Display for Failure {
             Self::Partial { next, reason } => {
                 write!(f, "executed for the first {next} items, then stopped: {reason}")
             }
+            Self::View(error) => write!(f, "the local read has failed: {error}"),
             Self::WrongReply => f.write_str("the reply belongs to another request"),
             Self::Problem(problem) => problem.fmt(f),
         }

@@ -89,10 +89,10 @@ pub trait Codec<T> {
     }
 
     /// Returns whether the default codec reads the encoded value if it reads these kinds of simple
-    /// values, or `true` if that is not known.
+    /// values. For a codec of the program, it returns whether that leaves its bytes to the default codec.
     #[doc(hidden)]
-    fn has_kinds(_bytes: &[u8], _: sealed::Kinds) -> bool {
-        true
+    fn has_kinds(bytes: &[u8], _: sealed::Kinds) -> bool {
+        decodes_with_postcard::<T, Self>(bytes)
     }
 
     /// Returns false if these bytes of an untrusted client are nested too deeply, or take too long to decode.
@@ -304,6 +304,19 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
     fn shape() -> Option<Shape> {
         Some(Shape::new("CBOR"))
     }
+}
+
+/// Returns whether a codec passes this encoded value to [`Postcard`].
+///
+/// A `T` can be neither compared nor serialized here, so only the errors of the codec show that. Both codecs of this
+/// crate report a further byte as left over. Only [`Cbor`] skips tags, which postcard reads as an overlong number.
+fn decodes_with_postcard<T, C: Codec<T> + ?Sized>(bytes: &[u8]) -> bool {
+    const SKIPPED_TAGS: [u8; 20] = [0xc0; 20];
+    let longer = [bytes, &[0]].concat();
+    let tagged = [&SKIPPED_TAGS, bytes].concat();
+
+    C::decode(&longer).err() == Some(ValueError::LeftOver { bytes: 1 })
+        && C::decode(&tagged).is_err()
 }
 
 /// Returns the types of a map.

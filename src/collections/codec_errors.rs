@@ -121,7 +121,7 @@ impl fmt::Display for EncodeError {
             Self::UnreadableField { type_name, field, reason } => write!(
                 f,
                 "`{type_name}` could not read its field `{field}`: {reason}; write the type that the struct \
-                 has, or use a `Field` with the codec `Cbor` outside the struct"
+                 has with the default codec, or use a `Field` with the codec `Cbor` outside the struct"
             ),
             Self::NotAStruct => f.write_str("the type is not a struct with named fields"),
             Self::NotTransactional => f.write_str("the call cannot be part of a transaction"),

@@ -3,6 +3,8 @@
 use alloc::boxed::Box;
 use core::fmt;
 
+use serde::ser::{Serialize, SerializeStruct, Serializer};
+
 use super::emitter::EmitterChange;
 use super::jobs::{JobClaim, JobsChange};
 use super::kind::CollectionKind;
@@ -133,6 +135,17 @@ impl Change {
             }
             ChangeKind::Dropped(kind) => *kind,
         }
+    }
+}
+
+/// Has the fields `index`, `collection` and `text`. To get the keys and values, serialize the event of its handle.
+impl Serialize for Change {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_struct("Change", 3)?;
+        fields.serialize_field("index", &self.index)?;
+        fields.serialize_field("collection", &self.name)?;
+        fields.serialize_field("text", &format_args!("{self}"))?;
+        fields.end()
     }
 }
 

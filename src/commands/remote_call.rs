@@ -11,6 +11,8 @@
 use alloc::boxed::Box;
 use core::fmt;
 
+use serde::Serialize;
+
 use super::remote_operation::{RemoteOperation, RemoteOutcome, RemoteQuery};
 use crate::types::{GroupId, Index, Name, RemoteCallId, Term};
 
@@ -119,7 +121,7 @@ pub enum RemoteVerdict {
 }
 
 /// Why a row does not permit a call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[non_exhaustive]
 pub enum RemoteRefusal {
     /// The leader was deposed: the store has executed calls of a later term.

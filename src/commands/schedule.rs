@@ -30,7 +30,7 @@ pub(crate) enum ScheduleChange {
 }
 
 /// Why a scheduled transaction was not executed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ScheduleFailure {
     /// This condition did not hold. They are counted from 0.

@@ -3,10 +3,12 @@
 use alloc::string::String;
 use core::fmt;
 
+use serde::Serialize;
+
 use super::outcome::Denial;
 
 /// Something that has happened to a [client](crate::manual::clients#what-a-client-reports).
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[non_exhaustive]
 pub enum ClientEvent {
     /// The connection was lost. The client connects again by itself.
@@ -38,7 +40,7 @@ pub enum ClientEvent {
 }
 
 /// Why the connection of a client has ended.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[non_exhaustive]
 pub enum Goodbye {
     /// The server does not accept the token.

@@ -3,6 +3,8 @@
 use alloc::string::String;
 use alloc::sync::Arc;
 
+use serde::{Serialize, Serializer};
+
 use super::client_event::ClientEvent;
 use super::reasons::{DropReason, VoteRefusal};
 use crate::commands::{Change, RemoteRefusal};
@@ -14,10 +16,11 @@ use crate::wire::JoinRefusal;
 
 /// Something that happened on a node.
 ///
-/// Events take the place of a text log. [`Display`](core::fmt::Display) formats each as one line.
+/// Events take the place of a text log. [`Display`](core::fmt::Display) formats each as one line. For a structured log,
+/// serialize it with a format that has names, since later releases may insert variants.
 ///
 /// *Verbose* events are emitted only if [`Config::verbose`](crate::Config::verbose) is set.
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash, Serialize)]
 #[non_exhaustive]
 pub enum Event {
     /// The node changed its role.
@@ -81,6 +84,7 @@ pub enum Event {
     /// entry is lost, the former configuration takes effect again, and another event reports it.
     MembersChanged {
         /// The new configuration.
+        #[serde(serialize_with = "serialize_shared")]
         configuration: Arc<Configuration>,
     },
     /// This node was removed from the group. It no longer starts elections. Unless it `rejoins`, use
@@ -350,7 +354,7 @@ pub enum Event {
 }
 
 /// An event that a member published with an [`Emitter`](crate::Emitter).
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash, Serialize)]
 pub struct Emission {
     pub(crate) emitter: Name,
     pub(crate) event: Bytes,
@@ -359,7 +363,7 @@ pub struct Emission {
 }
 
 /// The role of a node in its term (Raft §5.1).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub enum Role {
     /// Follows a leader, or waits for one.
     Follower,
@@ -383,4 +387,12 @@ impl Emission {
     pub fn from(&self) -> Identity {
         self.from
     }
+}
+
+/// Serde only does this itself with its feature `rc`, which would also change what the types of a program can derive.
+pub(super) fn serialize_shared<S: Serializer>(
+    configuration: &Arc<Configuration>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    Configuration::serialize(configuration, serializer)
 }

@@ -3,6 +3,8 @@
 use alloc::boxed::Box;
 use core::fmt;
 
+use serde::Serialize;
+
 use super::problem::REMOVED;
 use crate::commands::{Answer, Refusal};
 use crate::types::{Index, RequestId};
@@ -139,7 +141,7 @@ pub enum NotExecuted {
 }
 
 /// Why a member has denied a call or a connection of a [limited client](crate::manual::rights).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[non_exhaustive]
 pub enum Denial {
     /// The user has no right to this call, on this collection and these keys.
@@ -255,9 +257,11 @@ impl fmt::Display for NotExecuted {
             Self::UserChanged => f.write_str("the user of this client has changed"),
             Self::Replaced => f.write_str("replaced by a later value for its key"),
             Self::Denied(reason) => write!(f, "denied: {reason}"),
-            Self::TooManyItems { count, limit } => {
-                write!(f, "{count} items exceed the limit of {limit} per command")
-            }
+            Self::TooManyItems { count, limit } => write!(
+                f,
+                "{count} items exceed the limit of {limit} per command; pass fewer at a time, or on a \
+                 member, make a bulk call with `call`, which splits it, and not with `retry`"
+            ),
             Self::StoreUnavailable => f.write_str("the external store did not respond in time"),
             Self::TooLarge { bytes, limit } => {
                 write!(f, "{bytes} bytes exceed the limit of {limit} per entry")

@@ -6,14 +6,15 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::types::{GroupId, NodeId};
 
 /// What is wrong with a node or its deployment. See [`Status::problem`](crate::Status::problem).
 ///
-/// [`Display`](fmt::Display) formats it as one line, which also contains what to do.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// [`Display`](fmt::Display) formats it as one line, which also contains what to do. It is serialized with the
+/// [name](ProblemKind::name) of its `kind`, and that line as `text`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Problem {
     kind: ProblemKind,
     text: Cow<'static, str>,
@@ -39,9 +40,9 @@ macro_rules! kinds {
         ///
         /// The core node detects `Removed`, `SnapshotTooLarge`, `SlowNetwork` and `MessageTooLarge`. It also
         /// detects `Waiting` if a majority of the voters does not reply, and `SecondGroup` if that group sends
-        /// to it. A server detects the rest. A node stops reporting a problem when it has passed.
+        /// to it, and `DiskSlow` if its writes are not confirmed. A server detects the rest. A node stops reporting a problem when it has passed.
         ///
-        /// [`Status::problem`](crate::Status::problem) only has the kinds up to `MessageTooLarge`, and
+        /// [`Status::problem`](crate::Status::problem) only has the kinds up to `MessageTooLarge`, `DiskSlow`, and
         /// in a lobby those from `WrongVersion` to `LobbyEnded`.
         ///
         /// # Problems of the network
@@ -151,7 +152,7 @@ kinds! {
     NoStateLimit: "no_state_limit", Notice;
     /// The disk has too little space for the log to grow and to be shortened.
     DiskNearlyFull: "disk_nearly_full", Error;
-    /// Writes to the disk are often slow.
+    /// Writes to the disk are often slow, or none was confirmed for ten election timeouts.
     DiskSlow: "disk_slow", Warning;
     /// A certificate or an authority expires within 30 days, and within a third of its lifetime.
     CertificateExpiring: "certificate_expiring", Warning;
@@ -178,6 +179,12 @@ impl ProblemKind {
     pub const fn is_refusal(self) -> bool {
         use ProblemKind::{Incompatible, LobbyClosed, LobbyEnded, LobbyFull, WrongVersion};
         matches!(self, WrongVersion | Incompatible | LobbyFull | LobbyClosed | LobbyEnded)
+    }
+}
+
+impl Serialize for ProblemKind {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.name())
     }
 }
 
@@ -246,6 +253,12 @@ impl Problem {
              let the transport send large envelopes in pieces, or lower {settings} on all nodes"
         );
         Self::new(ProblemKind::MessageTooLarge, text)
+    }
+
+    pub(crate) fn silent_disk() -> Self {
+        let text = "no write was confirmed for ten election timeouts; check the disk, and that the host answers each \
+                    write once it is durable";
+        Self::new(ProblemKind::DiskSlow, text)
     }
 
     /// Returns the kind of the problem.

@@ -2,10 +2,12 @@
 
 use core::fmt;
 
+use serde::Serialize;
+
 use crate::types::{EntryId, Life, NodeId, Peer, Term};
 
 /// Why a vote was refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[non_exhaustive]
 pub enum VoteRefusal {
     /// The candidate's term is lower than the voter's.
@@ -33,7 +35,7 @@ pub enum VoteRefusal {
 }
 
 /// Why an envelope was dropped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[non_exhaustive]
 pub enum DropReason {
     /// It is addressed to another node.
@@ -70,7 +72,7 @@ pub enum DropReason {
 }
 
 /// A message that no correct member sends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[non_exhaustive]
 pub enum ProtocolViolation {
     /// The sender claims to lead a term that already has another leader.

@@ -2,14 +2,18 @@
 
 use alloc::sync::Arc;
 
-use super::event::Role;
+use serde::Serialize;
+
+use super::event::{Role, serialize_shared};
 use super::problem::Problem;
 use super::reasons::DropReason;
 use crate::commands::CollectionKind;
 use crate::types::{Configuration, EntryId, Fence, GroupId, Identity, Index, NodeId, Term, Ticks};
 
 /// A copy of the state of a node. Returned by [`Node::status`](crate::Node::status).
-#[derive(Clone, Debug, PartialEq, Eq)]
+///
+/// It can be serialized, for example for a status page. Later releases may add fields.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Status {
     /// The identity of this node.
@@ -28,6 +32,7 @@ pub struct Status {
     /// the node leads in this term.
     pub fence: Option<Fence>,
     /// The latest configuration in the log. It is in effect even if it is not committed (Raft §6).
+    #[serde(serialize_with = "serialize_shared")]
     pub configuration: Arc<Configuration>,
     /// The log index of that configuration.
     pub configuration_index: Index,
@@ -79,7 +84,7 @@ pub struct Status {
 }
 
 /// The relation of a node to its group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[non_exhaustive]
 pub enum Membership {
     /// The node does not belong to a group yet.
@@ -101,7 +106,7 @@ pub enum Membership {
 }
 
 /// The status of a collection. Returned by [`Node::collections`](crate::Node::collections).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct CollectionStatus<'a> {
     /// The name of the collection.
@@ -118,7 +123,7 @@ pub struct CollectionStatus<'a> {
 }
 
 /// The current sizes of a node's queues and buffers.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Load {
     /// Requests without a reply, except those on remote maps and published events. Limit:
@@ -198,7 +203,7 @@ pub struct Load {
 }
 
 /// Numbers of dropped envelopes, by reason.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct DropCounts {
     /// The envelope was addressed to another node.
@@ -226,7 +231,7 @@ pub struct DropCounts {
 }
 
 /// Counts since the start of a node, that is, for its current life.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Counters {
     /// Elections started, without pre-votes.

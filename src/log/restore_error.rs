@@ -59,6 +59,11 @@ pub enum RestoreError {
     Config(crate::config::ConfigError),
     /// This incarnation has already started 2³² times.
     TooManyLives,
+    /// The host has appended a write that [must replace the file](crate::Write::starts_file).
+    AppendedImage {
+        /// The offset of that write in the file.
+        offset: u64,
+    },
 }
 
 impl core::error::Error for RestoreError {}
@@ -76,6 +81,11 @@ impl fmt::Display for RestoreError {
             Self::OutOfOrder { record } => {
                 write!(f, "record {record} does not match earlier ones; {KEEP_FILE}")
             }
+            Self::AppendedImage { offset } => write!(
+                f,
+                "the write at byte {offset} was appended, but a write that `starts_file` must replace the \
+                 file; correct the host, and {KEEP_FILE}"
+            ),
             Self::Inconsistent { last, term } => {
                 write!(f, "log up to {last} contradicts the stored {term} or group; {KEEP_FILE}")
             }

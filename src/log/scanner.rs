@@ -72,8 +72,7 @@ impl Scanner {
         while self.rest.is_none() {
             match Frame::read(&self.buffer, self.next) {
                 Frame::Complete { record, end } => {
-                    apply(&record)
-                        .map_err(|_| RestoreError::OutOfOrder { record: self.records })?;
+                    apply(&record).map_err(|OutOfOrder| self.misplaced(&record))?;
                     self.records += 1;
                     self.valid_bytes = self.start + end as u64;
                     self.next = end;
@@ -181,6 +180,14 @@ impl Scanner {
             }
             ZeroedPart::UnmarkedBody => Expected::OnlyZeros,
         }
+    }
+
+    fn misplaced(&self, record: &Record) -> RestoreError {
+        // Only an image has this record, as its first one.
+        if let Record::Identity(_) = record {
+            return RestoreError::AppendedImage { offset: self.valid_bytes };
+        }
+        RestoreError::OutOfOrder { record: self.records }
     }
 
     fn damage(&self) -> RestoreError {

@@ -13,7 +13,7 @@ use super::ownership::Confirmation;
 use super::parts::{Clock, Outgoing, Snapshots};
 use super::peers::Peers;
 use super::roles::{Candidate, Follower, Leader, PreCandidate};
-use super::symptoms::{Probes, Repetition, SecondGroup};
+use super::symptoms::{DiskProgress, Probes, Repetition, SecondGroup};
 use crate::commands::LIMIT_FROM_VERSION;
 use crate::config::Config;
 use crate::interface::{Counters, Role as RoleName};
@@ -63,6 +63,7 @@ pub(super) struct Core {
     pub(super) seats: Seats,
     pub(super) outbox: Outbox,
     pub(super) disk_stall: Option<DiskStall>,
+    pub(super) disk_progress: DiskProgress,
     pub(super) probes: Probes,
     pub(super) repetitions: LiteMap<NodeId, Repetition>,
     pub(super) second_group: Option<SecondGroup>,
@@ -131,6 +132,7 @@ impl Raft {
             seats: Seats::default(),
             outbox: Outbox::new(me.life),
             disk_stall: None,
+            disk_progress: DiskProgress::default(),
             probes: Probes::new(),
             repetitions: LiteMap::new(),
             second_group: None,

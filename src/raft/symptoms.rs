@@ -97,3 +97,11 @@ pub(super) struct SecondGroup {
 const LARGE_BYTES: u64 = 256;
 /// The start of a command, which contains its session and its sequence number.
 const ID_BYTES: usize = 32;
+
+/// When the disk has last confirmed a write, or had none to confirm.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct DiskProgress {
+    /// The number of the last write that was confirmed by then.
+    pub(super) confirmed: u64,
+    pub(super) at: u64,
+}

@@ -8,6 +8,7 @@ use crate::types::{Identity, NodeId};
 impl Raft {
     /// Sets the clock to `now` and handles every timer that has expired.
     pub(crate) fn tick(&mut self, now: u64) {
+        self.core.record_disk_progress(now);
         self.core.clock.now = now;
         if self.core.is_muted() {
             return;

@@ -97,7 +97,7 @@ pub struct RequestId(u64);
 pub struct RemoteCallId(u64);
 
 /// The id of a [`Write`](crate::Write). Writes must be performed in the order of their ids.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct WriteId {
     pub(crate) life: Life,
     pub(crate) number: u64,

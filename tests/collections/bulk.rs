@@ -322,6 +322,7 @@ fn a_call_in_a_session_is_never_split() {
     let place = |call: hamok::Call<_>| call.in_session(session, Sequence::new(1), Sequence::new(1));
     let call = place(SCORES.set_all((0..1_001).map(|key| (key, 0))));
     let too_many = NotExecuted::TooManyItems { count: 1_001, limit: 1_000 };
+    assert!(too_many.to_string().contains("`call`, which splits it"), "{too_many}");
     assert_eq!(group.call(1, call), Err(Failure::NotExecuted(too_many)));
     let call = place(SCORES.set_all((0..1_000).map(|key| (key, 0))));
     assert_eq!(group.call(1, call), Ok(vec![]));

@@ -17,6 +17,7 @@ mod leases;
 mod lifecycle;
 mod locks;
 mod ordered_map;
+mod plain_rust;
 mod prefixes;
 mod published_events;
 mod ranges;

@@ -1,6 +1,11 @@
 //! Fields whose types or names differ from those in the struct of their record.
 
-use hamok::{Call, Cbor, Cluster, EncodeError, Event, Failure, Field, Record, Transaction};
+use std::marker::PhantomData;
+
+use hamok::{
+    Call, Cbor, Cluster, Codec, EncodeError, Event, Failure, Field, Postcard, Record, Transaction,
+    ValueError,
+};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -112,4 +117,42 @@ fn a_record_needs_no_struct_that_can_be_read() -> Result<(), Failure> {
     cluster.call(settings.set(&NICK, "ada"))?;
     assert_eq!(cluster.call(rename(&settings, "countess"))?.as_deref(), Some("ada"));
     Ok(())
+}
+
+#[test]
+fn a_codec_of_the_program_only_writes_a_field_of_the_struct_through_the_default_codec() {
+    struct Digits;
+    impl Codec<u64> for Digits {
+        fn encode(value: &u64) -> Result<Vec<u8>, EncodeError> {
+            Ok(value.to_string().into())
+        }
+
+        fn decode(bytes: &[u8]) -> Result<u64, ValueError> {
+            String::from_utf8_lossy(bytes).parse().map_err(|_| ValueError::Malformed)
+        }
+    }
+
+    struct Through<C>(PhantomData<C>);
+    impl<T, C: Codec<T>> Codec<T> for Through<C> {
+        fn encode(value: &T) -> Result<Vec<u8>, EncodeError> {
+            C::encode(value)
+        }
+
+        fn decode(bytes: &[u8]) -> Result<T, ValueError> {
+            C::decode(bytes)
+        }
+    }
+
+    // The struct would read 53 and -3.
+    let born = Field::<u64, Digits>::new("yearOfBirth");
+    assert_eq!(refused(PROFILE.set(&born, 5)), Some("yearOfBirth"));
+    assert_eq!(refused(PROFILE.insert(&born, 5)), Some("yearOfBirth"));
+    assert_eq!(refused(PROFILE.update_if(&born, 5, 4)), Some("yearOfBirth"));
+    assert_eq!(
+        refused(PROFILE.set(&Field::<i32, Through<Cbor>>::new("balance"), 5)),
+        Some("balance")
+    );
+
+    assert_eq!(refused(PROFILE.set(&Field::<i32, Through<Postcard>>::new("balance"), 5)), None);
+    assert_eq!(refused(PROFILE.set(&Field::<u64, Digits>::new("outside"), 5)), None);
 }

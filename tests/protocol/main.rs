@@ -3,6 +3,7 @@
 mod batches;
 mod events;
 mod first_messages;
+mod host_mistakes;
 mod joining;
 mod leader;
 mod members;

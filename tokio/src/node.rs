@@ -9,6 +9,7 @@ use hamok::{
     Ticks,
 };
 use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Observe};
+use hamok_future::future;
 use hamok_server::address::NO_ADDRESS;
 use hamok_server::{Handle, Invitation, LobbyError, LobbyStatus, Quit, RecoverError, Ticket};
 use tokio::sync::watch;
@@ -147,7 +148,7 @@ impl Node {
         &self,
         lock: &Lock<T, C>,
         value: impl EncodeAs<T, C>,
-    ) -> impl Future<Output = Result<LockGuard, Failure>> + '_ {
+    ) -> future!('_, Result<LockGuard, Failure>) {
         self.app.lock(lock, value)
     }
 
@@ -156,7 +157,7 @@ impl Node {
         &'a self,
         jobs: &Jobs<T, C>,
         execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> impl Future<Output = Result<(), Failure>> + 'a
+    ) -> future!('a, Result<(), Failure>)
     where
         F: Future<Output = Result<(), E>> + 'a,
     {

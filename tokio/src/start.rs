@@ -81,6 +81,7 @@ impl Builder {
         let remote_store = remote_store.map(|store| Ok((store, AnyStore::runtime()?)));
         let remote_store = remote_store.transpose().map_err(StartError::Thread)?;
         (settings.has_disk, settings.has_remote_store) = (folder.is_some(), remote_store.is_some());
+        settings.is_in_memory = folder.is_none();
         (settings.pid, settings.serves_operators) = (std::process::id(), true);
 
         let ((ended, ending), (closing, closed)) =

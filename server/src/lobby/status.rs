@@ -1,9 +1,10 @@
 //! What a player can read about its lobby.
 
 use hamok::NodeId;
+use serde::Serialize;
 
 /// The state of a lobby, as one player sees it. Returned by [`Handle::lobby_status`](crate::Handle::lobby_status).
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct LobbyStatus {
     /// Who can take over if this player leaves: the other voters that all remaining players have connected to.

@@ -72,6 +72,8 @@ const MAX_LEAVE_TIME: Duration = Duration::from_secs(1);
 const MAX_CLOSE_TIME: Duration = Duration::from_secs(5);
 /// The longest time between two steps.
 const MAX_WAIT: Duration = Duration::from_secs(60 * 60);
+const NO_DISK: &str = "this server loses its data when it stops; set `has_disk` and carry out `Output::Disk`, or \
+    set `is_in_memory` if that is intended";
 
 impl<S: Slot> Lifecycle<S> {
     pub(crate) fn new(mut settings: Settings, random: [u8; 32], slot: S) -> Result<Self, Error> {
@@ -86,6 +88,10 @@ impl<S: Slot> Lifecycle<S> {
             network.cluster.clone_from(&settings.cluster);
             network.further_addresses.clone_from(&settings.further_addresses);
             network.invited.clone_from(&settings.seeds);
+        }
+
+        if !settings.has_disk && !settings.is_in_memory {
+            network.context.log(Level::Warn, NO_DISK.to_owned());
         }
 
         let mut storage = Storage::new(settings.has_disk);
@@ -408,7 +414,9 @@ impl<S: Slot> Lifecycle<S> {
     /// Does what follows from the rounds and from the time.
     fn advance(&mut self) -> Result<(), Error> {
         match self.phase {
-            Phase::Opening | Phase::Claiming(_) => {}
+            Phase::Opening | Phase::Claiming(_) => {
+                self.storage.warn_if_start_waits(&mut self.endpoint.network.context);
+            }
             Phase::Running => {
                 self.flush();
                 if let Some(stops_at) = self.player().and_then(|player| player.stops_at) {

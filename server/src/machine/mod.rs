@@ -26,6 +26,7 @@
 //! let mut machines = Vec::new();
 //! for (number, address) in (0..).zip(ADDRESSES) {
 //!     let mut settings = Settings::new(address);
+//!     settings.is_in_memory = true;
 //!     settings.seeds = ADDRESSES.map(String::from).to_vec();
 //!     machines.push(Machine::new(settings, [number; 32])?); // in production, random at each start
 //! }

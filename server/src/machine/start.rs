@@ -443,6 +443,7 @@ fn is_damage(error: RestoreError) -> bool {
         RestoreError::Empty
             | RestoreError::Damaged { .. }
             | RestoreError::OutOfOrder { .. }
+            | RestoreError::AppendedImage { .. }
             | RestoreError::Inconsistent { .. }
             | RestoreError::IncompleteSnapshot
             | RestoreError::DataLost

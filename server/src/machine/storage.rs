@@ -20,6 +20,8 @@ pub(crate) struct Storage {
     pub(crate) path: PathBuf,
     /// The number of jobs without a result, not counting writes.
     open_jobs: u32,
+    /// When to warn that the last of those jobs has no result. `None` after the warning.
+    job_is_late_at: Option<Duration>,
     /// `None` if all writes are durable.
     unconfirmed: Option<Unconfirmed>,
     /// Whether it was logged that the disk is late with its next confirmation.
@@ -38,6 +40,8 @@ struct Unconfirmed {
 
 /// A write that takes longer causes a warning, and the server does not count as ready.
 const SLOW_WRITE_TIME: Duration = Duration::from_secs(5);
+/// Another job that takes longer causes a warning. It may read the whole log.
+const SLOW_JOB_TIME: Duration = Duration::from_secs(10);
 /// A disk that confirms no write for this time is considered to have failed.
 const MAX_WRITE_TIME: Duration = Duration::from_secs(60);
 
@@ -50,6 +54,7 @@ impl Storage {
     pub(crate) fn submit(&mut self, context: &mut Context, job: Job) {
         if self.has_disk {
             self.open_jobs += 1;
+            self.job_is_late_at = Some(context.now + SLOW_JOB_TIME);
             context.outputs.push(Output::Disk(DiskJob(job)));
         }
         debug_assert_eq!(self.is_busy(), self.has_disk, "the server waits for each job of a disk");
@@ -112,6 +117,17 @@ impl Storage {
             self.has_warned = true;
             let path = self.path.display();
             context.log(Level::Warn, format!("the disk does not respond; check it path={path}"));
+        }
+    }
+
+    /// Logs one warning if a job of the start is late.
+    pub(crate) fn warn_if_start_waits(&mut self, context: &mut Context) {
+        if self.has_open_jobs() && self.job_is_late_at.take_if(|at| context.is_due(*at)).is_some() {
+            let text = format!(
+                "the start has waited {SLOW_JOB_TIME:?} for the disk; unless the log is large, check the disk, \
+                 and that the adapter answers each `Output::Disk`"
+            );
+            context.log(Level::Warn, text);
         }
     }
 

@@ -24,6 +24,11 @@ impl SurveyProblem {
     }
 }
 
+/// Returns the problem in a status, unless the server reports it from its own measurements.
+pub(crate) fn unmeasured_problem(status: &Status) -> Option<Problem> {
+    status.problem.clone().filter(|problem| problem.kind() != ProblemKind::DiskSlow)
+}
+
 /// Whether a problem that a survey has found is over once the node has a leader.
 fn ends_with_leader(problem: &Problem) -> bool {
     use ProblemKind::{CopiedData, LobbyEnded, SameAddress, SecondGroup, SlowNetwork};
@@ -44,7 +49,7 @@ fn usefulness(problem: &Problem) -> Usefulness {
         || problem.kind().is_refusal()
     {
         Usefulness::Decisive
-    } else if problem.kind() == ProblemKind::Waiting {
+    } else if matches!(problem.kind(), ProblemKind::Waiting | ProblemKind::DiskSlow) {
         Usefulness::Symptom
     } else {
         Usefulness::Cause

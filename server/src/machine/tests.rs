@@ -8,7 +8,7 @@ use hamok::{Bytes, Call, Lock, Map, ProblemKind, Reply, RequestId, Role};
 
 use super::{Input, Machine, Output, Rejection, Trace};
 use crate::health::{Certificate, CertificateRole};
-use crate::{Access, Cause, Command, Connection, RecoverError, Settings};
+use crate::{Access, Cause, Command, Connection, Level, RecoverError, Settings};
 
 const SCORES: Map<String, u64> = Map::new("scores");
 const ADDRESSES: [&str; 3] = ["ada", "bob", "eve"];
@@ -387,4 +387,35 @@ fn rights_expire_on_time_if_the_server_steps_slowly_or_sleeps() {
         group.run_for(1);
         assert_eq!(group.count(0, "Close(1, Expired)"), usize::from(expires), "{seconds} s");
     }
+}
+
+/// Returns the warnings of a single server in its first seconds, whose adapter ignores all outputs.
+fn warnings(seconds: u64, change: fn(&mut Settings)) -> Vec<String> {
+    let mut settings = Settings::new("ada");
+    change(&mut settings);
+    let mut machine = Machine::new(settings, [0; 32]).expect("the settings are valid");
+
+    let mut lines = Vec::new();
+    for tenth in 0..=10 * seconds {
+        for output in machine.step(Duration::from_millis(100 * tenth), Input::Wakeup) {
+            if let Output::Notice(Level::Warn, line) = output {
+                lines.push(line);
+            }
+        }
+    }
+    lines
+}
+
+#[test]
+fn a_server_without_a_disk_warns_unless_that_is_intended() {
+    let lines = warnings(2, |_| {});
+    assert!(matches!(&lines[..], [line] if line.contains("`has_disk`")), "{lines:?}");
+    assert_eq!(warnings(2, |settings| settings.is_in_memory = true), [""; 0]);
+}
+
+#[test]
+fn a_start_warns_once_if_the_adapter_does_not_answer_for_its_disk() {
+    assert_eq!(warnings(9, |settings| settings.has_disk = true), [""; 0]);
+    let lines = warnings(30, |settings| settings.has_disk = true);
+    assert!(matches!(&lines[..], [line] if line.contains("`Output::Disk`")), "{lines:?}");
 }

@@ -33,6 +33,7 @@ impl Spec {
     #[must_use]
     pub fn new(address: &str, seeds: &[String]) -> Self {
         let mut settings = Settings::new(address);
+        settings.is_in_memory = true;
         settings.seeds = seeds.to_vec();
         settings.listens_at = address.parse().ok();
 

@@ -3,6 +3,8 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use serde::{Deserialize, Serialize};
+
 use crate::collections::call::{Call, Decode, Failure, ShownTypes, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
@@ -79,7 +81,7 @@ pub struct Delivered {
 }
 
 /// A change of the subscriptions of an emitter.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum EmitterEvent<M> {
     /// A node subscribed to an event.
@@ -116,7 +118,7 @@ pub enum EmitterEvent<M> {
 }
 
 /// An event that a subscriber has received.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Emitted<E> {
     /// The name of the event.

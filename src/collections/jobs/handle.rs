@@ -2,6 +2,8 @@
 
 use alloc::vec::Vec;
 
+use serde::{Deserialize, Serialize};
+
 use crate::collections::call::{Call, Decode, Types};
 use crate::collections::codec::{
     Codec, EncodeError, Postcard, ValueError, check_types, types_of_queue,
@@ -64,7 +66,7 @@ pub struct Jobs<T, C = Postcard> {
 }
 
 /// A change of a job queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum JobsEvent<T> {
     /// A job was added.

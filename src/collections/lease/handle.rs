@@ -1,5 +1,7 @@
 //! The handle and the events of leases.
 
+use serde::{Deserialize, Serialize};
+
 use crate::collections::call::{Call, Failure, ShownTypes, Types};
 use crate::collections::codec::{Codec, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
@@ -58,7 +60,7 @@ pub struct Leases<T, C = Postcard> {
 }
 
 /// A change of a lease.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum LeaseEvent<T> {
     /// A lease was opened.

@@ -1,5 +1,7 @@
 //! The handle and the events of a replicated lock.
 
+use serde::{Deserialize, Serialize};
+
 use crate::collections::call::{Call, Decode, Failure, ShownTypes, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
@@ -65,11 +67,11 @@ pub struct Lock<T, C = Postcard> {
 }
 
 /// A request for a lock: a place in its queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LockRequest(pub(crate) Index);
 
 /// A change of the holder of a lock.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum LockEvent<T> {
     /// A request was granted.

@@ -2,6 +2,8 @@
 
 use alloc::vec::Vec;
 
+use serde::{Deserialize, Serialize};
+
 use super::view::MapView;
 use crate::collections::call::{Call, Decode, Types};
 use crate::collections::codec::{
@@ -64,7 +66,7 @@ pub struct Map<K, V, C = Postcard> {
 }
 
 /// A change to a map.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum MapEvent<K, V> {
     /// A new entry was added at the end.

@@ -2,6 +2,8 @@
 
 use alloc::vec::Vec;
 
+use serde::{Deserialize, Serialize};
+
 use crate::collections::call::{Call, Decode, Failure, Types};
 use crate::collections::codec::{
     Codec, EncodeError, Postcard, ValueError, check_types, types_of_queue,
@@ -57,7 +59,7 @@ pub struct Queue<T, C = Postcard> {
 }
 
 /// A change to a queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum QueueEvent<T> {
     /// A value was added at the end.

@@ -4,8 +4,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Deref;
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use super::check::StructCheck;
 use super::field::{Field, Fields};
@@ -76,7 +76,7 @@ pub struct Record<T> {
 }
 
 /// A change to a record. It contains encoded values, which [`Field::decode`] decodes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RecordEvent {
     /// A field without a value was set.

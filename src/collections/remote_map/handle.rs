@@ -2,6 +2,8 @@
 
 use alloc::vec::Vec;
 
+use serde::{Deserialize, Serialize};
+
 use super::page::StoredValue;
 use super::results::{
     count, entries, flag, had_value, is_zero, keys_with_value, nothing, removed_entries,
@@ -73,7 +75,7 @@ pub struct RemoteMap<K, V, C = Postcard> {
 }
 
 /// A change to a remote map.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RemoteMapEvent<K, V> {
     /// A new entry was added.

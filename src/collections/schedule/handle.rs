@@ -1,5 +1,7 @@
 //! The handle and the events of a schedule.
 
+use serde::{Deserialize, Serialize};
+
 use crate::collections::call::{Call, ShownTypes, Types};
 use crate::collections::codec::{Codec, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
@@ -51,7 +53,7 @@ pub struct Schedule<K, C = Postcard> {
 }
 
 /// The end of a scheduled transaction.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ScheduleEvent<K> {
     /// A transaction was executed. The events of its calls come before.

@@ -3,6 +3,7 @@
 mod probes;
 mod repetitions;
 mod second_group;
+mod silent_disk;
 
 use super::state::Raft;
 use crate::interface::{Membership, Problem};
@@ -20,9 +21,12 @@ impl Raft {
             return Some(Problem::snapshot_too_large(bytes, core.config.max_snapshot_bytes));
         }
         if core.is_muted() {
-            return None;
+            return self.silent_disk();
         }
-        core.second_group().or_else(|| self.quorum_problem()).or_else(|| self.lost_message())
+        core.second_group()
+            .or_else(|| self.quorum_problem())
+            .or_else(|| self.lost_message())
+            .or_else(|| self.silent_disk())
     }
 }
 

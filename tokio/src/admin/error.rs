@@ -143,7 +143,10 @@ impl FileFault {
     pub(super) fn of_log(error: RestoreError, offset: u64) -> Self {
         if let RestoreError::Version { found, .. } = error {
             Self::TooNew { version: found }
-        } else if let RestoreError::Damaged { .. } | RestoreError::OutOfOrder { .. } = error {
+        } else if let RestoreError::Damaged { .. }
+        | RestoreError::OutOfOrder { .. }
+        | RestoreError::AppendedImage { .. } = error
+        {
             Self::Damaged { offset }
         } else if error == RestoreError::IncompleteSnapshot {
             Self::Truncated { offset }

@@ -1,9 +1,10 @@
 //! The futures of a node in tasks and in `select!`.
 
 use std::error::Error;
+use std::future::pending;
 use std::time::Duration;
 
-use hamok_tokio::{Jobs, Lock, Transaction};
+use hamok_tokio::{Jobs, Lock, Service, Transaction};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
@@ -48,5 +49,31 @@ async fn the_request_of_a_guard_is_a_condition_until_it_is_released() -> Result<
     assert!(node.retry(send_report()).await?.is_ok());
     guard.release().await?;
     assert!(node.retry(send_report()).await?.is_err());
+    Ok(())
+}
+
+#[tokio::test]
+async fn no_future_borrows_its_handle() -> Result<(), Box<dyn Error>> {
+    const SQUARES: Service<u64, u64> = Service::new(Jobs::new("squares"));
+    let node = start_in_a_task().await;
+    let ticket = node.retry(SQUARES.ask(3)).await?;
+
+    // A closure cannot return a future that borrows a constant.
+    let work = || node.work(&MAILS, async |_| Ok::<_, String>(()));
+    let work_until = || node.work_until(&MAILS, pending::<()>(), async |_| Ok::<_, String>(()));
+    let answer = || node.answer(&SQUARES, async |job| Ok::<_, String>(job.value * job.value));
+    let answer_until = || node.answer_until(&SQUARES, async {}, async |_| Ok::<_, String>(0));
+    let lock = || node.lock(&REPORT, "server 1");
+    let try_lock = || node.try_lock(&REPORT, "server 1");
+    let ask = || node.ask(&SQUARES, 4);
+    let result_of = || node.result_of(&SQUARES, ticket);
+
+    let _guard = lock().await?;
+    assert!(try_lock().await?.is_none());
+    answer_until().await?;
+    tokio::select! {
+        ended = async { tokio::try_join!(work(), work_until(), answer()) } => panic!("{ended:?}"),
+        squares = async { tokio::try_join!(result_of(), ask()) } => assert_eq!(squares?, (9, 16)),
+    }
     Ok(())
 }

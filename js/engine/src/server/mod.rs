@@ -53,6 +53,7 @@ impl Served {
         settings.cluster = from.text()?;
         let path = from.optional(Arguments::text)?;
         (settings.has_disk, settings.rejoins_if_damaged) = (path.is_some(), from.flag());
+        settings.is_in_memory = path.is_none();
         settings.recover = from.optional(Arguments::number)?.map(GroupId::new);
         (settings.is_voter, settings.is_forwarded) = (from.flag(), from.flag());
         settings.pid = from.small()?;

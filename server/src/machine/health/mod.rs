@@ -27,6 +27,7 @@ use crate::machine::identity::card::Condition;
 use crate::machine::io::Output;
 use crate::machine::members::MemberReport;
 use crate::machine::network::Network;
+use crate::machine::survey_problem::unmeasured_problem;
 
 /// Applies the rules of this folder.
 #[derive(Debug, Default)]
@@ -92,7 +93,7 @@ impl Checks {
 
     fn own_findings(&self, facts: &Facts) -> impl Iterator<Item = Finding> {
         let measured = self.measured.cases(facts).map(|case| case.problem);
-        let all = facts.status.problem.clone().into_iter().chain(measured);
+        let all = unmeasured_problem(&facts.status).into_iter().chain(measured);
         all.map(|problem| Finding::new(&problem, Some(&facts.address)))
     }
 }

@@ -15,7 +15,7 @@ use crate::machine::io::Level;
 use crate::machine::lobby::{self, Observer, Reach, Verdict};
 use crate::machine::problems::{Problems, Stage};
 use crate::machine::slot::Slot;
-use crate::machine::survey_problem::SurveyProblem;
+use crate::machine::survey_problem::{SurveyProblem, unmeasured_problem};
 
 pub(crate) struct Watch {
     seeds: Seeds,
@@ -166,7 +166,7 @@ impl Watch {
     fn plan_check(&mut self, network: &mut Network, mut status: Status) {
         let now = network.context.now;
         self.problem.complete(&mut status);
-        network.context.outputs.extend(self.problems.line(status.problem, now));
+        network.context.outputs.extend(self.problems.line(unmeasured_problem(&status), now));
 
         self.check_at = now + MIN_DELAY + self.backoff.next(&mut network.context);
         if now < self.listens_until {
