@@ -1,5 +1,6 @@
 //! Measures hamok: compared with other consensus libraries, and with a growing state.
 
+mod beside;
 mod compare;
 mod growth;
 mod kinds;
@@ -17,6 +18,7 @@ use std::error::Error;
 
 use clap::{Parser, Subcommand};
 
+use crate::beside::Selection;
 use crate::compare::Comparison;
 use crate::growth::Quantity;
 use crate::writes::Workload;
@@ -40,6 +42,11 @@ enum Command {
     Check,
     /// Count the instructions of a call on each kind of collection.
     Kinds,
+    /// Fail if a call on one thing costs much more beside ten times as many of them.
+    Beside {
+        #[command(flatten)]
+        selection: Selection,
+    },
     /// Measure the cost of a write while something grows.
     Grow {
         /// What grows.
@@ -93,6 +100,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         Command::Kinds => kinds::compare()?,
         Command::Calls { kind, calls, members } => kind.run(calls, members),
         Command::Check => limits::check()?,
+        Command::Beside { selection } => selection.run()?,
         Command::Grow { quantity, to } => quantity.run(to),
         Command::Reads { windows } => reads::run(&windows),
         Command::Ranks { entries } => ranks::run(entries),
