@@ -47,7 +47,6 @@ trait Measured {
 }
 
 const ACTIONS: [&str; 3] = ["create", "call", "drop"];
-const SIDES: [Side; 2] = [Side::Member, Side::Client];
 /// The median of these omits the rare call that enlarges a table or meets a tick.
 const SAMPLES: usize = 3;
 const MAX_RATIO: f64 = 1.5;
@@ -68,7 +67,7 @@ impl Selection {
         println!("{:<30} {:>9} {:>9} {:>6}", "beside", self.count, 10 * self.count, "ratio");
 
         for kind in &self.kinds {
-            for side in SIDES {
+            for &side in kind.sides() {
                 let few = populations.next().ok_or("a count is missing")?;
                 let many = populations.next().ok_or("a count is missing")?;
                 is_exceeded |= report(&format!("{kind:?} {side:?}"), few, many);
@@ -86,7 +85,7 @@ impl Selection {
     fn measure(&self) -> Result<(), Box<dyn Error>> {
         let mut populations = Vec::new();
         for kind in &self.kinds {
-            for side in SIDES {
+            for &side in kind.sides() {
                 populations.push(kind.populate(side, self.count));
                 populations.push(kind.populate(side, 10 * self.count));
             }
