@@ -378,6 +378,9 @@ impl AppNode {
     /// The member must [keep a history](hamok::Node::keep_history). If that does not reach back far enough, the
     /// first item is [`Missed::Forgotten`](crate::Missed::Forgotten). Then continue with
     /// [`catch_up`](Changes::catch_up). A client has no history.
+    ///
+    /// The history is not stored: after a restart, it begins at the member's snapshot. A server that serves no
+    /// clients needs `Builder::history_bytes` to have one.
     pub fn changes_after<C: Observe>(&self, collection: &C, index: hamok::Index) -> Changes<C> {
         self.changes(collection).after(index)
     }

@@ -41,7 +41,11 @@ export interface HamokConfig<AppData = Record<string, unknown>> {
   removeAfterInMs?: number | undefined;
   /** The number of voters that such demotions and removals leave. Default 3. */
   minVoters?: number | undefined;
-  /** The largest size of a call. Default 1 MiB, at most 16 MiB. */
+  /**
+   * The largest size of a call. Default 1 MiB, at most 16 MiB.
+   *
+   * That includes initial contents and an `import`.
+   */
   maxEntryBytes?: number | undefined;
   /** The size of the log at which the node takes a snapshot. Default 8 MiB, or 64 MiB on a server with `clients`. */
   maxLogBytes?: number | undefined;
@@ -70,7 +74,11 @@ export interface HamokConfig<AppData = Record<string, unknown>> {
 
 /** One file, or anything like it. `hamok/node` has one in a folder. */
 export interface HamokStorage {
-  /** Returns the content, or `undefined` if nothing was written yet. The constructor calls it. */
+  /**
+   * Returns the content, or `undefined` if nothing was written yet. The constructor calls it.
+   *
+   * The node reads the content in one piece, whereas `startServer` reads its folder in small pieces.
+   */
   load(): Uint8Array | undefined;
   /**
    * Appends the bytes, or replaces the whole content atomically. Resolves when that is durable.

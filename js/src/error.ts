@@ -111,7 +111,13 @@ export type ErrorCode =
   | 'WrongNode'
   | (string & {});
 
-/** Every error of this package. */
+/**
+ * Every error of this package.
+ *
+ * The message contains the beginning of a key, but no value. The stack has the frame of the caller. Beyond 1,000
+ * calls per second, that only holds if the caller awaits the call. A wrong argument has the code
+ * `InvalidArgument`. An unknown event, or an unknown option beside known ones, only causes a warning.
+ */
 export class HamokError extends Error {
   override readonly name = 'HamokError';
   /** Why it failed. The message has the details. */

@@ -37,6 +37,14 @@ const PATIENCE_IN_MS = 5000;
  * One member of a group that shares collections. It has no network: the application passes on its
  * `message` events, or uses `startServer` of `hamok/node`.
  *
+ * Calls wait for their turn in order, and the node takes 256 in each turn of the event loop.
+ *
+ * - A waiting call does not time out while earlier calls get responses. Without any response, all fail after one
+ *   timeout. Calls before the first `start()` wait for it, and time out without it.
+ * - Once calls of 256 MiB wait, further ones fail with `Busy`.
+ * - Remote maps and published events have their own queues. Locks and workers do not wait behind calls. But the
+ *   release of a lock and the end of a job follow the earlier calls.
+ *
  * @example
  * const hamok = new Hamok({ found: true });
  * hamok.start();
@@ -184,6 +192,8 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
    *
    * The node remains a member, with its subscriptions; call {@link leave} first unless it will return
    * with its storage. A node that {@link join} has started and that has no storage leaves by itself.
+   *
+   * Calls that are made after it may fail with `Closed`.
    */
   close(): Promise<void> {
     return (this.#closing ??= this.#close());
@@ -228,6 +238,23 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
    * and their timeouts begin afterwards.
    *
    * After {@link start}, it only makes a node that was removed a member again.
+   *
+   * | before `join()`, the node | `join()` |
+   * |---|---|
+   * | is new, and has no peers | starts it, and sends messages whose receiver is `*`. If no group replies for a second, it founds one with the nodes that reply. Alone, it needs `founders: 1`. |
+   * | is new, and has `onlyFollower` | starts it. It waits for such a message of a voter, and never founds a group. |
+   * | has peers from `addRemotePeerId`, or a stored group | starts it, and sends only to those peers or members. |
+   *
+   * Without a leader, it fails after `maxRetry + 1` times `fetchRemotePeerTimeoutInMs`, by default 20 seconds. A
+   * node that has met a group founds none. If that group has ended, call `join({ founders })` again a few seconds
+   * later.
+   *
+   * A voter that has searched continues to send one message per second to all nodes. Learners without peers and
+   * the report of a second group need that. So neither works once all voters have restarted from their storage.
+   *
+   * Without a `storage`, a node that `join` has started leaves when it is closed. As leader, it gives the seat of
+   * a silent voter to a new one, and removes members that are silent for ten seconds, down to `minVoters`. They
+   * join again by themselves if they return.
    *
    * @example
    * await Promise.all(nodes.map((node) => node.join({ founders: nodes.length })));

@@ -40,6 +40,23 @@ pub trait Collection: sealed::Sealed {
 
     /// Lets a [client](crate::manual::clients#following) read this collection or prefix locally, and
     /// receive its changes. Completes once the contents are readable. On a member, it does nothing.
+    ///
+    /// | collection | a client that follows it gets |
+    /// |---|---|
+    /// | map, part of a map, record, queue, leases | the contents, and then the changes |
+    /// | lock | the holders, and then their changes |
+    /// | jobs, schedule, remote map | the changes |
+    /// | emitter | all its events, while the client is connected; `subscribe` selects one name |
+    ///
+    /// Follows may overlap, and a local read works if they have all its keys together. Methods that cannot fail,
+    /// such as `len`, count only the followed entries. A client's view needs no index, and may lack the kind and
+    /// the types of an empty collection.
+    ///
+    /// All clones of a client share its follows, which are not counted: one `unfollow` ends the follow of its
+    /// collection or prefix.
+    ///
+    /// A member sends changes at once, in up to 5,000 messages per second for all its clients together. Beyond
+    /// that, and on a slow link, it sends them in batches, for which a change waits up to 20 ms.
     fn follow(&self) -> Call<()> {
         self.handle().follow(self.followed_keys(), Self::KIND, true)
     }

@@ -153,7 +153,7 @@ pub fn remove_owned_entries() -> Call<bool> {
 }
 
 /// Closes the session of the client that executes this call, after its earlier commands have ended. The group then
-/// [keeps no result](crate::manual::clients#kept-results) for it. A later command opens a new session.
+/// [keeps no result](crate::Load::client_result_bytes) for it. A later command opens a new session.
 ///
 /// Make this call before you drop a bare [`Client`](crate::clients::Client). `hamok-app` and `hamok-tokio` make it for
 /// you. It has no effect on a member, without a session, or before format version 5.

@@ -20,6 +20,10 @@ pub enum ClientEvent {
     /// The servers have only refused the client for 10 s, so its waiting calls fail.
     ///
     /// The client keeps trying, and reports each further refusal.
+    ///
+    /// Each server that has responded has refused the token, or belongs to another group. A waiting call fails with
+    /// `ClientRefused`, as `Unknown` if a copy may have run. That includes a wait in `lock` or `work`, whose
+    /// request the client withdraws.
     Refused(Goodbye),
     /// The token belongs to another user than the last one, so the waiting calls fail.
     UserChanged,

@@ -129,6 +129,9 @@ pub enum NotExecuted {
     /// The request was [cancelled](crate::cancel).
     Cancelled,
     /// A [client](crate::manual::clients#what-differs-from-a-member) has made a call that needs a member.
+    ///
+    /// Those are changes of the members and of the leader, `set_state_limit`, `take_snapshot`, `stop`, `close`,
+    /// `reopen`, and `update_metadata` and `clear` of an emitter.
     NotForClients,
     /// The [rights or the limits](crate::manual::rights) of a client do not permit the call.
     Denied(Denial),

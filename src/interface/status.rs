@@ -181,8 +181,19 @@ pub struct Load {
     pub incoming_snapshot_bytes: u64,
     /// Open client sessions. Limit: [`SessionLimits::max_sessions`](crate::SessionLimits).
     pub sessions: u64,
-    /// Bytes of the results that the group [keeps for clients](crate::manual::clients#kept-results). Limit, from format
+    /// Bytes of the results that the group [keeps for clients](crate::manual::clients#results-after-a-lost-connection). Limit, from format
     /// version 5 on: 32 MiB for trusted clients, and as much for limited ones.
+    ///
+    /// A session keeps a result until a later command of its client acknowledges it, or the client closes the
+    /// session when it ends. Dropping the last clone of a Rust client closes the session, too, if the process
+    /// continues. A client that is killed, or that has no connection at its end, leaves its last results.
+    ///
+    /// Above the limit, the group first drops the largest results without popped values, and then the oldest popped
+    /// values. It leaves each session 384 bytes of results, and all results without keys and values, such as flags
+    /// and counts. Limited clients never displace the results of trusted ones. A command whose result was dropped
+    /// fails with `ResultUnavailable`, and does not run twice.
+    ///
+    /// These results do not count towards the limit of the state.
     pub client_result_bytes: u64,
     /// Operations on all remote maps that are queued for external stores. Limit per map:
     /// [`RemoteQueueLimits::operations`](crate::RemoteQueueLimits).

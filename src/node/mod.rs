@@ -392,6 +392,22 @@ impl Node {
 
     /// Returns whether local reads have the [details](crate::manual::clients#details) of a collection, such as its jobs or
     /// its waiting lock requests. That is always true on a member.
+    ///
+    /// | collection | details |
+    /// |---|---|
+    /// | map | deadlines and owners, for `time_left`, `owner` and `export` |
+    /// | jobs | all jobs with their values, their counts, and the claims of others |
+    /// | lock | the waiting requests of others |
+    /// | schedule | its keys |
+    /// | leases | that a lease has ended, before the group has removed what it owned |
+    /// | emitter | the subscriptions of members |
+    /// | remote map | `executed` and `queued` |
+    ///
+    /// Except for those of a map, details are sent again on each connection. A job is sent whenever its state
+    /// changes.
+    ///
+    /// Without details, reads that have no error for that case show only the client's own jobs and requests.
+    /// Examples are `counts`, `waiting`, and `contains_key` of a schedule.
     #[must_use]
     pub fn has_details(&self, collection: &impl Collection) -> bool {
         self.0.followed().is_none_or(|followed| followed.detailed.contains(collection.name()))

@@ -22,6 +22,13 @@ export interface PageConfig extends Omit<HamokConfig, 'peerId' | 'metadata' | 's
  *
  * The node reconnects until it is stopped or closed, and joins again if it was removed meanwhile.
  *
+ * - If nothing arrives from the relay for 10 to 20 seconds, the page reports `Waiting`, and connects again. It
+ *   keeps its data, also with another relay of the group.
+ * - On a slow network, large messages travel in pieces, so the connection remains. Calls and locks wait behind
+ *   them, and can time out.
+ * - A page that ends without `close()` keeps its locks for `lockTimeoutInMs`.
+ * - If the servers have founded a new group, the page reports `WrongGroup`. Reload it.
+ *
  * @param relay The URL of the relay, or a function that opens a new socket for each attempt.
  * @example
  * const hamok = connectToRelay('wss://example.com/hamok');

@@ -25,6 +25,18 @@ export interface TabsConfig extends Omit<
  * Any number of tabs may close at any time. The data remains in the IndexedDB database
  * `hamok <name>`, even when the last tab is closed. At most 62 tabs can be members.
  *
+ * One tab runs the only voter, a visible one if possible. Every tab may be selected, until it calls `close()`. The
+ * voter removes tabs that have ended.
+ *
+ * - If the tab with the voter is frozen, shows a dialog or is busy, a visible tab takes over after about 2
+ *   seconds, and a hidden one after about 5. No acknowledged write is lost, and the former voter confirms no
+ *   further lock or read. A tab that has no voter for 12 seconds reports `Waiting`.
+ * - A frozen tab loses its locks after `lockTimeoutInMs`. Its guards are invalid when it continues.
+ * - If all tabs are hidden and timers run once per second, time is right and locks hold, provided that
+ *   `lockTimeoutInMs` is at least its default. Tabs then often emit `leader-changed`.
+ * - If timers run less often, or all tabs are frozen, time runs slowly: each late step adds at most a quarter of
+ *   `lockTimeoutInMs`. Entries expire late, and guards are lost.
+ *
  * @param name Tabs with the same name form a group.
  * @throws `HamokError` `Unsupported` without Web Locks, which need HTTPS or localhost.
  * @example

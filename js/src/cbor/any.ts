@@ -33,6 +33,13 @@ export type NodeBuffer = typeof globalThis extends {
  * only if a `number` cannot contain them. Properties and the items of maps and sets are sorted, so
  * their order does not affect equality. As in JSON, properties that are `undefined` are left out,
  * and an instance of a class becomes a plain object or the result of its `toJSON`.
+ *
+ * A `Buffer` is read as a `Uint8Array`, and the first one causes a warning; see {@link withBuffers}. To write a
+ * `bigint` of more than 64 bits, declare its type. Rust reads a `Date` as a string, a `Set` as a sequence and a
+ * `Map` as a map.
+ *
+ * A value has at most 254 levels, so that Rust can read it. With this codec, each array or object is two levels.
+ * With declared types, an `option` is a level, too.
  */
 export const any: Type<unknown> = type(
   (to, value) => write(to, value, warnOfBuffer),

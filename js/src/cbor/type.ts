@@ -3,6 +3,8 @@ import { type Reader, type Writer, decodeWith, encodeWith } from './format.js';
 /**
  * Converts keys or values to bytes and back. The group compares them by their bytes, so equal values
  * must have the same encoding on all nodes. The types in {@link cbor} are codecs.
+ *
+ * In Rust, the counterpart of your own codec must not return a `Codec::shape`.
  */
 export interface HamokCodec<T> {
   encode: (value: T) => Uint8Array;

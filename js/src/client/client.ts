@@ -42,6 +42,10 @@ export interface HamokClientConfig {
   /**
    * The ports for clients of the servers, such as `wss://a.example.com:7501`, or a proxy: `wss://example.com/hamok`.
    * In a page, a path such as `/hamok` means the server of the page.
+   *
+   * The client also learns the addresses that servers advertise, and tries them after these. It uses `wss:` for
+   * them if any of these URLs does. For a private CA in Node.js, name its file in the variable
+   * `NODE_EXTRA_CA_CERTS`.
    */
   urls: readonly string[];
   /** Accepts `ws:` beyond loopback. Everyone who can read the traffic then gets the token. */
@@ -53,6 +57,8 @@ export interface HamokClientConfig {
   /**
    * The time after which a call fails. The default, 5,000, does not pass while a long transfer makes progress. With
    * `Infinity`, a call is repeated until its outcome is known. Either way, it takes effect at most once.
+   *
+   * The time begins when you make the call, also if it waits behind many others.
    */
   requestTimeoutInMs?: number | undefined;
   /** With `false`, the client has no socket and no timer until {@link HamokClient.start}. Use it to render on a server. */
@@ -63,15 +69,40 @@ export interface HamokClientConfig {
 export interface HamokClientEvents {
   /** The client has a connection, and has caught up. */
   connected: [];
-  /** A connection has ended, or an attempt has failed. The client connects again by itself. */
+  /**
+   * A connection has ended, or an attempt has failed. The client connects again by itself.
+   *
+   * | `reason.code` | meaning |
+   * |---|---|
+   * | `Transport`, `TimedOut`, `Unavailable`, `Overloaded`, `TooSlow` | The connection, the server or the token function has failed. |
+   * | `Expired` | The rights have expired or changed. The client calls the token function again, and loses no call and no change. |
+   * | `Unauthorized`, `TokenTooLong`, `Denied` | The token is refused, or the user has exceeded a limit. |
+   * | `Malformed`, `Incompatible` | The server violates the protocol, or has no version of it in common with the client. |
+   * | `WrongGroup` | The servers now form another group. Reload the page. |
+   */
   disconnected: [reason: HamokError];
   /** Precedes each `connected` but the first. Emitters have missed the events that were published meanwhile. */
   reconnected: [];
-  /** The lease of the client has ended. The group has removed its locks, claims and owned entries. */
+  /**
+   * The lease of the client has ended. The group has removed its locks, claims and owned entries.
+   *
+   * A map or schedule in which the client has owned something emits the error `OwnershipLost`, without keys.
+   */
   'lease-lost': [];
-  /** The servers have only refused the client for 10 s. It keeps trying, and reports each further refusal. */
+  /**
+   * The servers have only refused the client for 10 s. It keeps trying, and reports each further refusal.
+   *
+   * Waiting calls fail with `ClientRefused`, unless their timeout is `Infinity`. So do `acquire`, `withLock` and
+   * `work`, unless the client's timeout is `Infinity`. `follow`, `subscribe` and stores keep waiting, since they
+   * have no timeout. A `watch` without data shows the refusal.
+   */
   refused: [reason: HamokError];
-  /** The token belongs to another user than the last one, so the waiting calls fail with `UserChanged`. */
+  /**
+   * The token belongs to another user than the last one, so the waiting calls fail with `UserChanged`.
+   *
+   * So do `acquire`, `withLock` and `work`. `follow`, `subscribe` and stores continue if the new user has the
+   * right. The first connection is no change of the user: earlier calls run as the user of that connection.
+   */
   'user-changed': [];
   /** A store cannot follow or read its data, or has left out an item that it cannot decode. Or a presence has failed. */
   error: [error: HamokError];
@@ -99,6 +130,16 @@ export type SnapshotOf<T> = T extends { instance: infer Fields }
  * Uses a group through one of its servers, without being a member. It gets only the data that it follows.
  *
  * It connects at once, and again whenever the connection is lost. Calls wait for a connection.
+ *
+ * Its collections differ from those of a member in these ways:
+ *
+ * - `import`, and `export` of a map, queue or record, fail with `NotForClients`.
+ * - So do `timeLeftInMs`, `waiting`, `subscriptions` and the local reads of jobs and schedules, unless a trusted
+ *   client follows the whole collection.
+ * - The group does not list the subscriptions of a client, so they have no metadata, and `publish` does not wait
+ *   for them.
+ * - `ready` of a collection waits for the first connection, and does not follow it. `close` of a collection ends
+ *   no follow.
  *
  * @example
  * const client = new HamokClient({ urls: ['wss://example.com:7501'], token });
@@ -146,13 +187,24 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   /**
    * Gets the contents of a collection, a prefix or a key, and from then on its changes. Local reads and events need
    * that. It waits for a connection without a time limit, and returns its argument.
+   *
+   * For a range, it loads the prefix in which the range lies. To load only the range, use {@link watch}. Listeners
+   * get the contents as `insert` or `add` events. A local read of other data throws `NotFollowed`.
+   *
+   * A local read of a prefix or a range needs no index. The first one sorts the followed keys, and so does one
+   * after many changes.
    */
   async follow<T extends Followable>(target: T): Promise<T> {
     await this.#driver.follows.add(subjectOf(target), target);
     return target;
   }
 
-  /** Ends a {@link follow}. The client drops the data, unless another follow or a store needs it. */
+  /**
+   * Ends a {@link follow}. The client drops the data, unless another follow or a store needs it.
+   *
+   * It ends the follow of the same object. For another object with the same keys, it ends all follows of those
+   * keys.
+   */
   async unfollow(target: Followable): Promise<void> {
     await this.#driver.follows.unfollow(subjectOf(target), target);
   }
@@ -160,6 +212,20 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   /**
    * Returns a new store with the status, the data and the error of a target. It follows only the target, while it has a
    * listener, and retries after a failure. Snapshots share their unchanged items, so do not modify those.
+   *
+   * | target | `data` |
+   * |---|---|
+   * | map, prefix, range | an array of `[key, value]` |
+   * | `map.only(key)`, which needs no index | the value, or `undefined` |
+   * | queue; leases | an array of the values; of `[lease, value]` |
+   * | job queue | an array of the jobs, for a trusted client |
+   * | record; lock | its `instance`; its `holders` |
+   *
+   * A change decodes only the changed items. `data` leaves out the items that the codecs cannot decode. The client
+   * then emits an `error` with the code `Undecodable`, unless the collection has `onUndecodable`.
+   *
+   * After a failure, such as a missing right or index, the store retries after pauses that grow from 0.5 to 16
+   * seconds, and at once on a new connection.
    *
    * @example
    * client.watch(scores).subscribe(({ data, error }) => show(error?.message ?? data));
@@ -171,6 +237,15 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   /**
    * Like {@link watch}, for the last `count` entries of a prefix or a range, and all that are added after them. The
    * snapshot can load older ones. The map needs an index.
+   *
+   * The keys need `cbor.ascending`. For `cbor.descending`, pass the `reverse()` of the range.
+   *
+   * All loaded entries get their changes. If all of them are removed, the store loads older ones by itself. Each
+   * load takes one of the client's follows. To need few, a load adds 50 entries or a quarter of the loaded ones,
+   * whichever is more.
+   *
+   * After an outage, the store loads all entries that it has missed, and calls wait behind that transfer. If the
+   * contents exceed the limits of a follow, the store begins again with the latest entries.
    *
    * @example
    * client.watchLatest(chat.prefix(room), 50).subscribe(({ data, loadOlder }) => show(data, loadOlder));
@@ -199,6 +274,8 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   /**
    * Returns a store with only the data. Unlike {@link watch}, it decodes all items after each change.
    * Its snapshot is `undefined` until the contents have arrived. The same target has the same store.
+   *
+   * It loads the same data as {@link follow}. It retries after a failure, which the client emits as `error`.
    *
    * @example
    * const { subscribe, getSnapshot } = client.store(scores);

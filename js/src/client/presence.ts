@@ -22,6 +22,15 @@ import { type Store, observe } from './store.js';
  * lost its lease. The snapshot is the error of the last write. Without a listener, the client emits that error.
  *
  * After a change of the user, the snapshot is `UserChanged`, and nothing is written until `leave` or another key.
+ *
+ * When the tab is closed or reloaded, or navigates away, the entry is removed at once, ahead of waiting calls. If
+ * that removal is lost, or many other calls are under way, the entry ends with the lease. Calls of `setLatest`
+ * alone leave room for the removal. The entry also ends with the lease if the page crashes, is frozen or is
+ * offline.
+ *
+ * A denied write is retried like the follow of a store. If the client follows the key, it also restores an entry
+ * that another process has removed. So tabs can share one key, but the user then disappears for a round trip when
+ * one of them closes.
  */
 export interface Presence<K, V> extends Store<HamokError | undefined> {
   /** Replaces the entry, also one with another key. Only the latest entry is sent, at most 20 times per second. */

@@ -34,6 +34,10 @@ export interface ReadConfig {
   /**
    * Lets such a read leave out the items that it cannot decode, and is called for each of them. By default,
    * the read fails with `Undecodable`. Reads of one item, and the results of changes, always fail.
+   *
+   * It applies to iteration, `getAll`, `readAll`, prefixes, ranges, `instance` and `holders`. `error.result` has
+   * the bytes. Sizes, ranks and limits count all items. So a page of a range can be empty while `hasMore` is true;
+   * continue at `firstRank + limit`.
    */
   onUndecodable?: ((error: HamokError) => void) | undefined;
 }
@@ -64,6 +68,8 @@ export const nothing = (): void => {};
  *
  * A collection is identified by its id, and exists in the group from its first change. Methods that
  * return a promise go through the group. All others read the state of this node, which may lag behind.
+ *
+ * Calls on several keys take an iterable object, and their results have the keys that you passed.
  */
 export abstract class Collection<Events extends EventMap<Events>> extends EventEmitter<
   Events & CollectionEvents

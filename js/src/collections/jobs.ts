@@ -43,7 +43,7 @@ export interface ResultOptions {
 export interface WorkOptions {
   /** How many jobs run at a time. Default 1. */
   concurrency?: number | undefined;
-  /** Lets the workers finish their jobs and end. */
+  /** Lets the workers finish their jobs and end. It does not abort the signal of a job. */
   signal?: AbortSignal | undefined;
 }
 
@@ -152,6 +152,12 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
    *
    * It fails with `JobFailed` after the last attempt, with `Unanswered` if the job was completed without a result,
    * and with `JobGone` if the job or its result was removed.
+   *
+   * `JobGone` also means that the job belongs to another user. After a failure with the outcome `unknown`, the job
+   * may still run. Once the push has completed, `error.result` is then the ticket.
+   *
+   * On a client, an abort withdraws the push. If no copy of it may have run, the outcome is `not-executed`. On a
+   * member, the push continues.
    */
   async ask(value: T, options?: JobOptions & ResultOptions): Promise<R> {
     const known = [...JOB_OPTIONS, 'signal'];

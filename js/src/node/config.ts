@@ -16,11 +16,23 @@ export interface ServerConfig<Port = ClientPortConfig> extends Omit<
    *
    * The group starts when all of them run. Later, a server needs one running seed to join. Without
    * other seeds than itself, a server founds a group whenever it starts without data.
+   *
+   * Do not list a server with `onlyFollower` as a seed of a new group: it never founds one.
    */
   seeds?: readonly string[] | undefined;
   /** How many servers can run at a time. A new group needs it if a seed leads to several. */
   maxServers?: number | undefined;
-  /** The folder for the data of this server. It is created if it does not exist. */
+  /**
+   * The folder for the data of this server. It is created if it does not exist.
+   *
+   * New folders and files are private, and existing ones keep their permissions. After `leave()`, `close()`
+   * renames the log to `log.left`, so the next start joins as a new member.
+   *
+   * A lock keeps out other servers in Node.js and in Rust, until the process ends. On Linux, that needs the
+   * program `flock`, from util-linux. Without it, the server reports `WeakLock`. The lock then keeps out only
+   * servers in Node.js in the same network namespace, or before Node.js 20.8 those of the same user in the same
+   * container. The lock of macOS and the BSDs is not tested. Windows does not support this option.
+   */
   dataDir?: string | undefined;
   /** Keeps the data only in memory. If a majority of the servers stops, the group is lost. */
   inMemory?: boolean | undefined;
@@ -44,14 +56,23 @@ export interface ServerConfig<Port = ClientPortConfig> extends Omit<
   allowUnencrypted?: boolean | undefined;
   /** Serves clients, such as those of `hamok/client`: on a separate port, or on that of an HTTP server. */
   clients?: Port | undefined;
-  /** Receives what the server waits for, and what is wrong. By default, it goes to the console. */
+  /**
+   * Receives what the server waits for, and what is wrong. By default, it goes to the console.
+   *
+   * A problem is repeated at least once a minute. `status.problem` has the current one, except for problems of
+   * certificates and of disk space. Those only come here, and to `hamok status` through a server in Rust.
+   *
+   * The code `Warning` is a single event, such as a disk that does not respond or a refused connection. It is not
+   * in `status`. Warnings of denials and refused tokens name the user, the collection and the address. Ten of them
+   * can come at once, and then one per second. What `authorize` throws is reported at most once per second.
+   */
   onProblem?: ((problem: HamokError) => void) | undefined;
 }
 
 export type AnyPortConfig = ClientPortConfig | SharedPortConfig;
 export type AnyServerConfig = ServerConfig<AnyPortConfig>;
 
-/** A separate port for clients. */
+/** A separate port for clients. It accepts every origin, and runs on the event loop of the node. */
 export interface ClientPortConfig extends PortLimits {
   /** The local address for their WebSockets, such as `0.0.0.0:7501`. */
   listen: string;
@@ -61,6 +82,9 @@ export interface ClientPortConfig extends PortLimits {
    * Returns the rights for a token, or `undefined` to refuse it. A call that throws refuses it, too. One that takes
    * over five seconds counts as {@link Rights.unavailable}. It runs for each connection and each renewal, up to 64
    * times at once.
+   *
+   * If a renewal is refused or unavailable, the old rights hold until they expire. If it returns the same user and
+   * rights, the connection stays open. Otherwise the client reconnects.
    */
   authorize(token: string): Rights | undefined | Promise<Rights | undefined>;
   /** The certificate and key for `wss:`. Without them, the port only listens on loopback by default. */
@@ -74,13 +98,27 @@ export interface ClientPortConfig extends PortLimits {
 
 /** A path for clients on an HTTP server of the application. */
 export interface SharedPortConfig extends PortLimits {
-  /** The application starts and closes it. Close the node first, since the HTTP server waits for its clients. */
+  /**
+   * The application starts and closes it. Close the node first, since the HTTP server waits for its clients.
+   *
+   * It may begin to listen before or after `startServer`. It limits the size and the time of the headers, and gets
+   * all other requests, including health checks. hamok wraps `server.emit`, so other listeners and your middleware
+   * never get a WebSocket of its path.
+   */
   server: HttpServerLike;
-  /** The path of the WebSockets. Other listeners of `upgrade` get all other paths. Default `/hamok`. */
+  /**
+   * The path of the WebSockets. Other listeners of `upgrade` get all other paths. Default `/hamok`.
+   *
+   * It must match exactly, except for the query.
+   */
   path?: string | undefined;
   /**
    * Further origins whose pages may connect, such as `https://app.example.com`. They can use the cookies of their
    * visitors. Pages from the host of the request may always connect, if they have HTTPS or are on loopback.
+   *
+   * There are no wildcards. On loopback, `http://` is accepted for `localhost`, its subdomains and loopback
+   * addresses, on a server without TLS. A request without the header `Origin` comes from no browser, and is
+   * accepted. Any other origin, including `null`, gets 403 before `authorize` runs, and causes a `Warning`.
    */
   origins?: readonly string[] | undefined;
   /** Like {@link ClientPortConfig.authorize}. Each renewal gets the request that has opened the connection. */

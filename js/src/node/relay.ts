@@ -13,11 +13,22 @@ export interface RelayConfig {
   /**
    * The first and the last port for pages. Each page gets one, at the host of the server, since
    * servers expect one node per address. Only servers need to reach them. Default: any free ports.
+   *
+   * They use the TLS settings of the server.
    */
   ports?: [number, number];
-  /** The most pages in the group, of all relays. A group has at most 63 members. Default 50. */
+  /**
+   * The most pages in the group, of all relays. A group has at most 63 members. Default 50.
+   *
+   * Further pages report `Refused`, and wait.
+   */
   maxPages?: number;
-  /** The time after which a page that no relay serves is removed from the group. Default 10,000. */
+  /**
+   * The time after which a page that no relay serves is removed from the group. Default 10,000.
+   *
+   * That applies if the browser is killed. A page that is frozen or cut off is removed 15 seconds later than that,
+   * and joins again when it returns. A page that is closed or reloaded is removed within seconds.
+   */
   removeAfterInMs?: number;
 }
 

@@ -79,6 +79,10 @@ interface State {
  * The options of the server's collection decide, whatever those of the client are. To accept keys or
  * values, it needs codecs from `cbor`.
  *
+ * A key must have exactly the bytes that the codec writes. A value may lack optional fields, or have its fields in
+ * another order, at any depth. So open pages keep working after a release. An encoding that Rust may not read is
+ * denied with `WrongType`, such as a repeated field or an integer for a float.
+ *
  * @example
  * Rights.user('ada')
  *   .read(cursors.prefix('kitchen'))
@@ -179,7 +183,11 @@ export class Rights {
     return this.#grant(grantOf('pop', queue, ['queue']));
   }
 
-  /** Permits to publish all events of an emitter. In its `payloadsCodec`, all must have the same codec. */
+  /**
+   * Permits to publish all events of an emitter. In its `payloadsCodec`, all must have the same codec.
+   *
+   * A client can send that type under any name, so do not subscribe to other events of this emitter.
+   */
   publish(emitter: HamokCollection & Pick<HamokEmitter<object>, 'payloadsCodec'>): Rights {
     const grant = grantOf('publish', emitter, ['emitter']);
     const [codec, ...others] = new Set(emitter.payloadsCodec.values());
@@ -204,6 +212,9 @@ export class Rights {
   /**
    * Accepts values with fields that the structs of this server lack, as a server in Rust does. A page of another
    * release may write those. They are stored with any type. By default, such a field must be `null`.
+   *
+   * A later release that declares such a field may be unable to decode it. The field must not contain a `Date`, a
+   * `Set`, a `Map` or `undefined`.
    */
   allowUnknownFields(): Rights {
     return this.#with({ unknownFields: 'WithValues' });

@@ -18,7 +18,12 @@ import { PortCertificate } from './tls.js';
 export interface HamokServer extends Hamok {
   /** The load of the port for clients. Without one, all numbers are 0. */
   readonly clientStatus: ClientStatus;
-  /** The number of the package's lines that this process has dropped, since the console could not take them. */
+  /**
+   * The number of the package's lines that this process has dropped, since the console could not take them.
+   *
+   * So a full or closed pipe, a stopped terminal or a full disk does not stall or end a server. That does not
+   * cover what your program writes, such as in `onProblem`.
+   */
   readonly droppedLogLines: number;
   /**
    * Closes the connections of a user to this server. Its clients then present their tokens again. To

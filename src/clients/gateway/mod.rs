@@ -156,10 +156,27 @@ pub struct Gateway {
 pub struct GatewaySettings {
     /// How long a silent client keeps what it owns. A client pings five times in this time, and is certain of its
     /// locks for about half of it. Default: 15 s.
+    ///
+    /// A guard is valid for 7/13 of this time, from the sending of the last ping that the group has confirmed. So
+    /// it is invalid before its lock passes on, provided that clocks deviate by at most 30 %. Nobody else can end a
+    /// client's lease, since its locks would then pass on while it still uses them.
     pub lease_time: Duration,
     /// The most connections. Default: 20,000.
     pub max_clients: usize,
     /// A client is disconnected when more bytes wait for it. It then reconnects. Default: 64 MiB.
+    ///
+    /// One [result](crate::manual::clients#large-results) may have half of it. The size of a result is that of its
+    /// keys and values, plus about 16 bytes for each value.
+    ///
+    /// - A read that only exceeds the limit together with what already waits for the connection fails with `Busy`.
+    ///   A limited user gets `TooFast` if its earlier results exceed ten seconds of its rate.
+    /// - A pop that is too large reports `Unknown` if the client had to send it more than once. The pops of a
+    ///   transaction count together, and if they are too large, no part of the transaction runs.
+    /// - A call that overwrites or removes entries also loses the old values if twice the limit of a result already
+    ///   waits for the connection.
+    /// - A transaction that has popped values returns all of its results, up to 63 MiB. Above that, it leaves out
+    ///   the old values. In Rust, `Results::get` then fails for those parts. In TypeScript, the whole result is
+    ///   unavailable, and the popped values are lost.
     pub max_waiting_bytes: u64,
     /// The same for all clients together. The one that is furthest behind is disconnected. Default: 256 MiB.
     ///
@@ -177,6 +194,7 @@ pub struct GatewaySettings {
     /// # Limited clients that read slowly
     ///
     /// A user has a share of 8 MiB by default. The gateway closes no connection of a user within its share.
+    /// So more than twelve users with full shares can delay the large reads of other limited clients.
     ///
     /// - If limited clients hold over 3/8 of this limit, it closes the connections whose update has taken longer than
     ///   `lease_time`, beginning with the largest.

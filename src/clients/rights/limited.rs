@@ -70,8 +70,18 @@ impl LimitedRights {
 /// | the contents of a follow; a result may have half of it | 4 MiB | `waiting_bytes` | `TooLarge` |
 /// | bytes that wait for a connection | 4 MiB | `waiting_bytes` | the connection ends with `TooSlow` |
 /// | the time to read one update | the TTL of a lease, and 1 s for each 2 kB | | the same |
-/// | bytes that wait for all its connections, while [memory is short](crate::manual::rights#slow-readers) | 8 MiB | `waiting_bytes × max(connections / 8, 2)` | the same |
+/// | bytes that wait for all its connections, while [memory is short](crate::clients::GatewaySettings::max_total_waiting_bytes) | 8 MiB | `waiting_bytes × max(connections / 8, 2)` | the same |
 /// | pending commands of a connection | 16 | | the client lets further ones wait |
+///
+/// Waiting calls keep their order, and the connections of a user take turns. Pings do not wait, so the client keeps
+/// its lease. During such a backlog and for 2 s after it, reads and follows wait for the rate, too. Guards and
+/// workers repeat their own calls after `TooFast`.
+///
+/// A follow ends if its contents must be sent again, and have become too large or exceed 20 seconds of the user's
+/// rate. A member waits at most `Config::request_timeout` for the group to answer the call of a limited client.
+///
+/// All limited clients together have their own table of 65,536 sessions, and their own 512 pending calls on each
+/// member. They get at most 7/8 of `max_clients`, and no lease while 49,152 are open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct UserLimits {

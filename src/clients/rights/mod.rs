@@ -30,6 +30,17 @@ use crate::types::Bytes;
 /// The client of a [`user`](Rights::user) is *limited*: it may do only what the other methods permit, within the
 /// [`UserLimits`]. The [manual](crate::manual::rights) has the table of all calls.
 ///
+/// Rights may overlap, in any order. A key or a value needs one right whose types, expiry and quota all permit it.
+/// So a user can write the key of its `write_key` even if the quota of a surrounding prefix is full. Equal quotas
+/// do not add up.
+///
+/// Keys and values must decode with the types of the right's handle, and have at most 64 levels. A key must be in
+/// the encoding that the handle writes. The first write gives a new collection the handle's shape. CBOR must be
+/// well-formed, also in fields that the type ignores. It must contain no `undefined`, and no tags but those of
+/// large integers, since other pages might fail to read them.
+///
+/// A worker can end only its own attempts, and a holder can release only its own lock requests.
+///
 /// ```
 /// use std::time::Duration;
 ///
@@ -159,6 +170,9 @@ impl Rights {
     }
 
     /// Lets the rights expire after this time. The client presents a new token before that, and continues.
+    ///
+    /// If the user and the rights are the same, the connection stays open. Otherwise the client reconnects. Once
+    /// rights have expired, the member accepts no further call, and closes the connection within a second.
     pub fn valid_for(self, validity: Duration) -> Self {
         Self { validity, ..self }
     }

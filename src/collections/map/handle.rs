@@ -138,6 +138,13 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// While the call waits on a [client](crate::manual::clients#values-that-change-often), the next one for the same key
     /// replaces it. It then fails with [`NotExecuted::Replaced`](crate::NotExecuted). On a member and in a transaction,
     /// it is an ordinary `set`.
+    ///
+    /// The new call goes last. The old one never runs, even if the new one fails. A call between the two that uses
+    /// the key prevents the replacement: a read, a write, a condition or a follow. So do `sync`, and commands on
+    /// schedules, leases and the process.
+    ///
+    /// These calls leave a quarter of the client's window of commands free, so another command is usually sent at
+    /// once.
     pub fn set_latest(
         &self,
         key: impl EncodeAs<K, C>,

@@ -149,6 +149,8 @@ impl<K, V, C> MapRange<K, V, C> {
     /// Completes once they are readable. On a member, it does nothing.
     ///
     /// A client needs [format version 5](crate::NotExecuted::GroupTooOld).
+    ///
+    /// A limited client needs the right to read a prefix that contains the whole range.
     pub fn follow(&self) -> Call<()> {
         self.set_followed(true)
     }

@@ -20,6 +20,19 @@ use crate::threads::NodeThread;
 /// It has the calls, reads, locks, workers and streams of an [`AppNode`], to which it dereferences. Local reads
 /// and streams work on what it [follows](hamok::Collection::follow). It reconnects by itself, to any member.
 ///
+/// Without a connection, `status().ready` is false. Once you have begun to read a stream of a client, 64 MiB of
+/// items can wait in it, whatever their number.
+///
+/// **Slow links.** A worker keeps its job during a transfer of up to ten minutes, but the time of `Jobs::claim`
+/// passes. If a link becomes several times slower during a transfer, pings wait behind the bytes that are under
+/// way. The client then reconnects, and repeats the transfer at the new speed. It keeps its lease, but a guard may
+/// end, and a call without `retry` may time out.
+///
+/// **Comparisons.** `update_if`, `remove_if` and `has` match an [older form](hamok::manual::changing_types) of a
+/// value, as on a member. If the client does not follow the key, it first reads the value. That costs one round
+/// trip, for which later calls wait, and counts against the rate of a limited user. With `Postcard`, whose types
+/// cannot change, the client omits this read and compares the encoding.
+///
 /// ```no_run
 /// use hamok_tokio::{Client, Collection, Map};
 ///
@@ -55,6 +68,13 @@ impl Client {
     ///
     /// List all members that serve clients, or a name or a load balancer that leads to them. The client also
     /// learns the addresses that members [advertise](crate::ClientPort::advertise), and tries those last.
+    ///
+    /// The default port is 443 for `wss`, and 80 for `ws`.
+    ///
+    /// After a lost connection, the client tries another address, after a random back-off of up to 250 ms. While
+    /// all addresses fail, that limit doubles: up to 1 s if the client owns something, 2 s while a call waits, 5 s
+    /// if it follows something, and otherwise 30 s. The client also moves if its member has not answered a ping for
+    /// a fifth of the lease's TTL.
     pub fn connect(addresses: impl IntoIterator<Item = impl Into<String>>) -> Connect {
         Connect::new(addresses.into_iter().map(Into::into).collect())
     }

@@ -61,6 +61,8 @@ impl ClientPort {
     ///
     /// It runs for each connection and each renewed token, in the tokio runtime that starts the node. Up to 64
     /// checks run at a time. After five seconds, a check is dropped, and its client tries again.
+    ///
+    /// While that runtime is blocked, no client is admitted.
     pub fn with_check<F>(
         address: impl Into<String>,
         check: impl Fn(String) -> F + Send + Sync + 'static,
