@@ -60,6 +60,12 @@ pub struct Config {
     pub max_message_bytes: u64,
     /// The maximum size of unacknowledged log entries per follower, and of its commands that wait at the
     /// leader for earlier ones. Those commands may always have 1 KiB. Default 1 MiB.
+    ///
+    /// Without faults, the [order of calls](crate::manual::guarantees#order-of-calls) adds nothing to the log. If a
+    /// command is lost on its way to the leader, the later calls of its node wait for an election timeout, and the
+    /// commands among them may be logged twice. After the first lost or reordered command, the leader sorts that
+    /// node's commands, up to this size. Later reordering then delays a call only until the earlier ones have
+    /// arrived.
     pub max_inflight_bytes: u64,
     /// The maximum number of unacknowledged messages with log entries per follower. Default 64.
     pub max_inflight_messages: u64,
@@ -102,6 +108,15 @@ pub struct Config {
     /// The log first has to become as large as the last snapshot. So each entry causes a constant
     /// amount of writing, however large the state is. The log takes up to three times the larger of
     /// this limit and that snapshot, and the file also contains the snapshot.
+    ///
+    /// A node stores its data once, since the live state shares the memory of the latest snapshot. While a new
+    /// snapshot is written, data that has changed since the last one is in memory twice. The memory of removed and
+    /// replaced data is released when that snapshot is complete. A node also takes a snapshot when half of its data
+    /// was removed.
+    ///
+    /// A running `read`, an export and a backup copy nothing. But until they end, the node keeps the former values
+    /// of all entries that change, or that it writes to a new snapshot. Replies and events share no memory, so a
+    /// program can keep them.
     pub max_log_bytes: u64,
     /// The number of applied log entries at which the node takes a snapshot, if they are also as
     /// large as the last one. Default 65,536.

@@ -10,6 +10,12 @@ use crate::exit::{Code, Result};
 #[derive(Args)]
 pub(crate) struct TokenFile {
     /// A file with one token per line, or - for standard input. A client uses the first [default: the token in HAMOK_TOKEN, or else hamok.tokens, which `serve` creates]
+    ///
+    /// A token has 16 to 8,192 ASCII characters. A line that begins with # is a comment.
+    ///
+    /// The text is UTF-8 or UTF-16. A byte order mark, CRLF and spaces around a token are ignored.
+    ///
+    /// A running `lock`, `watch` or `subscribe` reads the file again for each connection.
     #[arg(
         long = "token-file",
         env = "HAMOK_TOKEN_FILE",

@@ -29,6 +29,19 @@ pub(crate) struct Arguments {
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Run a server with a port for trusted clients. SIGTERM stops it; SIGHUP reads its tokens and certificates again
+    ///
+    /// The server reads those files every second, and uses new contents once they have not changed for two seconds.
+    ///
+    /// That includes the secrets that Kubernetes updates through symbolic links.
+    ///
+    /// New certificates apply to new connections. When a token is removed, all clients of the server reconnect.
+    ///
+    /// A file without a token is invalid, so replace the last token instead of removing it.
+    ///
+    /// A pipe, standard input and HAMOK_TOKEN are read once. A certificate can still be renewed for a key from a
+    /// pipe.
+    ///
+    /// Servers of this command compare 32 bits of a hash of their tokens, which no log or status shows.
     Serve(Box<Serve>),
     #[command(flatten)]
     Data(DataCommand),
@@ -43,6 +56,28 @@ pub(crate) enum Command {
         path: PathBuf,
     },
     /// Print the contents of a data folder or a backup as JSON Lines
+    ///
+    /// Each line is one item, so an empty collection has no line. It has these fields:
+    ///
+    /// collection, kind: the collection.
+    ///
+    /// key_hex, value_hex: the stored bytes.
+    ///
+    /// key, value: the same as JSON, for maps, queues and jobs, if they encode to the same bytes again.
+    ///
+    /// The values of records, custom codecs and recursive types only have their bytes.
+    ///
+    /// types: the types of the collection, if it has recorded them.
+    ///
+    /// indexed: the map has an index of its keys.
+    ///
+    /// ticks_left: the time until the entry expires.
+    ///
+    /// owned: the entry ends with a process or a lease.
+    ///
+    /// index, job: the log index of the last write; the id and the state of a job.
+    ///
+    /// Of a damaged log, it prints what is intact.
     Dump {
         /// A data folder, a backup, or - for a backup on standard input
         path: PathBuf,
@@ -51,8 +86,33 @@ pub(crate) enum Command {
         collection: Option<String>,
     },
     /// Add the maps, queues and records of a dump to a running group. Repeat it if it was interrupted
+    ///
+    /// It checks the whole file first, and holds its keys and values in memory.
+    ///
+    /// It writes the bytes of key_hex and value_hex in their order, and refuses a file in which key or value was
+    /// edited.
+    ///
+    /// It checks and records the types, builds the index of a map, and starts the time of each expiring entry
+    /// again.
+    ///
+    /// It skips owned entries, other kinds such as job queues, and collections that exist with another kind or
+    /// other types.
+    ///
+    /// An existing key or field keeps its value and its deadline. If its value differs, it counts as skipped.
+    ///
+    /// A queue that begins like the dumped one gets the remaining values. A queue with other values is skipped.
+    ///
+    /// The result counts the imported, present and skipped items. The reasons go to standard error.
     Import(Import),
     /// Save all collections to a file, without stopping anything
+    ///
+    /// Only the owner can read a new file. A file that replaces another one keeps its permissions.
+    ///
+    /// A killed backup leaves a file whose name ends with .partial, which you can delete.
+    ///
+    /// A server ends a backup that is not read for ten seconds.
+    ///
+    /// A folder does not record which entries are committed, so its backup may end with unacknowledged changes.
     Backup {
         /// The address of a server, or a data folder (write ./NAME if its name looks like an address)
         source: PathBuf,
@@ -65,6 +125,11 @@ pub(crate) enum Command {
         access: Access,
     },
     /// Write the folder of the first server of a new group. Run it on one server only
+    ///
+    /// It does not unpack a compressed file. With - as the file, --replace needs --yes. Write ./- for a file with
+    /// that name.
+    ///
+    /// If root restores, new folders and files belong to the owner of their parent folder.
     Restore {
         /// A backup, or - for standard input
         file: PathBuf,
@@ -74,10 +139,22 @@ pub(crate) enum Command {
         #[arg(long)]
         replace: bool,
         /// Leave this collection out. Repeat it for several
+        ///
+        /// An unknown name is an error that changes nothing. The command still loads all data once.
         #[arg(long, value_name = "COLLECTION")]
         without: Vec<String>,
     },
     /// Start a new group from the newest folder, after a majority is lost for good. Run it on one server only
+    ///
+    /// It is refused while anything answers at the address of a member. It cannot detect a server that it does not
+    /// reach.
+    ///
+    /// Old logs are renamed to log.retired-1, so their folders count as empty. Delete them when the new group has a
+    /// backup.
+    ///
+    /// `inspect`, `dump` and `backup` read such a file.
+    ///
+    /// To recover from a file log.damaged, copy it to a file log in a new folder.
     Recover {
         /// All surviving data folders
         #[arg(required = true)]
@@ -86,6 +163,8 @@ pub(crate) enum Command {
         #[arg(long, value_name = "ADDRESS")]
         reused: Vec<String>,
         /// Leave this collection out. Repeat it for several
+        ///
+        /// An unknown name is an error that changes nothing. The command still loads all data once.
         #[arg(long, value_name = "COLLECTION")]
         without: Vec<String>,
         /// Also use damaged folders, up to their damage. Later changes are lost, even acknowledged ones. The damaged logs are kept
@@ -93,6 +172,8 @@ pub(crate) enum Command {
         damaged: bool,
     },
     /// Show the leader, the members, the spare voters and all problems
+    ///
+    /// A member that is not_ready has no leader, is catching up, has halted, or has a disk that hangs.
     Status {
         #[command(flatten)]
         server: Server,
@@ -114,6 +195,10 @@ pub(crate) enum Command {
         change: Option<Change>,
     },
     /// Make another voter the leader
+    ///
+    /// A first argument of the form HOST:PORT is always the server, also if HAMOK_ADDRESS is set.
+    ///
+    /// So name the new leader by its id, or write both addresses.
     Transfer {
         #[command(flatten)]
         server: Server,

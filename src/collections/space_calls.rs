@@ -14,8 +14,17 @@ use crate::types::{Index, NameTooLong};
 /// Sets the limit of the state for the whole group, or removes it with `None`.
 ///
 /// While [`Load::data_bytes`](crate::Load::data_bytes) exceeds the limit, calls that add data fail with
-/// [`Refusal::StateFull`](crate::Refusal::StateFull). [The manual](crate::manual::capacity#the-limit-of-the-state)
-/// lists which calls continue.
+/// [`Refusal::StateFull`](crate::Refusal::StateFull).
+///
+/// | while the state exceeds its limit | calls |
+/// |---|---|
+/// | are refused | every write of an entry, a field or a value, even if it replaces one; `import`; a new collection, job, lease or scheduled transaction; a transaction with such a part |
+/// | continue up to a tenth above the limit | due transactions of schedules; transactions that complete a job or require its receipt; `subscribe`; the replacement of a scheduled transaction; the first call on a remote map |
+/// | always continue | reads, removals, pops, renewals, the other calls on jobs, locks, sessions, events, remote maps and administration |
+///
+/// Beyond that tenth, a due transaction that adds data waits, and so do the later ones of its schedule. If the
+/// group has refused any call since a job was claimed, a failure that its worker reports does not count. One
+/// command can exceed the limit, since the group checks the size before each command.
 ///
 /// A new group starts with the [limit of its founder](crate::Config::state_limit). A group that was upgraded
 /// has none. Keep it at most three quarters of the [`max_snapshot_bytes`](crate::Config::max_snapshot_bytes) of

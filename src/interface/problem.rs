@@ -45,6 +45,11 @@ macro_rules! kinds {
         /// [`Status::problem`](crate::Status::problem) only has the kinds up to `MessageTooLarge`, `DiskSlow`, and
         /// in a lobby those from `WrongVersion` to `LobbyEnded`.
         ///
+        /// A server logs and exports its own problems and those of its group. It repeats each line about once a
+        /// minute, and logs a notice once. Problems that elections and restarts also cause are only logged when
+        /// they last. With `Waiting`, `SlowNetwork` or `MessageTooLarge`, its `ready` continues to wait. With
+        /// `SecondGroup`, both groups work, and `ready` succeeds.
+        ///
         /// # Problems of the network
         ///
         /// They appear after three to six election timeouts plus a round trip, and disappear at most three

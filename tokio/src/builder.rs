@@ -111,6 +111,9 @@ impl Builder {
     /// the data folder, so keep the invitation to return.
     ///
     /// A key replaces certificates: the start fails if [`tls`](Builder::tls) is called, too.
+    ///
+    /// The key has 256 bits, and the invitation ends with `/key=` and its 64 hexadecimal digits. If a player has a
+    /// wrong key, or only one side uses TLS, its `ready` fails, and its problem is `Incompatible`.
     pub fn host_encrypted(self) -> Self {
         Self { lobby: Some(LobbyStart::HostEncrypted), ..self.host() }
     }
@@ -218,6 +221,32 @@ impl Builder {
     /// A change whose call succeeded is then on the disks of a majority. Only one process can use
     /// the folder. The path is resolved once, when the node starts, so later changes of the working
     /// folder or of symbolic links have no effect.
+    ///
+    /// # Space
+    ///
+    /// A start reads the log in pieces and appends to it, so it needs no space for a second log. There are two
+    /// exceptions: a start with [`recover`](Builder::recover), and a start whose user may not write to the file
+    /// `log`. On a copy-on-write file system, each start needs 5 MiB of free space, because it writes the end of
+    /// the log again.
+    ///
+    /// On ext4 with at least 2 GiB free, `du` and `df` may show more than the length of the log. The server
+    /// reserves up to 64 MiB beyond the end of a log of 32 MiB or more, and of the log that replaces it, which
+    /// makes syncs faster. It also frees a large, replaced log in small steps, since a disk with the mount option
+    /// `discard` may otherwise stop all syncs. The old log shrinks faster than the new one grows, and an idle
+    /// server frees it within a minute. A backup that reads the old log still gets the whole file.
+    ///
+    /// # Windows
+    ///
+    /// Folders are not synced. Logs, ids and backups are renamed with `MOVEFILE_WRITE_THROUGH`, with which
+    /// [`MoveFileExW`](https://learn.microsoft.com/en-us/windows/win32/api/winbase/nf-winbase-movefileexw) returns
+    /// once the file is moved on the disk. A program that reads a file can block its rename or removal:
+    ///
+    /// | blocked work | waits for | if the file is still held |
+    /// |---|---|---|
+    /// | shortening the log | 0.1 s | The server logs a warning, appends to the old log, and tries again at the next snapshot. |
+    /// | a start, or a write that needs the file, such as a snapshot from the leader | 30 s | The server stops with an error. Its log remains valid. |
+    /// | moving the log after `leave()` | 2 s | The server logs a warning. Remove `log` before you use the folder again. |
+    /// | saving a backup, a restore or a recovery | 5 s | It fails, and you can repeat it. |
     pub fn data_dir(mut self, folder: impl Into<PathBuf>) -> Self {
         self.storage = Some(Place::Folder(folder.into()));
         self
@@ -231,6 +260,10 @@ impl Builder {
     ///
     /// A node may restart with another address, if one of its seeds leads to a running member. It then
     /// takes the [seat](crate::identity) of the node that has ended.
+    ///
+    /// That is a single change of the members, for which the new node's `ready` waits. If no node joins, and the
+    /// group has more than three voters, the group removes the seat within about a minute. If the replaced node was
+    /// only cut off or had moved, it joins again by itself.
     pub fn in_memory(mut self) -> Self {
         self.storage = Some(Place::Memory);
         self

@@ -69,6 +69,10 @@
 //! Otherwise it joins. With equal cluster names, that can happen if the other group has no seeds, or if the server has
 //! only that one seed.
 //!
+//! A server that has begun to join a group does not found one with its seeds, even after a restart with the same
+//! folder. It reports that it waits for that group. If the group is lost, the server can still join a recovered one.
+//! To begin again without any data, stop all servers and empty their folders.
+//!
 //! [`Node::builder`]: crate::Node::builder
 //! [`Node::status`]: crate::Node::status
 //! [`Node::ready`]: crate::Node::ready

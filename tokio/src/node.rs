@@ -116,6 +116,9 @@ impl Node {
     ///
     /// It works behind a home router, and continues when its IP address changes. It is a full player, but gets
     /// no vote, so it cannot take over from the host.
+    ///
+    /// Without a key, `tls` or `allow_unencrypted`, its start fails with `UnencryptedInvitation`, unless the
+    /// invitation has only loopback addresses.
     pub fn guest(invitation: Invitation) -> Builder {
         Self::builder(NO_ADDRESS).join(invitation)
     }

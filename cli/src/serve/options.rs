@@ -36,9 +36,19 @@ pub(crate) struct Serve {
     #[command(flatten)]
     pub(crate) token_file: TokenFile,
     /// Create the file of --token-file with a random token if it does not exist. Its default is then hamok.tokens in the data folder
+    ///
+    /// That file takes precedence over HAMOK_TOKEN. Only the user of the server can read it.
+    ///
+    /// `recover` and `restore` leave it in place.
     #[arg(long)]
     pub(crate) create_token: bool,
     /// The local address for /live, /ready and /metrics, without TLS [default: none]
+    ///
+    /// /live succeeds while the data loads, and then if the node's thread has made progress in the last 60 seconds.
+    ///
+    /// That leaves out the time in which the process was stopped or the machine slept.
+    ///
+    /// /ready succeeds if the node is a ready member within two seconds.
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) http: Option<String>,
     /// The name of the cluster. Servers with other names are refused

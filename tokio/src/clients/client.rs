@@ -75,6 +75,10 @@ impl Client {
     /// all addresses fail, that limit doubles: up to 1 s if the client owns something, 2 s while a call waits, 5 s
     /// if it follows something, and otherwise 30 s. The client also moves if its member has not answered a ping for
     /// a fifth of the lease's TTL.
+    ///
+    /// It leaves a frozen server after up to 6 s, and then makes short attempts until it reaches another one. With
+    /// the default TTL, that leaves 9 s to keep its lease. If a balancer completes the WebSocket handshake itself,
+    /// each attempt takes 2 s or more. The lease then survives two failed attempts in a row.
     pub fn connect(addresses: impl IntoIterator<Item = impl Into<String>>) -> Connect {
         Connect::new(addresses.into_iter().map(Into::into).collect())
     }
