@@ -132,10 +132,26 @@ pub(super) mod sealed {
 ///
 /// Some attributes of serde need the names, such as `skip_serializing_if` and `tag`. Each value is decoded
 /// once before it is stored, and refused with [`EncodeError::Unreadable`] if that does not return it.
-/// [Changing your types](crate::manual::changing_types#attributes-of-serde) lists them.
 ///
 /// A type whose serialization has no fixed order, such as a hash map, is not suitable for keys or for
 /// values that are compared.
+///
+/// # Attributes of serde
+///
+/// | attribute | `Postcard` | `Cbor` |
+/// |---|---|---|
+/// | `rename`, `rename_all`, `alias`, `default`, `deny_unknown_fields`, `transparent` | yes | yes |
+/// | `skip` on a field | yes | yes |
+/// | `skip_serializing_if` | only values in which the field is present | with `default`, or for an `Option` |
+/// | `skip_serializing` on a field | no | with `default`, or for an `Option` |
+/// | `skip_deserializing` on a field | no | yes |
+/// | `skip` on a variant | only the variants before it | all other variants |
+/// | `tag`, `tag` with `content`, `untagged`, `flatten`; types such as `serde_json::Value` | no | yes |
+/// | `with`, `serialize_with`, `deserialize_with`, `from`, `try_from`, `into` | if the type reads what it writes | the same |
+///
+/// The struct of a [`Record`](crate::Record) can use all `skip` attributes on its own fields. For the types of
+/// those fields, the column `Postcard` applies. Keys and values that a call only looks for are not checked, such as
+/// the key of `get` and `remove`.
 ///
 /// # Recursive types
 ///
@@ -156,10 +172,24 @@ pub enum Postcard {}
 /// Each value is decoded once before it is stored, and refused if that fails.
 ///
 /// TypeScript, Python and the command `hamok` write CBOR, too. A type reads each of their values that it
-/// [can hold](crate::manual::changing_types#values-from-other-languages), such as `1` as an `f64`.
+/// can hold, at any depth:
+///
+/// | Rust type | also reads | fails for |
+/// |---|---|---|
+/// | an integer | a whole float | a fraction, or a number outside its range |
+/// | `f32`, `f64` | an integer, and a float of 16, 32 or 64 bits. An `f32` is the nearest one, so it reads `0.1`. | an integer that it would round; a float that would become zero or infinite |
+/// | a map with integers as keys | an object such as `{"7": …}` | `"07"` |
+/// | `Vec<u8>`, `[u8; N]` | a byte string, such as a `Uint8Array` | |
+/// | a byte string, such as `ByteBuf` | an array of numbers | |
+/// | `()` | `null` | |
+/// | a type that is a string in JSON, such as `IpAddr` | that string | |
+///
+/// The keys of a collection are not converted, because the group finds a key by its bytes. With `flatten`, `tag`
+/// and `untagged`, serde applies its own rules. It rounds any number for a float, and has no 128-bit integers.
 ///
 /// Values need more space than with [`Postcard`], mainly for the names. `Some(None)` is read as
-/// `None`, because a missing value and `null` have the same encoding.
+/// `None`, because a missing value and `null` have the same encoding. So is `Some(())`. An `untagged` value
+/// is read as the first variant that fits.
 ///
 /// ```
 /// use hamok::{Cbor, Cluster, Map};

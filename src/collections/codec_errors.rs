@@ -40,7 +40,7 @@ pub enum EncodeError {
 }
 
 /// Why a value would not be read as it was written. See
-/// [Attributes of serde](crate::manual::changing_types#attributes-of-serde).
+/// [Attributes of serde](crate::Postcard#attributes-of-serde).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Unreadable {

@@ -1,7 +1,7 @@
 //! Reads CBOR from a program that does not have the Rust type, such as `1` for an `f64`.
 //!
 //! The codec only tries this after cbor4ii has failed, which requires the form that it writes for the type.
-//! `docs/changing_types.md` lists the conversions.
+//! The reference of `Cbor` lists the conversions.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

@@ -48,6 +48,10 @@ pub enum Refusal {
     /// The collection contains other types than the handle. A local read returns
     /// [both](crate::ValueError::OtherShape). See
     /// [Changing your types](crate::manual::changing_types).
+    ///
+    /// A scheduled transaction is checked when it is scheduled, and again when it runs. A custom codec is only
+    /// checked if it implements `Codec::shape`. The types are recorded until the collection is dropped. If a new
+    /// collection then gets the same name, calls that were made before the drop are not compared with its types.
     OtherShape,
     /// This process did not respond for too long, and the group still removes what it has owned. Until
     /// this is complete, the process can own nothing else.

@@ -1,6 +1,4 @@
 //! A clock that includes the sleep of the machine, during which the other nodes continue.
-//!
-//! `docs/guarantees.md` cites the documentation of each system's clock.
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
@@ -9,6 +7,12 @@ use std::time::{Duration, Instant};
 ///
 /// On Linux, Android, Windows and Apple's systems, it includes the sleep of the machine. Other systems use
 /// [`Instant`], which may not include it.
+///
+/// | system | clock | its documentation |
+/// |---|---|---|
+/// | Linux, Android | `CLOCK_BOOTTIME` | `clock_gettime(2)`: it "also includes any time that the system is suspended" |
+/// | macOS | `CLOCK_MONOTONIC` | Apple's `clock_gettime(3)`: it "will continue to increment while the system is asleep" |
+/// | Windows | `QueryPerformanceCounter`, through Rust's `Instant` | [Acquiring high-resolution time stamps](https://learn.microsoft.com/en-us/windows/win32/sysinfo/acquiring-high-resolution-time-stamps): it includes "the time when the machine was in a sleep state such as standby, hibernate, or connected standby" |
 #[must_use]
 pub fn now() -> Duration {
     let first = &*FIRST;

@@ -160,6 +160,10 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// The result [decreases in steps](crate::manual::guarantees#deadlines). It is too high by up to a
     /// sixtieth, or by up to an election timeout if that is more.
     ///
+    /// A sixtieth is 24 minutes if the next deadline is a day away. Exports and backups contain the same value.
+    /// A new process of a leader begins with steps of at most 120 election timeouts, and doubles them. So
+    /// frequent restarts do not stop the time.
+    ///
     /// # Errors
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
     pub fn time_left(&self, key: impl EncodeAs<K, C>) -> Result<Option<Ticks>, ViewError> {
