@@ -79,7 +79,7 @@ pub use crate::interface::{
 pub use crate::log::{Entry, SnapshotHead};
 // For `hamok-app` and `hamok-server`.
 #[doc(hidden)]
-pub use crate::commands::KeySpan;
+pub use crate::commands::{KeySpan, SpanSet};
 #[doc(hidden)]
 pub use crate::ticker::Ticker;
 #[doc(hidden)]

@@ -19,15 +19,23 @@ use hamok::{
 use crate::feed::{Feed, Gap};
 use crate::observation::{self, Activity, Observed, Progress};
 use crate::shared::Shared;
-use crate::subscribers::Filter;
+use crate::topics::Reader;
 use crate::watch::locked;
 
 /// The changes of a collection, in the order in which all nodes apply them. Returned by
 /// [`changes`](crate::AppNode::changes).
 ///
-/// Up to 4,096 changes with 64 MiB wait for a reader. If there are more, they are discarded, and the next item
-/// is [`Missed::Lagged`]. The reader then continues from the state with
-/// [`catch_up`](Changes::catch_up). On a client, only the bytes are limited once the stream has been read.
+/// The stream returns every change, or else a [`Missed`] in its place. The reader then continues from the state with
+/// [`catch_up`](Changes::catch_up). The exception are the writes of a [`RemoteMap::without_events`].
+///
+/// The changes of one call always fit into an empty stream. Beyond these limits, the waiting changes are discarded,
+/// and the next item is [`Missed::Lagged`]:
+///
+/// | stream | limit |
+/// |---|---|
+/// | before its first read | 4,096 changes, and 64 MiB |
+/// | on a member | the changes of 4,096 log entries, and 64 MiB in addition to the largest entry |
+/// | on a client | 64 MiB in addition to the largest entry |
 ///
 /// Waiting changes keep their values in memory. So drop a stream that you no longer read.
 ///
@@ -36,7 +44,7 @@ use crate::watch::locked;
 pub struct Changes<C> {
     collection: C,
     keys: KeySpan,
-    feed: Arc<Feed<Change>>,
+    feed: Reader<Change>,
     shared: Arc<Shared>,
     /// The reader does not get the changes up to this entry.
     skipped: Index,
@@ -56,7 +64,7 @@ pub struct Changes<C> {
 #[derive(Debug)]
 pub struct EmittedEvents<C> {
     emitter: C,
-    feed: Arc<Feed<Emission>>,
+    feed: Reader<Emission>,
     observed: Observed,
 }
 
@@ -66,7 +74,7 @@ pub struct EmittedEvents<C> {
 /// Up to 4,096 events wait for a reader, like [`Changes`]. The stream ends when the node stops.
 #[derive(Debug)]
 pub struct Events {
-    feed: Arc<Feed<Event>>,
+    feed: Reader<Event>,
     observed: Observed,
 }
 
@@ -80,11 +88,12 @@ pub enum Missed {
         items: u64,
     },
     /// The collection was replaced by its state in a snapshot, because this node was too far behind
-    /// or has restarted. Or a client has received its contents. The individual changes are not known.
+    /// or has restarted. Or a client has received its contents, or the collection was reopened, or it has changed
+    /// [without events](Event::Unreported). The individual changes are not known.
     Restored,
     /// One item could not be decoded: it was encoded by another codec or from another type.
     Undecodable(ValueError),
-    /// The history of this node does not reach back to the index of
+    /// The history of this node lacks changes after the index of
     /// [`changes_after`](crate::AppNode::changes_after). The stream begins with the next change.
     Forgotten,
     /// This is a [client](hamok::manual::clients), and it does not [follow](Collection::follow) the collection.
@@ -98,6 +107,9 @@ pub enum Missed {
     /// The servers [refuse](hamok::clients::ClientEvent::Refused) this client. The stream continues if they accept it
     /// again.
     Refused(Goodbye),
+    /// The collection is [closed](Collection::close) on this node. The stream continues once it is reopened, and a
+    /// stream of changes then returns [`Missed::Restored`].
+    Closed,
 }
 
 /// A collection whose changes can be observed.
@@ -112,12 +124,6 @@ pub trait Observe: Collection + Clone {
     /// # Errors
     /// If a key or value cannot be decoded.
     fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>>;
-
-    /// Selects the changes that wait for a reader, so that others cannot make it lag.
-    #[doc(hidden)]
-    fn stream_filter(&self) -> Option<Filter<Change>> {
-        None
-    }
 }
 
 impl<C> Changes<C> {
@@ -126,29 +132,14 @@ impl<C> Changes<C> {
         C: Observe,
     {
         let keys = KeySpan::of_prefix(&collection.followed_keys());
-        let filter = collection.stream_filter();
-        Self::filtered(collection, keys, filter, shared)
+        Self::of_keys(collection, keys, shared)
     }
 
     pub(crate) fn of_keys(collection: C, keys: KeySpan, shared: Arc<Shared>) -> Self
     where
         C: Observe,
     {
-        let selected = keys.clone();
-        let filter = Box::new(move |change: &Change| selected.is_affected_by(change));
-        Self::filtered(collection, keys, Some(filter), shared)
-    }
-
-    fn filtered(
-        collection: C,
-        keys: KeySpan,
-        filter: Option<Filter<Change>>,
-        shared: Arc<Shared>,
-    ) -> Self
-    where
-        C: Observe,
-    {
-        let feed = locked(&shared.subscribers).changes(collection.name(), keys.clone(), filter);
+        let feed = locked(&shared.subscribers).changes(collection.name(), keys.clone());
         let (index, follows) = shared
             .inspect(|node| (node.status().applied, node.follows_keys(collection.name(), &keys)));
         let (earlier, obstacle) = (VecDeque::new(), (!follows).then_some(Missed::NotFollowed));
@@ -265,7 +256,7 @@ impl<C: Observe> Changes<C> {
 }
 
 impl<E, M, C: Codec<E>> EmittedEvents<Emitter<E, M, C>> {
-    pub(crate) fn new(emitter: Emitter<E, M, C>, feed: Arc<Feed<Emission>>) -> Self {
+    pub(crate) fn new(emitter: Emitter<E, M, C>, feed: Reader<Emission>) -> Self {
         let observed = Observed::begin(|| Activity::Stream(Some(emitter.name().to_owned())));
         Self { emitter, feed, observed }
     }
@@ -302,7 +293,7 @@ impl<E, M, C: Codec<E>> EmittedEvents<Emitter<E, M, C>> {
 }
 
 impl Events {
-    pub(crate) fn new(feed: Arc<Feed<Event>>) -> Self {
+    pub(crate) fn new(feed: Reader<Event>) -> Self {
         Self { feed, observed: Observed::begin(|| Activity::Stream(None)) }
     }
 
@@ -420,10 +411,6 @@ impl<K, V, C: Codec<K> + Codec<V>> Observe for MapPrefix<K, V, C> {
     fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>> {
         self.event(change)
     }
-
-    fn stream_filter(&self) -> Option<Filter<Change>> {
-        Some(self.change_filter())
-    }
 }
 
 impl From<Gap> for Missed {
@@ -434,6 +421,7 @@ impl From<Gap> for Missed {
             Gap::Reconnected => Self::Reconnected,
             Gap::FollowEnded => Self::FollowEnded,
             Gap::Refused(reason) => Self::Refused(reason),
+            Gap::Closed => Self::Closed,
         }
     }
 }
@@ -442,7 +430,10 @@ impl fmt::Display for Missed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Lagged { items } => write!(f, "the reader was too slow and lost {items} items"),
-            Self::Restored => f.write_str("the collection was restored from a snapshot"),
+            Self::Restored => {
+                f.write_str("the collection was restored, and its changes are unknown")
+            }
+            Self::Closed => f.write_str("the collection is closed on this node; call `reopen`"),
             Self::Forgotten => f.write_str("the history does not reach back to the index"),
             Self::NotFollowed => ValueError::NotFollowed.fmt(f),
             Self::Reconnected => {

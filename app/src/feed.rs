@@ -5,6 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::{Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
+use hamok::Index;
 use hamok::clients::Goodbye;
 
 use crate::watch::locked;
@@ -21,8 +22,9 @@ pub(crate) enum Gap {
     Lagged {
         items: u64,
     },
-    /// A snapshot replaced the collection.
+    /// The collection has changed in unknown ways.
     Restored,
+    Closed,
     Reconnected,
     FollowEnded,
     Refused(Goodbye),
@@ -31,7 +33,6 @@ pub(crate) enum Gap {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Capacity {
     pub(crate) items: usize,
-    /// A larger item is alone in the queue.
     pub(crate) bytes: u64,
     /// Whether only the bytes count once the subscriber has begun to read. A client gets at once what a member
     /// gets over the whole time of an outage.
@@ -40,10 +41,15 @@ pub(crate) struct Capacity {
 
 #[derive(Debug)]
 struct Queue<T> {
-    /// Each with the sum of the sizes of all items before it.
-    items: VecDeque<(T, u64)>,
-    /// The sum of the sizes of all items so far.
-    pushed: u64,
+    items: VecDeque<Waiting<T>>,
+    /// All items so far.
+    pushed: Total,
+    /// The log index of the last item, if it has one.
+    last_index: Option<Index>,
+    /// The items before the last log entry.
+    before_entry: Total,
+    /// The memory of the largest log entry since the queue was empty.
+    largest_entry: u64,
     capacity: Capacity,
     /// Stands for discarded items, so it precedes everything else.
     gap: Option<Gap>,
@@ -56,6 +62,21 @@ struct Queue<T> {
 }
 
 #[derive(Debug)]
+struct Waiting<T> {
+    item: Result<T, Gap>,
+    /// All items before it, and all log entries including its own.
+    before: Total,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Total {
+    items: u64,
+    /// An item without a log index counts as an entry.
+    entries: u64,
+    bytes: u64,
+}
+
+#[derive(Debug)]
 struct Notice {
     gap: Gap,
     items_before: usize,
@@ -65,7 +86,10 @@ impl<T> Feed<T> {
     pub(crate) fn new(capacity: Capacity) -> Self {
         Self(Mutex::new(Queue {
             items: VecDeque::new(),
-            pushed: 0,
+            pushed: Total::default(),
+            last_index: None,
+            before_entry: Total::default(),
+            largest_entry: 0,
             capacity,
             gap: None,
             notices: VecDeque::new(),
@@ -76,22 +100,23 @@ impl<T> Feed<T> {
         }))
     }
 
-    pub(crate) fn push(&self, item: T)
+    /// Adds an item. Those with the same log index come at once, so they do not make a reader lag.
+    pub(crate) fn push(&self, item: T, index: Option<Index>)
     where
         T: Hash,
     {
+        let mut size = Size(0);
+        item.hash(&mut size);
+
         let mut queue = self.lock();
-        let mut end = Size(queue.pushed);
-        item.hash(&mut end);
+        queue.push(Ok(item), size.0, index);
+        wake(queue);
+    }
 
-        if queue.overflows(end.0) {
-            let before = if let Some(Gap::Lagged { items }) = queue.gap { items } else { 0 };
-            queue.gap = Some(Gap::Lagged { items: before + queue.items.len() as u64 });
-            queue.discard_items();
-        }
-
-        let start = std::mem::replace(&mut queue.pushed, end.0);
-        queue.items.push_back((item, start));
+    /// Adds a gap that waits and is discarded like an item.
+    pub(crate) fn push_gap(&self, gap: Gap) {
+        let mut queue = self.lock();
+        queue.push(Err(gap), 0, None);
         wake(queue);
     }
 
@@ -149,11 +174,11 @@ impl<T> Feed<T> {
             return Poll::Ready(queue.notices.pop_front().map(|notice| Err(notice.gap)));
         }
 
-        if let Some((item, _)) = queue.items.pop_front() {
+        if let Some(Waiting { item, .. }) = queue.items.pop_front() {
             for notice in &mut queue.notices {
                 notice.items_before -= 1;
             }
-            return Poll::Ready(Some(Ok(item)));
+            return Poll::Ready(Some(item));
         }
         if queue.is_closed {
             return Poll::Ready(None);
@@ -171,23 +196,81 @@ impl<T> Feed<T> {
 }
 
 impl<T> Queue<T> {
-    /// Returns whether a further item is too much. `end` is the sum of the sizes of all items, including that one.
-    fn overflows(&self, end: u64) -> bool {
-        let Some((_, start)) = self.items.front() else { return false };
-        let bytes = end - start;
-        if self.items.len() < self.capacity.items {
-            return bytes > self.capacity.bytes;
+    fn push(&mut self, item: Result<T, Gap>, bytes: u64, index: Option<Index>) {
+        if self.items.is_empty() {
+            self.largest_entry = 0;
+        }
+        if index.is_none() || index != self.last_index {
+            self.pushed.entries += 1;
+            self.last_index = index;
+            self.before_entry = self.pushed;
         }
 
-        let may_grow = self.capacity.takes_bursts && self.is_read;
-        !may_grow || bytes + self.items.len() as u64 * ITEM_BYTES > self.capacity.bytes
+        let before = self.pushed;
+        self.pushed.items += 1;
+        self.pushed.bytes += bytes;
+        self.largest_entry = self.largest_entry.max(self.pushed.since(self.before_entry).memory());
+
+        while self.overflows() {
+            self.lag();
+        }
+        self.items.push_back(Waiting { item, before });
+    }
+
+    /// Returns whether the waiting items are too much, together with the one that is being pushed.
+    fn overflows(&self) -> bool {
+        let Some(first) = self.items.front() else { return false };
+        let all = self.pushed.since(first.before);
+        let Capacity { bytes, takes_bursts, .. } = self.capacity;
+        let items = self.capacity.items as u64;
+
+        // The first item belongs to the last log entry.
+        if all.entries == 0 {
+            return false;
+        }
+        if !self.is_read {
+            return all.items > items || all.bytes > bytes;
+        }
+
+        let size = if all.items > items { all.memory() } else { all.bytes };
+        size > bytes.saturating_add(self.largest_entry) || (all.entries >= items && !takes_bursts)
+    }
+
+    /// Discards items, and counts them. A stream that was never read loses as many as if they had come one by one.
+    fn lag(&mut self) {
+        let mut lost = self.items.len();
+        if !self.is_read && lost > self.capacity.items {
+            lost -= lost % self.capacity.items;
+        }
+
+        let before = if let Some(Gap::Lagged { items }) = self.gap { items } else { 0 };
+        self.gap = Some(Gap::Lagged { items: before + lost as u64 });
+        self.discard_first(lost);
     }
 
     fn discard_items(&mut self) {
-        self.items.clear();
+        self.discard_first(self.items.len());
+    }
+
+    fn discard_first(&mut self, count: usize) {
+        self.items.drain(..count);
         for notice in &mut self.notices {
-            notice.items_before = 0;
+            notice.items_before = notice.items_before.saturating_sub(count);
         }
+    }
+}
+
+impl Total {
+    fn since(self, earlier: Self) -> Self {
+        Self {
+            items: self.items - earlier.items,
+            entries: self.entries - earlier.entries,
+            bytes: self.bytes - earlier.bytes,
+        }
+    }
+
+    fn memory(self) -> u64 {
+        self.bytes + self.items * ITEM_BYTES
     }
 }
 
@@ -229,7 +312,7 @@ mod tests {
         for (bytes, full) in [(1000, 8), (40, 5), (0, 1)] {
             let feed = Feed::new(Capacity { items: 8, bytes, takes_bursts: false });
             for item in 0..2 * full + 1 {
-                feed.push(item);
+                feed.push(item, None);
             }
             assert_eq!(poll(&feed), Poll::Ready(Some(Err(Gap::Lagged { items: 2 * full }))));
             assert_eq!(poll(&feed), Poll::Ready(Some(Ok(2 * full))));
@@ -239,11 +322,12 @@ mod tests {
 
     #[test]
     fn the_bytes_limit_a_burst_and_a_notice_outlasts_it() {
-        let feed = Feed::new(Capacity { items: 2, bytes: 10 * ITEM_BYTES, takes_bursts: true });
+        let feed =
+            Feed::new(Capacity { items: 2, bytes: 10 * ITEM_BYTES - 48, takes_bursts: true });
         assert_eq!(poll(&feed), Poll::Pending);
         for item in 0..11 {
             feed.notify(Gap::FollowEnded);
-            feed.push(item);
+            feed.push(item, None);
         }
 
         for expected in [Err(Gap::Lagged { items: 10 }), Err(Gap::FollowEnded), Ok(10)] {
@@ -252,11 +336,27 @@ mod tests {
     }
 
     #[test]
+    fn a_reader_lags_only_behind_many_log_entries_or_two_large_ones() {
+        let cases: [(&[u64], bool); 4] =
+            [(&[1, 100, 1], false), (&[1, 1, 1, 1], true), (&[100, 100], true), (&[100], false)];
+        for (entries, lags) in cases {
+            let feed = Feed::new(Capacity { items: 3, bytes: 500, takes_bursts: false });
+            assert_eq!(poll(&feed), Poll::Pending);
+            for (index, &items) in (1..).zip(entries) {
+                for item in 0..items {
+                    feed.push(item, Some(Index::new(index)));
+                }
+            }
+            assert_eq!(matches!(poll(&feed), Poll::Ready(Some(Err(_)))), lags, "{entries:?}");
+        }
+    }
+
+    #[test]
     fn a_closed_feed_ends_after_its_last_item() {
         let feed = Feed::new(Capacity { items: 8, bytes: 1000, takes_bursts: false });
-        feed.push(1);
+        feed.push(1, None);
         feed.restore();
-        feed.push(2);
+        feed.push(2, None);
         feed.close();
         assert_eq!(poll(&feed), Poll::Ready(Some(Err(Gap::Restored))));
         assert_eq!(poll(&feed), Poll::Ready(Some(Ok(2))));

@@ -60,7 +60,7 @@ pub struct Settings {
     /// The time without a [sign of life](crate::AppNode::keep_alive) after which the process gives up
     /// its jobs, locks and owned entries. No limit by default.
     pub stuck_after: Option<Duration>,
-    /// The most items that wait for the reader of a stream. Default 4,096.
+    /// The most items that wait for the reader of a stream, [apart from large calls](crate::Changes). Default 4,096.
     pub stream_items: usize,
     /// The most bytes of keys and values that wait for the reader of a stream. Default 64 MiB.
     pub stream_bytes: u64,

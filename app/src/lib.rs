@@ -39,6 +39,7 @@ mod subscribers;
 #[cfg(test)]
 mod tests;
 mod timers;
+mod topics;
 mod watch;
 mod workers;
 

@@ -5,8 +5,7 @@ use std::future::{pending, poll_fn};
 use std::time::Duration;
 
 use hamok::{
-    Change, Codec, Collection, Denial, EncodeAs, Failure, JobResult, JobTicket, KeySpan,
-    NotExecuted, Service,
+    Codec, Collection, Denial, EncodeAs, Failure, JobResult, JobTicket, NotExecuted, Service,
 };
 use hamok_future::future;
 
@@ -71,10 +70,8 @@ impl AppNode {
         // The read of a client waits in its gateway. A member waits for a change instead.
         let ends = {
             let mut subscribers = locked(&self.shared().subscribers);
-            let filter = Box::new(move |change: &Change| ticket.may_end_with(change));
-            let name = service.jobs().name();
             (!subscribers.is_client)
-                .then(|| subscribers.changes(name, KeySpan::default(), Some(filter)))
+                .then(|| subscribers.job_ends(service.jobs().name(), ticket.job()))
         };
 
         loop {

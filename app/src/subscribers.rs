@@ -1,37 +1,29 @@
 //! Passes the events of a node to the streams that they concern.
 
-use std::collections::BTreeMap;
-use std::hash::Hash;
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
 use hamok::clients::{ClientEvent, Coverage, Goodbye};
-use hamok::{Change, Emission, Event, KeySpan};
+use hamok::{Change, Emission, Event, JobId, KeySpan};
 
 use crate::feed::{Capacity, Feed, Gap};
+use crate::topics::{Reader, Topics};
 
 #[derive(Default)]
 pub(crate) struct Subscribers {
     changes: Topics<Change>,
     emissions: Topics<Emission>,
-    events: Vec<Subscriber<Event>>,
+    /// The key is the id of the job.
+    job_ends: Topics<()>,
+    /// They have no name.
+    events: Topics<Event>,
     /// The events since the start. The node does not wait until the application has subscribed.
-    pub(crate) first_events: Option<Arc<Feed<Event>>>,
+    pub(crate) first_events: Option<Reader<Event>>,
     capacity: Capacity,
     pub(crate) is_client: bool,
     /// Why the servers refuse this client, while they do.
     refusal: Option<Goodbye>,
-    is_closed: bool,
-}
-
-/// By the name of the collection.
-type Topics<T> = BTreeMap<String, Vec<Subscriber<T>>>;
-pub(crate) type Filter<T> = Box<dyn Fn(&T) -> bool + Send + Sync>;
-
-struct Subscriber<T> {
-    feed: Arc<Feed<T>>,
-    filter: Option<Filter<T>>,
-    /// The keys whose changes it gets.
-    keys: KeySpan,
+    /// The collections that are closed on this member.
+    closed: BTreeSet<String>,
 }
 
 impl Subscribers {
@@ -42,145 +34,147 @@ impl Subscribers {
         all
     }
 
-    pub(crate) fn changes(
-        &mut self,
-        name: &str,
-        keys: KeySpan,
-        filter: Option<Filter<Change>>,
-    ) -> Arc<Feed<Change>> {
-        let feed = self.feed_of_collection();
-        let subscriber = Subscriber { feed: Arc::clone(&feed), filter, keys };
-        self.changes.entry(name.to_owned()).or_default().push(subscriber);
-        feed
+    pub(crate) fn changes(&mut self, name: &str, keys: KeySpan) -> Reader<Change> {
+        let reader = self.changes.subscribe(name, keys, self.capacity_of_collection());
+        self.report_obstacles(name, &reader);
+        reader
     }
 
-    pub(crate) fn emissions(&mut self, emitter: &str) -> Arc<Feed<Emission>> {
-        let feed = self.feed_of_collection();
-        self.emissions.entry(emitter.to_owned()).or_default().push(Subscriber::of_all(&feed));
-        feed
+    pub(crate) fn emissions(&mut self, emitter: &str) -> Reader<Emission> {
+        let capacity = self.capacity_of_collection();
+        let reader = self.emissions.subscribe(emitter, KeySpan::default(), capacity);
+        self.report_obstacles(emitter, &reader);
+        reader
     }
 
-    pub(crate) fn events(&mut self) -> Arc<Feed<Event>> {
-        if let Some(feed) = self.first_events.take() {
-            return feed;
+    /// Returns a feed that gets an item or a gap whenever this job may have ended.
+    pub(crate) fn job_ends(&mut self, queue: &str, job: JobId) -> Reader<()> {
+        self.job_ends.subscribe(queue, KeySpan::of_prefix(&key_of(job)), self.capacity)
+    }
+
+    pub(crate) fn events(&mut self) -> Reader<Event> {
+        match self.first_events.take() {
+            Some(reader) => reader,
+            None => self.events.subscribe("", KeySpan::default(), self.capacity),
         }
-
-        let feed = self.feed(self.capacity);
-        self.events.push(Subscriber::of_all(&feed));
-        feed
     }
 
     pub(crate) fn publish(&mut self, event: &Event) {
         if let Event::Changed(change) = event {
-            return push(self.changes.get_mut(change.collection()), change);
+            return self.on_change(change);
         }
         if let Event::Emitted(emission) = event {
-            return push(self.emissions.get_mut(emission.emitter()), emission);
+            let push = |feed: &Feed<Emission>| feed.push(emission.clone(), None);
+            return self.emissions.for_each_of(emission.emitter(), push);
         }
 
-        // A client also reports which keys are restored; see `on_coverage`.
-        if let Event::Restored { collection, .. } = event
-            && !self.is_client
-        {
-            for Subscriber { feed, .. } in self.changes.get(collection).into_iter().flatten() {
-                feed.restore();
-            }
-        }
-        if let Event::Client(event) = event {
-            self.on_client_event(event);
-        }
-        push(Some(&mut self.events), event);
+        self.report_gaps(event);
+        self.events.for_each_of("", |feed| feed.push(event.clone(), None));
     }
 
-    pub(crate) fn on_coverage(&self, coverage: &Coverage) {
-        for Subscriber { feed, keys, .. } in
-            self.changes.get(coverage.collection()).into_iter().flatten()
-        {
+    pub(crate) fn on_coverage(&mut self, coverage: &Coverage) {
+        let Some(subscribers) = self.changes.get(coverage.collection()) else { return };
+        subscribers.for_each_overlapping(coverage.keys(), &mut |keys, subscriber| {
             if !coverage.interrupts(keys) {
-                continue;
+                return;
             }
 
+            let feed = &subscriber.feed;
             if coverage.has_ended() {
-                feed.notify(Gap::FollowEnded);
-                continue;
+                return feed.notify(Gap::FollowEnded);
             }
             if coverage.includes(keys) {
                 feed.withdraw(&Gap::FollowEnded);
             }
             feed.restore();
-        }
+        });
     }
 
     /// Ends all feeds, and those of later subscribers.
     pub(crate) fn close(&mut self) {
-        self.is_closed = true;
-        close(self.changes.values().flatten());
-        close(self.emissions.values().flatten());
-        close(&self.events);
+        self.changes.close();
+        self.emissions.close();
+        self.job_ends.close();
+        self.events.close();
+    }
+
+    fn on_change(&mut self, change: &Change) {
+        if let Some(subscribers) = self.changes.get(change.collection()) {
+            subscribers.for_each_affected(change, &mut |_, subscriber| {
+                subscriber.feed.push(change.clone(), Some(change.index()));
+            });
+        }
+
+        let Some(waiting) = self.job_ends.get(change.collection()) else { return };
+        if let Some(job) = change.ended_job() {
+            waiting.for_each_containing(&key_of(job), &mut |_, it| it.feed.push((), None));
+        } else if change.is_drop() {
+            waiting.for_each(&mut |_, it| it.feed.push((), None));
+        }
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "most events concern no collection")]
+    fn report_gaps(&mut self, event: &Event) {
+        match event {
+            // `Event::Restored` lacks the collections that were created and dropped meanwhile. A client reports
+            // which keys are restored; see `on_coverage`.
+            Event::SnapshotLoaded { .. } => {
+                self.changes.for_each(Feed::restore);
+                self.job_ends.for_each(Feed::restore);
+            }
+            Event::Unreported { collection, .. } => {
+                self.changes.for_each_of(collection, |feed| feed.push_gap(Gap::Restored));
+            }
+            Event::Closed { collection } => {
+                self.closed.insert(collection.clone());
+                self.changes.for_each_of(collection, |feed| feed.notify(Gap::Closed));
+                self.emissions.for_each_of(collection, |feed| feed.push_gap(Gap::Closed));
+            }
+            Event::Reopened { collection } => {
+                self.closed.remove(collection);
+                // A reader that has caught up since the closing lacks the later changes.
+                self.changes.for_each_of(collection, |feed| {
+                    feed.withdraw(&Gap::Closed);
+                    feed.push_gap(Gap::Restored);
+                });
+            }
+            Event::Stopped => {
+                self.changes.close();
+                self.emissions.close();
+            }
+            Event::Client(event) => self.on_client_event(event),
+            _ => {}
+        }
     }
 
     fn on_client_event(&mut self, event: &ClientEvent) {
         if *event == ClientEvent::Reconnected {
             self.refusal = None;
-            notify(self.emissions.values().flatten(), &Gap::Reconnected);
+            self.emissions.for_each(|feed| feed.notify(Gap::Reconnected));
         } else if let ClientEvent::FollowEnded { collection } = event {
-            notify(self.emissions.get(collection).into_iter().flatten(), &Gap::FollowEnded);
+            self.emissions.for_each_of(collection, |feed| feed.notify(Gap::FollowEnded));
         } else if let ClientEvent::Refused(reason) = event {
             self.refusal = Some(reason.clone());
-            let gap = Gap::Refused(reason.clone());
-            notify(self.changes.values().flatten(), &gap);
-            notify(self.emissions.values().flatten(), &gap);
+            self.changes.for_each(|feed| feed.notify(Gap::Refused(reason.clone())));
+            self.emissions.for_each(|feed| feed.notify(Gap::Refused(reason.clone())));
         }
     }
 
-    fn feed_of_collection<T>(&mut self) -> Arc<Feed<T>> {
-        let feed = self.feed(Capacity { takes_bursts: self.is_client, ..self.capacity });
+    fn capacity_of_collection(&self) -> Capacity {
+        Capacity { takes_bursts: self.is_client, ..self.capacity }
+    }
+
+    /// Reports why a new feed gets no items for now.
+    fn report_obstacles<T>(&self, name: &str, feed: &Feed<T>) {
         if let Some(reason) = &self.refusal {
             feed.notify(Gap::Refused(reason.clone()));
         }
-        feed
-    }
-
-    fn feed<T>(&mut self, capacity: Capacity) -> Arc<Feed<T>> {
-        self.changes.retain(|_, topic| !active(topic).is_empty());
-        self.emissions.retain(|_, topic| !active(topic).is_empty());
-
-        let feed = Arc::new(Feed::new(capacity));
-        if self.is_closed {
-            feed.close();
-        }
-        feed
-    }
-}
-
-impl<T> Subscriber<T> {
-    fn of_all(feed: &Arc<Feed<T>>) -> Self {
-        Self { feed: Arc::clone(feed), filter: None, keys: KeySpan::default() }
-    }
-}
-
-fn push<T: Clone + Hash>(topic: Option<&mut Vec<Subscriber<T>>>, item: &T) {
-    for Subscriber { feed, filter, .. } in topic.into_iter().flat_map(active) {
-        if filter.as_ref().is_none_or(|selects| selects(item)) {
-            feed.push(item.clone());
+        if self.closed.contains(name) {
+            feed.notify(Gap::Closed);
         }
     }
 }
 
-fn notify<'a, T: 'a>(subscribers: impl IntoIterator<Item = &'a Subscriber<T>>, gap: &Gap) {
-    for subscriber in subscribers {
-        subscriber.feed.notify(gap.clone());
-    }
-}
-
-fn close<'a, T: 'a>(subscribers: impl IntoIterator<Item = &'a Subscriber<T>>) {
-    for subscriber in subscribers {
-        subscriber.feed.close();
-    }
-}
-
-/// Removes the subscribers whose streams no longer exist.
-fn active<T>(topic: &mut Vec<Subscriber<T>>) -> &[Subscriber<T>] {
-    topic.retain(|subscriber| Arc::strong_count(&subscriber.feed) > 1);
-    topic
+fn key_of(job: JobId) -> [u8; 8] {
+    job.number().to_be_bytes()
 }

@@ -170,7 +170,7 @@ fn debug_output_shows_no_data() {
 fn a_gap_names_its_cause() {
     for (missed, text) in [
         (Missed::Lagged { items: 3 }, "the reader was too slow and lost 3 items"),
-        (Missed::Restored, "the collection was restored from a snapshot"),
+        (Missed::Restored, "the collection was restored, and its changes are unknown"),
         (Missed::Forgotten, "the history does not reach back to the index"),
     ] {
         assert_eq!(missed.to_string(), text);

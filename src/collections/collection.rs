@@ -82,8 +82,8 @@ pub trait Collection: sealed::Sealed {
         )
     }
 
-    /// Undoes [`close`](Collection::close). Changes in the meantime are not reported; read the view
-    /// instead.
+    /// Undoes [`close`](Collection::close). The node emits [`Event::Reopened`](crate::Event), but not the
+    /// changes in the meantime. Read the view instead.
     fn reopen(&self) -> Call<()> {
         Call::new(
             self.handle()

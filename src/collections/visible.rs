@@ -5,13 +5,12 @@ use core::option::IntoIter;
 
 use super::codec::ValueError;
 use super::view_error::ViewError;
-use crate::commands::{KeyRange, KeySpan};
-use crate::interface::FollowedKeys;
+use crate::commands::{KeyRange, KeySpan, SpanSet};
 
 /// What a client follows of a collection. `None` on a member.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Visible<'a> {
-    pub(crate) followed: Option<&'a [FollowedKeys]>,
+    pub(crate) followed: Option<&'a SpanSet<u64>>,
     pub(crate) lacks_details: bool,
     /// With the number that it has given to the view.
     pub(crate) observer: Option<(&'static ReadObserver, usize)>,
@@ -34,11 +33,11 @@ impl Visible<'_> {
 
     pub(crate) fn covers_span(self, keys: &KeySpan) -> bool {
         let Some(all) = self.followed else { return true };
-        !all.is_empty() && keys.is_covered_by(all.iter().map(|followed| &followed.keys))
+        !all.is_empty() && all.covers(keys)
     }
 
     pub(crate) fn covers_key(self, key: &[u8]) -> bool {
-        self.followed.is_none_or(|all| all.iter().any(|followed| followed.keys.contains(key)))
+        self.followed.is_none_or(|all| all.covers_key(key))
     }
 
     pub(super) fn check(self, prefix: &[u8]) -> Result<(), ViewError> {

@@ -76,6 +76,12 @@ impl Change {
         Some(entry.key())
     }
 
+    /// Returns whether the collection was dropped. Only for `hamok-app`.
+    #[doc(hidden)]
+    pub fn is_drop(&self) -> bool {
+        matches!(self.kind, ChangeKind::Dropped(_))
+    }
+
     /// Returns what has changed, if that was in the collection with this name.
     pub(crate) fn kind_in(&self, name: &str) -> Option<&ChangeKind> {
         (self.collection() == name).then_some(&self.kind)

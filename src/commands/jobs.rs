@@ -75,6 +75,14 @@ pub(crate) struct JobOptions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct JobId(pub(crate) u64);
 
+impl JobId {
+    /// Returns its number. Only for `hamok-app`.
+    #[doc(hidden)]
+    pub fn number(self) -> u64 {
+        self.0
+    }
+}
+
 /// A request of a worker for jobs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct JobClaim(pub(crate) Index);

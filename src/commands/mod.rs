@@ -24,6 +24,7 @@ mod remote_operation;
 mod schedule;
 mod size;
 mod span;
+mod span_set;
 mod ticket;
 mod transaction;
 mod versions;
@@ -67,4 +68,5 @@ pub use self::remote_operation::{
 };
 pub use self::schedule::ScheduleFailure;
 pub use self::span::KeySpan;
+pub use self::span_set::SpanSet;
 pub use self::ticket::JobTicket;

@@ -109,8 +109,8 @@ pub enum RemoteAnswer {
     /// The operation succeeded, but its result does not fit into a log entry. Valid for every
     /// operation.
     ///
-    /// The call ends with [`Unknown::ResultUnavailable`](crate::Unknown::ResultUnavailable), and no
-    /// changes are reported.
+    /// The call ends with [`Unknown::ResultUnavailable`](crate::Unknown::ResultUnavailable), and the nodes emit
+    /// [`Event::Unreported`](crate::Event::Unreported) instead of its changes.
     TooLarge {
         /// The size of the result's keys and values in bytes.
         bytes: u64,

@@ -74,17 +74,6 @@ impl KeySpan {
         Some(Self { start: start.clone(), end })
     }
 
-    /// Returns whether these spans have all its keys together.
-    pub(crate) fn is_covered_by<'a>(&self, spans: impl Iterator<Item = &'a Self> + Clone) -> bool {
-        let mut next: &[u8] = &self.start;
-        while self.ends_after(next) {
-            let Some(span) = spans.clone().find(|span| span.contains(next)) else { return false };
-            let Some(end) = &span.end else { return true };
-            next = end;
-        }
-        true
-    }
-
     pub(crate) fn ends_after(&self, key: &[u8]) -> bool {
         self.end.as_ref().is_none_or(|end| *key < **end)
     }
@@ -144,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn intersections_and_unions_agree_with_their_keys() {
+    fn intersections_agree_with_their_keys() {
         let mut spans = Vec::from_iter(ranges(1).iter().map(|range| KeySpan::of_range(range, 0)));
         spans.sort();
         spans.dedup();
@@ -156,12 +145,6 @@ mod tests {
                 for key in keys {
                     let is_found = both.as_ref().is_some_and(|both| both.contains(key));
                     assert_eq!(is_found, one.contains(key) && other.contains(key));
-                }
-
-                let is_missing = |key: &[u8]| !one.contains(key) && !other.contains(key);
-                for span in &spans {
-                    let has_gap = keys.iter().any(|key| span.contains(key) && is_missing(key));
-                    assert_eq!(span.is_covered_by([one, other].into_iter()), !has_gap);
                 }
             }
         }

@@ -40,13 +40,14 @@ impl JobTicket {
     #[doc(hidden)]
     #[must_use]
     pub fn may_end_with(self, change: &Change) -> bool {
-        change.ended_job() == Some(self.job) || matches!(change.kind, ChangeKind::Dropped(_))
+        change.ended_job() == Some(self.job) || change.is_drop()
     }
 }
 
 impl Change {
-    /// Returns the job that gets no further attempt after this change.
-    pub(crate) fn ended_job(&self) -> Option<JobId> {
+    /// Returns the job that gets no further attempt after this change. Only for `hamok-app`.
+    #[doc(hidden)]
+    pub fn ended_job(&self) -> Option<JobId> {
         let ChangeKind::Jobs(
             JobsChange::Completed { job }
             | JobsChange::Failed { job, .. }

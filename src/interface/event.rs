@@ -202,6 +202,11 @@ pub enum Event {
         /// The name of the collection.
         collection: String,
     },
+    /// A closed collection was [reopened](crate::Collection::reopen) on this node. Its changes are reported again.
+    Reopened {
+        /// The name of the collection.
+        collection: String,
+    },
     /// This node was [stopped](crate::stop).
     Stopped,
     /// An external store refused a call because of its [`RemoteRow`](crate::RemoteRow). The node
@@ -274,6 +279,14 @@ pub enum Event {
     /// of collection. A node that loads a snapshot emits [`Event::Restored`] instead of the changes
     /// that the snapshot covers.
     Changed(Change),
+    /// A collection has changed without [`Event::Changed`]: by an import without events, or by an operation of a
+    /// [remote map](crate::RemoteMap) whose result is too large for the log.
+    Unreported {
+        /// The log index.
+        index: Index,
+        /// The name of the collection.
+        collection: String,
+    },
     /// A session was dropped, and its commands are no longer executed. It was unused for too long,
     /// there were too many sessions, or it was the session of a node that has restarted and opened
     /// a new one.

@@ -51,6 +51,8 @@ impl fmt::Display for Event {
             Self::Message { index, payload } => write!(f, "message {index} {payload}"),
             Self::Emitted(emission) => write!(f, "{emission}"),
             Self::Closed { collection } => write!(f, "{collection:?} closed"),
+            Self::Reopened { collection } => write!(f, "{collection:?} reopened"),
+            Self::Unreported { index, collection } => fmt_unreported(f, collection, *index),
             Self::LocksUncertain => f.write_str("locks uncertain"),
             Self::LocksConfirmed => f.write_str("locks confirmed"),
             Self::Client(event) => write!(f, "{event}"),
@@ -66,9 +68,7 @@ impl fmt::Display for Event {
             Self::PeerUnresponsive { peer } => write!(f, "{peer} does not respond"),
             Self::PeerStarted { identity } => write!(f, "first message from {identity}"),
             Self::Committed { index } => write!(f, "committed {index}"),
-            Self::StateFull { bytes, limit, .. } => {
-                write!(f, "state full: {bytes} of {limit} bytes")
-            }
+            Self::StateFull { bytes, limit, .. } => fmt_full(f, *bytes, *limit),
             Self::Applied { entry, .. } => write!(f, "applied {entry}"),
             Self::Changed(change) => write!(f, "{change}"),
             Self::SessionExpired { session } => write!(f, "session {session} expired"),
@@ -92,6 +92,14 @@ impl fmt::Display for Event {
 fn fmt_removed(f: &mut fmt::Formatter<'_>, index: Index, rejoins: bool) -> fmt::Result {
     write!(f, "removed from the group at index {index}")?;
     if rejoins { f.write_str(" for not responding; joins again") } else { Ok(()) }
+}
+
+fn fmt_unreported(f: &mut fmt::Formatter<'_>, collection: &str, index: Index) -> fmt::Result {
+    write!(f, "{collection:?} changed at {index} without events")
+}
+
+fn fmt_full(f: &mut fmt::Formatter<'_>, bytes: u64, limit: u64) -> fmt::Result {
+    write!(f, "state full: {bytes} of {limit} bytes")
 }
 
 fn fmt_leader(f: &mut fmt::Formatter<'_>, term: Term, leader: Option<NodeId>) -> fmt::Result {

@@ -6,20 +6,13 @@ use crate::commands::{KeyRange, KeySpan};
 use crate::types::{Bytes, Name};
 
 /// A collection, or some keys of a map.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Follow {
     pub(crate) name: Name,
     /// Empty for the whole collection. For an emitter, the name of an event.
     pub(crate) prefix: Bytes,
     /// Limits what follows the prefix in a key. So a right to the prefix covers the follow, whatever its bounds are.
     pub(crate) bounds: Option<Box<KeySpan>>,
-}
-
-/// A follow whose contents a client has.
-#[derive(Clone, Debug)]
-pub(crate) struct FollowedKeys {
-    pub(crate) follow: Follow,
-    pub(crate) keys: KeySpan,
 }
 
 impl Follow {

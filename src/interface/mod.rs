@@ -14,7 +14,7 @@ mod reasons;
 mod request;
 mod status;
 
-pub(crate) use self::follow::{Follow, FollowedKeys};
+pub(crate) use self::follow::Follow;
 pub(crate) use self::io::move_outputs;
 pub(crate) use self::request::{
     CommandId, ComparedValue, ExpectedTypes, NodeRequest, OutsideField, Patience, Publish,

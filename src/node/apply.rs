@@ -7,7 +7,8 @@ use super::engine::Engine;
 use super::history::Changes;
 use crate::interface::{Event, Output};
 use crate::log::Snapshot;
-use crate::replica::{Difference, Effect, ReplicatedState, SnapshotError};
+use crate::replica::{Difference, Effect, Mark, ReplicatedState, SnapshotError};
+use crate::requests::Requests;
 use crate::types::{Bytes, Index};
 
 impl Engine {
@@ -120,13 +121,14 @@ impl Engine {
         }
 
         let cost = size + CHANGE_COST * (applied.changes.len() as u64 + applied.indexed);
+        let marks = machine.state().marks.at(index);
         if let Some(history) = history {
             let changes = if self.emits_changes {
                 Changes::Borrowed(&applied.changes)
             } else {
                 Changes::Owned(&mut applied.changes)
             };
-            (history.record)(history, index, changes, machine.state().marks.at(index));
+            (history.record)(history, index, changes, marks);
         }
         let mut emit = |event| raft.output(Output::Event(event));
         if applied.unreadable {
@@ -138,6 +140,9 @@ impl Engine {
         applied.changes.reverse(); // A drain costs more.
         while let Some(change) = applied.changes.pop() {
             emit(Event::Changed(change));
+        }
+        for mark in marks {
+            report_mark(mark, index, requests, &mut emit);
         }
         if let Some(payload) = applied.message.take() {
             emit(Event::Message { index, payload });
@@ -167,6 +172,15 @@ impl Engine {
 
     fn emit(&mut self, event: Event) {
         self.raft.output(Output::Event(event));
+    }
+}
+
+#[cold]
+fn report_mark(mark: &Mark, index: Index, requests: &Requests, emit: &mut dyn FnMut(Event)) {
+    if let Mark::Replaced(name) = mark
+        && !requests.is_closed(name)
+    {
+        emit(Event::Unreported { index, collection: name.as_str().to_owned() });
     }
 }
 

@@ -40,8 +40,8 @@ impl Node {
     /// Returns the changes of a collection after a log index, up to the last applied entry. O(n) for *n*
     /// changes of all collections since then.
     ///
-    /// Returns `None` if the [history](Node::keep_history) does not reach back that far. A
-    /// [view](Node::view) has no history.
+    /// Returns `None` if the [history](Node::keep_history) does not reach back that far, or if a change
+    /// was [unreported](crate::Event::Unreported). A [view](Node::view) has no history.
     pub fn changes_after(&self, collection: &str, index: Index) -> Option<Vec<Change>> {
         let Source::Engine(engine) = &self.0 else {
             return (index >= self.status().applied).then(Vec::new);
@@ -50,8 +50,15 @@ impl Node {
             return Some(Vec::new());
         }
         let history = engine.history.as_ref()?;
-        let items = history.after(index)?.filter(|item| item.name.as_str() == collection);
-        Some(items.filter_map(|item| history.change(item)).collect())
+
+        let mut changes = Vec::new();
+        for item in history.after(index)?.filter(|item| item.name.as_str() == collection) {
+            if item.replaces_contents() {
+                return None;
+            }
+            changes.extend(history.change(item));
+        }
+        Some(changes)
     }
 
     pub(crate) fn history_mut(&mut self) -> &mut History {

@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 use super::engine::Engine;
 use crate::collections::Visible;
 use crate::collections::{self, LocalProcess, ReadObserver, RemoteMapView};
-use crate::commands::CollectionKind;
-use crate::interface::{CollectionStatus, FollowedKeys, Status};
+use crate::commands::{CollectionKind, SpanSet};
+use crate::interface::{CollectionStatus, Status};
 use crate::tables::Directory;
 use crate::types::SortedMap;
 use crate::types::{Configuration, Name, SortedSet, Ticks};
@@ -37,7 +37,8 @@ pub(super) struct Captured {
 /// What the views of a client need besides its collections.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Followed {
-    pub(crate) follows: SortedMap<Name, Vec<FollowedKeys>>,
+    /// The keys of the follows, each with its number.
+    pub(crate) follows: SortedMap<Name, SpanSet<u64>>,
     /// The kinds of the collections in which the client owns something.
     pub(crate) owned: Vec<CollectionKind>,
     /// The collections whose details the client has.
@@ -51,8 +52,9 @@ pub(crate) struct Followed {
 
 impl Followed {
     pub(crate) fn visible(&self, name: &str) -> Visible<'_> {
+        static NO_FOLLOWS: SpanSet<u64> = SpanSet::EMPTY;
         Visible {
-            followed: Some(self.follows.get(name).map_or(&[], Vec::as_slice)),
+            followed: Some(self.follows.get(name).unwrap_or(&NO_FOLLOWS)),
             lacks_details: !self.detailed.contains(name),
             observer: None,
         }

@@ -184,12 +184,19 @@ impl Executor<'_> {
         if self.state.queued.map_of(operation) != Some(name) {
             return ignored;
         }
+        let lacks_events = self
+            .state
+            .collection(name.as_str())
+            .is_some_and(|map| remote_map::lacks_events(map, outcome));
         let completed = self.edit(name, CollectionKind::RemoteMap, |map| {
             remote_map::complete(map, operation, outcome)
         });
         let Some(command) = completed.expect("only remote maps queue operations") else {
             return ignored;
         };
+        if lacks_events {
+            self.state.marks.add(self.index, Mark::Replaced(name.clone()));
+        }
         self.state.queued.remove(operation);
         let answer = Answer(AnswerData::Remote(outcome.clone()));
         self.state.sessions.complete_queued(command, operation, answer.clone());

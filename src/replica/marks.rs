@@ -1,4 +1,4 @@
-//! What an entry changes without an event. Clients that follow the collection need it, too.
+//! What an entry changes without an event. Streams and clients need it, too.
 
 use alloc::vec::Vec;
 
@@ -9,7 +9,7 @@ use crate::types::{Bytes, Index, Name};
 pub(crate) enum Mark {
     /// The key has a new version.
     Renewed(Name, Bytes),
-    /// An import has replaced the contents.
+    /// The contents have changed in a way that no event describes, for example by an import.
     Replaced(Name),
 }
 

@@ -43,7 +43,7 @@ impl Requests {
         let mut answer = Answer(AnswerData::Nothing);
         match request {
             NodeRequest::Close(name) => self.close(name),
-            NodeRequest::Reopen(name) => drop(Arc::make_mut(&mut self.closed).remove(&name)),
+            NodeRequest::Reopen(name) => self.reopen(&name),
             NodeRequest::Cancel(request) => {
                 if let Some(&key) = self.keys.get(&request) {
                     self.cancel_request(key, CancelReason::Cancelled);
@@ -65,6 +65,13 @@ impl Requests {
         if !self.closed.contains(&name) {
             self.report_closed(&name);
             Arc::make_mut(&mut self.closed).insert(name);
+        }
+    }
+
+    fn reopen(&mut self, name: &Name) {
+        if Arc::make_mut(&mut self.closed).remove(name) {
+            let collection = name.as_str().to_owned();
+            self.outputs.push(Output::Event(Event::Reopened { collection }));
         }
     }
 

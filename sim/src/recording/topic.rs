@@ -87,9 +87,11 @@ impl Topic {
             | E::SnapshotInstalled { .. }
             | E::SnapshotRefused { .. }
             | E::SnapshotLoaded { .. } => Self::Snapshots,
-            E::Changed(_) | E::Difference(_) | E::Restored { .. } | E::Message { .. } => {
-                Self::Changes
-            }
+            E::Changed(_)
+            | E::Difference(_)
+            | E::Restored { .. }
+            | E::Unreported { .. }
+            | E::Message { .. } => Self::Changes,
             E::Emitted(_) => Self::PublishedEvents,
             E::RemoteRefused { .. } | E::RemoteResultIgnored { .. } => Self::ExternalStore,
             E::StorageFailed { .. }

@@ -23,7 +23,7 @@ use crate::commands::{
     Change, ChangeKind, CollectionKind, EntryChange, Expiry, LeaseChange, LeaseCommand, LockChange,
     QueueChange,
 };
-use crate::interface::{Emission, Event, Follow};
+use crate::interface::{Event, Follow};
 use crate::node::Followed;
 use crate::protocol::{Held, ToClient};
 use crate::tables::{CollectionMut, CollectionRef, Collections, Directory, Edit};
@@ -33,6 +33,9 @@ use crate::types::{Bytes, Identity, Index, KeyValue, Name, Shape, SortedMap, Sor
 pub(super) struct Mirror {
     collections: Collections,
     followed: Arc<Followed>,
+    /// The follows whose contents it has, numbered in the order in which they began.
+    follows: SortedMap<Follow, u64>,
+    last_follow: u64,
     /// Of the followed locks, by their requests.
     holders: SortedMap<Name, SortedMap<Index, Holder>>,
     /// Of the locks with details: the owners of all requests.
@@ -86,6 +89,8 @@ impl Mirror {
         Self {
             collections: Collections::new(hash_seed),
             followed: Arc::default(),
+            follows: SortedMap::new(),
+            last_follow: 0,
             holders: SortedMap::new(),
             requests: SortedMap::new(),
             was_detailed: SortedSet::new(),
@@ -99,10 +104,6 @@ impl Mirror {
 
     pub(super) fn data(&self) -> (Directory, Arc<Followed>) {
         (self.collections.directory().clone(), Arc::clone(&self.followed))
-    }
-
-    pub(super) fn follows(&self) -> Vec<Follow> {
-        self.followed.follows.values().flatten().map(|followed| followed.follow.clone()).collect()
     }
 
     pub(super) fn follows_something(&self) -> bool {
@@ -251,12 +252,6 @@ impl Mirror {
         self.edit(Target::map(name), version, |map| {
             map.write(entry, Expiry::Never);
         });
-    }
-
-    /// The gateway compares only the beginning of the name of an event.
-    fn follows_event(&self, emission: &Emission) -> bool {
-        let Some(events) = self.followed.follows.get(&emission.emitter) else { return false };
-        events.iter().any(|event| event.follow.is_whole() || event.follow.prefix == emission.event)
     }
 
     /// Replaces a lock or a job queue.

@@ -10,7 +10,7 @@ use crate::commands::CollectionKind;
 use crate::interface::Emission;
 use crate::node::Node;
 use crate::protocol::{Goodbye, ToClient, Wire};
-use crate::types::{Bytes, Name};
+use crate::types::{Bytes, Name, SortedSet};
 
 impl Gateway {
     /// Routes what the node has applied since the last call.
@@ -91,7 +91,8 @@ impl Gateway {
     }
 
     fn reload_followers(&mut self, name: &Name) {
-        for id in self.routes.find(name, None) {
+        let followers: SortedSet<_> = self.routes.find(name, None).into_iter().collect();
+        for id in followers.into_keys() {
             self.add(id, Turn::WithBatch, |connection| connection.reload(name));
         }
     }

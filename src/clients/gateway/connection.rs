@@ -17,7 +17,7 @@ use crate::clients::limits::{MAX_FRAME_BYTES, MAX_HELLO_BYTES, ticks};
 use crate::commands::CollectionKind;
 use crate::interface::Follow;
 use crate::protocol::ToClient;
-use crate::types::{Bytes, Index, Name};
+use crate::types::{Bytes, Index, Name, SortedSet};
 
 #[derive(Debug, Default)]
 pub(super) struct Connection {
@@ -45,7 +45,7 @@ pub(super) struct Connection {
     pub(super) resumes_at: Index,
     /// The search for what it has missed, while it resumes.
     pub(super) search: Option<Box<Search>>,
-    pub(super) follows: Vec<Follow>,
+    pub(super) follows: SortedSet<Follow>,
     /// The follows whose contents the next update has.
     pub(super) reloads: Vec<Follow>,
     /// The calls that begin or end a follow with the next update.
@@ -161,10 +161,9 @@ impl Connection {
     /// Lets the next update have the contents of all its follows of a collection, each once.
     pub(super) fn reload(&mut self, name: &Name) {
         self.reloads.retain(|follow| follow.name != *name);
-        for follow in &self.follows {
-            if follow.name == *name {
-                self.reloads.push(follow.clone());
-            }
-        }
+
+        let first = Follow::of_prefix(name.clone(), Bytes::default());
+        let follows = self.follows.iter_from(&first).take_while(|follow| follow.name == *name);
+        self.reloads.extend(follows.cloned());
     }
 }

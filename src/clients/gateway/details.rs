@@ -80,7 +80,7 @@ impl Connection {
         }
 
         let mut with_lifetimes = SortedSet::new();
-        for follow in self.follows.clone() {
+        for follow in self.follows.clone().into_keys() {
             if !follow.is_whole() || self.reloads.contains(&follow) {
                 continue;
             }

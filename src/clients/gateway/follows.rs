@@ -94,7 +94,7 @@ impl Gateway {
             }
 
             self.routes.add(&follow, id);
-            connection.follows.push(follow);
+            connection.follows.insert(follow);
         }
         Outcome::Done { index: node.applied, answer: Answer(AnswerData::Flag(is_new)) }
     }
@@ -157,7 +157,7 @@ impl Gateway {
 
     fn end_follow(&mut self, id: ConnectionId, connection: &mut Connection, follow: Follow) {
         self.routes.remove(&follow, id);
-        connection.follows.retain(|other| *other != follow);
+        connection.follows.remove(&follow);
         connection.queue.push(self.encode(&ToClient::Unfollowed(follow)), 1);
     }
 }

@@ -520,7 +520,7 @@ impl Gateway {
             self.ids.remove(&connection.number);
         }
         self.anonymous.remove(&(connection.heard_at, id));
-        for follow in &connection.follows {
+        for follow in connection.follows.iter() {
             self.routes.remove(follow, id);
         }
         self.replace_lease(id, connection.lease, None);

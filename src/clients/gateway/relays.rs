@@ -58,7 +58,7 @@ impl Gateway {
         let exists = |name: &Name| node.state.collection(name.as_str()).is_some();
 
         let mut waits = false;
-        for Follow { name, .. } in &connection.follows {
+        for Follow { name, .. } in connection.follows.iter() {
             let may_get_events = match connection.access.limited() {
                 Some(rights) => rights.reads_some(name, CollectionKind::Emitter),
                 None => exists(name) || exists(&RELAYS),

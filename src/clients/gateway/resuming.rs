@@ -51,12 +51,12 @@ impl Gateway {
             }
             Progress::Complete => self.add_missed(connection, &search, node),
             Progress::Failed => {
-                connection.reloads = connection.follows.clone();
+                connection.reloads = connection.follows.iter().cloned().collect();
                 self.status.reloads += 1;
             }
         }
 
-        for follow in &connection.follows {
+        for follow in connection.follows.iter() {
             self.routes.add(follow, id);
         }
         self.check_lease(id, connection, node);
@@ -82,11 +82,10 @@ impl Gateway {
     /// Keeps the named follows that the rights and the limits permit.
     fn check_follows(&mut self, id: ConnectionId, connection: &mut Connection) {
         let before = self.work.total();
-        let is_trusted = matches!(connection.access, Access::Trusted);
 
         for follow in take(&mut connection.reloads) {
             self.work.entries += 1;
-            if !is_trusted && connection.follows.contains(&follow) {
+            if connection.follows.contains(&follow) {
                 continue;
             }
             if !connection.access.may_read(&follow) {
@@ -94,7 +93,7 @@ impl Gateway {
             } else if !connection.may_add_follow(&follow) {
                 self.deny_follow(id, connection, follow, Objection::Follows.into());
             } else {
-                connection.follows.push(follow);
+                connection.follows.insert(follow);
             }
         }
         self.count_overhead(connection, before);

@@ -1,26 +1,30 @@
 //! Finds the connections that follow a collection or a key.
 
-use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use crate::clients::ids::ConnectionId;
-use crate::commands::KeySpan;
+use crate::commands::{KeySpan, SpanSet};
 use crate::interface::Follow;
-use crate::types::{Bytes, Name, SortedMap, SortedSet};
+use crate::types::{Name, SortedMap, SortedSet};
 
 #[derive(Debug, Default)]
 pub(super) struct Routes {
-    /// By collection, and by the length of the prefix. There are few different lengths.
-    followers: SortedMap<Name, SortedMap<usize, ByPrefix>>,
+    followers: SortedMap<Name, Followers>,
     len: u64,
 }
 
-type ByPrefix = SortedMap<Bytes, SortedSet<Follower>>;
+/// Those of one collection.
+#[derive(Debug, Default)]
+struct Followers {
+    of_whole: SortedSet<ConnectionId>,
+    of_parts: SpanSet<Follower>,
+}
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Follower {
     id: ConnectionId,
-    bounds: Option<Box<KeySpan>>,
+    /// Different follows of a connection can have the same keys.
+    follow: Follow,
 }
 
 impl Routes {
@@ -32,15 +36,10 @@ impl Routes {
     #[cfg(debug_assertions)]
     pub(super) fn count(&self) -> u64 {
         let mut count = 0;
-        for lengths in self.followers.values() {
-            assert!(!lengths.is_empty(), "a collection without followers is listed");
-            for prefixes in lengths.values() {
-                assert!(!prefixes.is_empty(), "a length without followers is listed");
-                for followers in prefixes.values() {
-                    assert!(!followers.is_empty(), "a prefix without followers is listed");
-                    count += followers.len() as u64;
-                }
-            }
+        for followers in self.followers.values() {
+            assert!(!followers.is_empty(), "a collection without followers is listed");
+            count += followers.of_whole.len() as u64;
+            followers.of_parts.for_each(&mut |_, _| count += 1);
         }
         count
     }
@@ -49,67 +48,52 @@ impl Routes {
         self.followers.contains_key(name)
     }
 
-    pub(super) fn add(&mut self, Follow { name, prefix, bounds }: &Follow, id: ConnectionId) {
-        let lengths = self.followers.get_or_insert_with(name.clone(), SortedMap::new);
-        let prefixes = lengths.get_or_insert_with(prefix.len(), SortedMap::new);
-        let followers = prefixes.get_or_insert_with(prefix.clone(), SortedSet::new);
-        if followers.insert(Follower { id, bounds: bounds.clone() }) {
-            self.len += 1;
-        }
+    pub(super) fn add(&mut self, follow: &Follow, id: ConnectionId) {
+        let followers = self.followers.get_or_insert_with(follow.name.clone(), Followers::default);
+        let is_new = if follow.is_whole() {
+            followers.of_whole.insert(id)
+        } else {
+            followers.of_parts.insert(follow.keys(), Follower { id, follow: follow.clone() })
+        };
+        self.len += u64::from(is_new);
     }
 
-    pub(super) fn remove(&mut self, Follow { name, prefix, bounds }: &Follow, id: ConnectionId) {
-        let Some(lengths) = self.followers.get_mut(name) else { return };
-        let Some(prefixes) = lengths.get_mut(&prefix.len()) else { return };
-        let Some(followers) = prefixes.get_mut(prefix) else { return };
-        if followers.remove(&Follower { id, bounds: bounds.clone() }) {
-            self.len -= 1;
-        }
+    pub(super) fn remove(&mut self, follow: &Follow, id: ConnectionId) {
+        let Some(followers) = self.followers.get_mut(&follow.name) else { return };
+        let existed = if follow.is_whole() {
+            followers.of_whole.remove(&id)
+        } else {
+            followers.of_parts.remove(&follow.keys(), &Follower { id, follow: follow.clone() })
+        };
+        self.len -= u64::from(existed);
 
         if followers.is_empty() {
-            prefixes.remove(prefix);
-        }
-        lengths.retain(|_, prefixes| !prefixes.is_empty());
-        if lengths.is_empty() {
-            self.followers.remove(name);
+            self.followers.remove(&follow.name);
         }
     }
 
     /// Returns the followers of a key, or else all of the collection. One may occur several times.
     pub(super) fn find(&self, name: &Name, key: Option<&[u8]>) -> Vec<ConnectionId> {
-        let mut found = Vec::new();
-        let Some(lengths) = self.followers.get(name) else { return found };
+        let Some(followers) = self.followers.get(name) else { return Vec::new() };
 
-        for (&length, prefixes) in lengths {
-            match key {
-                Some(key) => {
-                    let Some((prefix, rest)) = key.split_at_checked(length) else { break };
-                    let Some(followers) = prefixes.get(prefix) else { continue };
-                    for Follower { id, bounds } in followers.iter() {
-                        if bounds.as_ref().is_none_or(|bounds| bounds.contains(rest)) {
-                            found.push(*id);
-                        }
-                    }
-                }
-                None => {
-                    for followers in prefixes.values() {
-                        found.extend(followers.iter().map(|follower| follower.id));
-                    }
-                }
-            }
+        let mut found = Vec::from_iter(followers.of_whole.iter().copied());
+        let mut add = |_: &KeySpan, follower: &Follower| found.push(follower.id);
+        match key {
+            Some(key) => followers.of_parts.for_each_containing(key, &mut add),
+            None => followers.of_parts.for_each(&mut add),
         }
         found
     }
 
     /// Returns the connections that follow a collection as a whole.
     pub(super) fn of_whole(&self, name: &Name) -> Vec<ConnectionId> {
-        let without_prefix =
-            self.followers.get(name).and_then(|lengths| lengths.get(&0)?.values().next());
-        let Some(followers) = without_prefix else { return Vec::new() };
-        followers
-            .iter()
-            .filter(|follower| follower.bounds.is_none())
-            .map(|follower| follower.id)
-            .collect()
+        let Some(followers) = self.followers.get(name) else { return Vec::new() };
+        followers.of_whole.iter().copied().collect()
+    }
+}
+
+impl Followers {
+    fn is_empty(&self) -> bool {
+        self.of_whole.is_empty() && self.of_parts.is_empty()
     }
 }

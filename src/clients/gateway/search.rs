@@ -7,7 +7,7 @@ use super::work::{HISTORY_ITEM_BYTES, STEP_WORK, Work};
 use crate::commands::KeySpan;
 use crate::interface::Follow;
 use crate::node::Serving;
-use crate::types::{Index, Name};
+use crate::types::{Index, Name, SortedSet};
 
 /// Positions count from the first item after `start`. They stay valid while the history reaches back that far.
 #[derive(Debug)]
@@ -42,7 +42,7 @@ pub(super) enum Progress {
 }
 
 impl Search {
-    pub(super) fn new(start: Index, follows: &[Follow], max_bytes: u64) -> Self {
+    pub(super) fn new(start: Index, follows: &SortedSet<Follow>, max_bytes: u64) -> Self {
         let follows = joined(follows);
         Self { start, follows, next: 0, found: Vec::new(), bytes: 0, max_bytes, is_listed: false }
     }
@@ -107,9 +107,9 @@ impl Search {
     }
 }
 
-fn joined(follows: &[Follow]) -> Vec<Keys> {
+fn joined(follows: &SortedSet<Follow>) -> Vec<Keys> {
     let mut sorted = Vec::new();
-    for follow in follows {
+    for follow in follows.iter() {
         sorted.push(Keys { name: follow.name.clone(), span: follow.keys() });
     }
     sorted.sort_unstable();

@@ -43,7 +43,7 @@ use crate::types::{Bytes, Index, KeyValue};
 /// - A permanent failure of the store is [`Failure::Store`](crate::Failure).
 /// - If a result exceeds [`Config::max_entry_bytes`](crate::Config), the operation takes effect but
 ///   its call ends as [`Unknown::ResultUnavailable`](crate::Unknown). Of a call that was split, no
-///   later command is started.
+///   later command is started. Streams report a gap instead of its changes.
 ///
 /// **Events**: every node emits an [`Event::Changed`](crate::Event) per changed entry, in the order
 /// of the operations. [`event`](RemoteMap::event) decodes it. Events need the removed values, which
@@ -118,7 +118,7 @@ handle_basics!(RemoteMap<K, V, C>, "remote map", events: true);
 
 impl<K, V, C> RemoteMap<K, V, C> {
     /// Returns a handle whose operations emit no events. [`delete`](RemoteMap::delete) and
-    /// [`delete_all`](RemoteMap::delete_all) then transfer no values.
+    /// [`delete_all`](RemoteMap::delete_all) then transfer no values. Streams do not report a gap for them.
     #[must_use]
     pub const fn without_events(mut self) -> Self {
         self.events = false;

@@ -7,7 +7,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::commands::{ChangeKind, Refusal, RemoteCommand, RemoteOperation, RemoteOutcome};
+use crate::commands::{
+    ChangeKind, Refusal, RemoteAnswer, RemoteCommand, RemoteOperation, RemoteOutcome,
+};
 use crate::config::RemoteQueueLimits;
 use crate::interface::CommandId;
 use crate::tables::{CollectionMut, CollectionRef, Discarded, Slot};
@@ -122,6 +124,21 @@ pub(crate) fn enqueue(
     Ok(())
 }
 
+/// Returns whether the first operation should report its changes, but this outcome lacks their values.
+pub(crate) fn lacks_events(map: CollectionRef<'_>, outcome: &RemoteOutcome) -> bool {
+    if let RemoteOutcome::Done(RemoteAnswer::TooLarge { .. }) = outcome {
+        first(map).is_some_and(|(_, queued)| queued.events)
+    } else if let RemoteOutcome::Done(RemoteAnswer::Flags(flags)) = outcome {
+        // No handle asks for the events of a `Delete`, but the protocol of clients allows it.
+        let deletes =
+            |queued: &QueuedOperation| matches!(queued.operation, RemoteOperation::Delete(_));
+        flags.contains(&true)
+            && first(map).is_some_and(|(_, queued)| queued.events && deletes(&queued))
+    } else {
+        false
+    }
+}
+
 /// Completes the operation with this index. Returns the command that queued it, or `None` if the
 /// operation is not the first of the queue or cannot have this outcome.
 pub(crate) fn complete(
@@ -161,7 +178,7 @@ mod tests {
     use alloc::vec;
 
     use super::*;
-    use crate::commands::{CollectionCommand, Command, Operation, RemoteAnswer, StoreError};
+    use crate::commands::{CollectionCommand, Command, Operation, StoreError};
     use crate::config::SessionLimits;
     use crate::interface::{Outcome, Unknown};
     use crate::replica::{Applied, Effect, ReplicatedState};

@@ -207,7 +207,8 @@ fn is_of_state(event: &Event, cluster: &Cluster<'_>, step: &Step<'_>) -> bool {
     match *event {
         Event::Restored { index, .. } => index <= after.snapshot.index.min(after.applied),
         Event::Difference(_) => node().config.report_differences,
-        Event::Closed { .. } | Event::Stopped => {
+        Event::Unreported { index, .. } => step.before.applied < index && index <= after.applied,
+        Event::Closed { .. } | Event::Reopened { .. } | Event::Stopped => {
             requests(step).any(|(_, it)| it.demand().waits_for.is_none())
         }
         Event::RemoteRefused { reason, .. } => {

@@ -21,6 +21,7 @@ use super::executor::{Executor, Spawned};
 use super::probe::Probe;
 use crate::deployments::process::Wakeup;
 use crate::setup::{Rng, request_of};
+use crate::world::ExternalStore;
 
 /// Panics if the application layer breaks a rule.
 pub(super) type Drill = fn(&mut Rng);
@@ -52,6 +53,7 @@ pub(super) struct Member {
     pub(super) events: Vec<Event>,
     pub(super) wakeup: Arc<Wakeup>,
     arrived: Vec<Input>,
+    store: ExternalStore,
 }
 
 /// A request that has not reached the node.
@@ -120,6 +122,7 @@ impl Bench {
         if settings.config.bootstrap != Bootstrap::Found {
             let mut config = Config::latest(LEADER, Incarnation::new(1), Bootstrap::Found);
             config.trailing_log_bytes = 0;
+            config.max_entry_bytes = settings.config.max_entry_bytes;
             // A plain function is a platform, too. It does not distinguish tasks.
             let clock = Arc::clone(&probe);
             leader = Some(Member::new(Settings::new(config, TICK), Arc::new(move || clock.now())));
@@ -401,7 +404,8 @@ impl Member {
 
         let wakeup = Arc::new(Wakeup::default());
         let (runner, node) = Runner::new(core, settings, platform, Arc::clone(&wakeup).into());
-        Self { runner, node: Some(node), events: Vec::new(), wakeup, arrived: Vec::new() }
+        let store = ExternalStore::default();
+        Self { runner, node: Some(node), events: Vec::new(), wakeup, arrived: Vec::new(), store }
     }
 
     fn next_step(&self) -> Duration {
@@ -448,7 +452,9 @@ impl Member {
                 }
                 Output::Event(event) => self.events.push(event),
                 Output::Reply(reply) => panic!("the runner returns the reply {reply}"),
-                Output::Remote(_) => {}
+                Output::Remote(call) => {
+                    self.arrived.push(Input::Remote(call.id(), self.store.execute(&call, false)));
+                }
             }
         }
     }

@@ -77,6 +77,9 @@ impl AttachedClient {
                 GatewayInput::Sent(connection)
             } else if let GatewayOutput::Authenticate(connection, _) = output {
                 GatewayInput::Authenticated(connection, Some(Rights::trusted("drill")))
+            } else if let GatewayOutput::Close(connection, ..) = output {
+                self.inputs.push(ClientInput::Closed(connection, String::new()));
+                GatewayInput::Closed(connection)
             } else if let GatewayOutput::Limit(..) = output {
                 continue;
             } else {

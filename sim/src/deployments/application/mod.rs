@@ -8,21 +8,25 @@
 //! | `bench.rs`, `executor.rs`, `probe.rs`, `client.rs`, `worker.rs` | the node, its tasks, its platform, a client, and a worker that a drill controls |
 //! | `turns.rs`, `retries.rs` | when a call reaches the node, when it is repeated, and how it ends |
 //! | `guards.rs`, `jobs.rs`, `streams.rs` | locks, workers and streams |
+//! | `every_change.rs`, `sources.rs`, `writer.rs` | each kind of stream returns every change, or a gap |
 //! | `ending.rs` | shutdowns, dropped handles and stuck applications |
 //! | `running.rs` | timers, readiness, the runner and its platform |
 
 mod bench;
 mod client;
 mod ending;
+mod every_change;
 mod executor;
 mod guards;
 mod jobs;
 mod probe;
 mod retries;
 mod running;
+mod sources;
 mod streams;
 mod turns;
 mod worker;
+mod writer;
 
 use self::bench::Drill;
 use super::world::World;
@@ -33,7 +37,7 @@ use crate::world::catch_panic;
 pub(super) const EXACT: Invariant =
     Invariant::new("AL", "the application layer returns the documented results, on time");
 
-const DRILLS: [&[Drill]; 7] = [
+const DRILLS: [&[Drill]; 8] = [
     turns::DRILLS,
     retries::DRILLS,
     guards::DRILLS,
@@ -41,6 +45,7 @@ const DRILLS: [&[Drill]; 7] = [
     streams::DRILLS,
     ending::DRILLS,
     running::DRILLS,
+    sources::DRILLS,
 ];
 /// The share of the drills that a run has, in parts per million.
 const SHARE: u32 = 400_000;

@@ -14,6 +14,9 @@ pub(super) const DRILLS: &[Drill] = &[
     all_ways_to_read,
     too_many_items,
     too_many_bytes,
+    one_large_call,
+    a_closed_collection,
+    an_import_in_the_history,
     other_collections,
     the_history,
     a_snapshot,
@@ -107,6 +110,51 @@ fn too_many_bytes(rng: &mut Rng) {
     }
     assert_eq!(changes.try_take(), Some(Err(Missed::Lagged { items: 2 * capacity })));
     assert_eq!(drain(&mut changes).len(), 1);
+}
+
+/// The changes of one call fit into an empty stream, even if nobody waits for them.
+fn one_large_call(rng: &mut Rng) {
+    let mut settings = alone(rng);
+    settings.stream_items = rng.below(5);
+    settings.stream_bytes = rng.magnitude(1, 10_000);
+    let mut bench = Bench::new(settings);
+    let mut changes = bench.node().changes(&NUMBERS);
+
+    bench.execute(NUMBERS.set_all((0..20).map(|key| (key, key))));
+    assert_eq!(drain(&mut changes), inserted(0..20));
+}
+
+/// A stream reports a closed collection, even if it begins later or catches up. It ends after `stop`.
+fn a_closed_collection(rng: &mut Rng) {
+    let mut bench = Bench::new(alone(rng));
+    let mut early = bench.node().changes(&NUMBERS);
+    bench.execute(NUMBERS.close());
+    early.catch_up(|_| ());
+    let mut streams = [early, bench.node().changes(&NUMBERS)];
+    for stream in &mut streams {
+        assert_eq!(drain(stream), [Err(Missed::Closed)]);
+    }
+
+    bench.execute(NUMBERS.reopen());
+    for stream in &mut streams {
+        assert_eq!(drain(stream), [Err(Missed::Restored)]);
+    }
+    assert_eq!(bench.node().changes(&NUMBERS).try_take(), None);
+
+    bench.execute(hamok::stop());
+    assert_eq!(streams[0].next().now_or_never(), Some(None));
+}
+
+/// The history cannot repeat a change that had no events.
+fn an_import_in_the_history(rng: &mut Rng) {
+    let mut bench = Bench::new(alone(rng));
+    bench.subject.runner.node().keep_history(1 << 20);
+    let before = insert(&mut bench, 0);
+    let export = bench.node().read(|view| view.map(&NUMBERS).export()).expect("it is small");
+
+    insert(&mut bench, 1);
+    bench.execute(NUMBERS.import(&export, false).expect("it is of this map"));
+    assert_eq!(drain(&mut bench.node().changes_after(&NUMBERS, before)), [Err(Missed::Forgotten)]);
 }
 
 /// Changes of other collections and prefixes do not fill a stream. A change of another type is reported.

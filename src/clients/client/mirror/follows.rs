@@ -8,12 +8,28 @@ use super::{Loading, Mirror, Target};
 use crate::clients::client::coverage::Coverage;
 use crate::clients::client::io::ClientOutput;
 use crate::clients::client::outbox::Outbox;
-use crate::commands::{Change, ChangeKind, EntryChange, Expiry, KeySpan};
-use crate::interface::{Follow, FollowedKeys};
+use crate::commands::{Change, ChangeKind, EntryChange, Expiry, SpanSet};
+use crate::interface::{Emission, Follow};
 use crate::tables::IndexedRange;
-use crate::types::{Bytes, Index, Name, Shape, SortedSet};
+use crate::types::{Bytes, Index, Name, Shape, SortedMap, SortedSet};
 
 impl Mirror {
+    /// Returns the follows by their collections, and then in the order in which they began.
+    pub(in crate::clients::client) fn follows(&self) -> Vec<Follow> {
+        let mut ordered = SortedMap::<(Name, u64), Follow>::new();
+        for (follow, &number) in &self.follows {
+            ordered.insert((follow.name.clone(), number), follow.clone());
+        }
+        ordered.into_values().collect()
+    }
+
+    /// The gateway compares only the beginning of the name of an event.
+    pub(super) fn follows_event(&self, emission: &Emission) -> bool {
+        let follows =
+            |event| self.follows.contains_key(&Follow::of_prefix(emission.emitter.clone(), event));
+        follows(Bytes::default()) || follows(emission.event.clone())
+    }
+
     /// Removes nothing yet, since a gateway also sends empty contents before it ends a follow.
     pub(super) fn begin_contents(&mut self, follow: Follow, shape: Option<Shape>) {
         let outdated =
@@ -52,20 +68,18 @@ impl Mirror {
         }
         self.remove_keys(&follow.name, outdated);
 
-        let followed = Arc::make_mut(&mut self.followed);
-        let others = followed.follows.get_or_insert_with(follow.name.clone(), Vec::new);
-        let mut continuing = Vec::new();
+        let mut continuing = SpanSet::default();
         // Otherwise the contents replace changes that the client has missed.
-        if !others.iter().any(|other| other.follow == follow) {
-            let keys = follow.keys();
-            continuing = overlapping(others, &keys);
-            others.push(FollowedKeys { follow: follow.clone(), keys });
+        if !self.follows.contains_key(&follow) {
+            self.last_follow += 1;
+            self.follows.insert(follow.clone(), self.last_follow);
+
+            let followed = Arc::make_mut(&mut self.followed);
+            let all = followed.follows.get_or_insert_with(follow.name.clone(), SpanSet::default);
+            continuing = all.clone();
+            all.insert(follow.keys(), self.last_follow);
         }
-        outbox.outputs.push(ClientOutput::Coverage(Coverage {
-            follow,
-            continuing,
-            has_ended: false,
-        }));
+        outbox.outputs.push(ClientOutput::Coverage(Coverage::restored(&follow, continuing)));
     }
 
     /// Removes what no other follow covers.
@@ -77,15 +91,15 @@ impl Mirror {
         let name = &follow.name;
         let followed = Arc::make_mut(&mut self.followed);
         let mut others = followed.follows.remove(name).unwrap_or_default();
-        others.retain(|other| other.follow != follow);
-        let continuing = overlapping(&others, &follow.keys());
+        if let Some(number) = self.follows.remove(&follow) {
+            others.remove(&follow.keys(), &number);
+        }
 
         if others.is_empty() {
             self.remove_collection(name);
         } else {
-            followed.follows.insert(name.clone(), others);
-            let is_covered = |key: &Bytes| continuing.iter().any(|other| other.contains(key));
-            let keys = self.keys_of(&follow).filter(|key| !is_covered(key)).collect();
+            followed.follows.insert(name.clone(), others.clone());
+            let keys = self.keys_of(&follow).filter(|key| !others.covers_key(key)).collect();
             self.remove_keys(name, keys);
         }
         if follow.is_whole() {
@@ -93,13 +107,12 @@ impl Mirror {
             Arc::make_mut(&mut self.followed).detailed.remove(name);
         }
 
-        let ended = Coverage { follow, continuing, has_ended: true };
         if empty_contents.is_some() {
             outbox
                 .outputs
-                .push(ClientOutput::Coverage(Coverage { has_ended: false, ..ended.clone() }));
+                .push(ClientOutput::Coverage(Coverage::restored(&follow, others.clone())));
         }
-        outbox.outputs.push(ClientOutput::Coverage(ended));
+        outbox.outputs.push(ClientOutput::Coverage(Coverage::ended(&follow, others)));
     }
 
     fn keys_of(&self, follow: &Follow) -> impl Iterator<Item = Bytes> {
@@ -112,9 +125,4 @@ impl Mirror {
             self.edit(Target::map(name), Index::ZERO, |map| drop(map.remove(&key)));
         }
     }
-}
-
-/// Returns those of these keys that other follows have.
-fn overlapping(others: &[FollowedKeys], keys: &KeySpan) -> Vec<KeySpan> {
-    others.iter().filter_map(|other| other.keys.intersection(keys)).collect()
 }
