@@ -12,6 +12,17 @@ interface Entry {
   context: Context;
   /** The listener only gets events with a greater position. */
   since: number;
+  /** The listeners run in this order. */
+  order: number;
+}
+
+/** The listeners of one event. */
+interface Entries {
+  /** Each list is ordered. */
+  readonly byListener: Map<Listener, Entry[]>;
+  count: number;
+  /** It is replaced and never changed, so listeners may add and remove listeners. */
+  ordered: Entry[] | undefined;
 }
 
 const NONE: readonly Listener[] = [];
@@ -24,9 +35,9 @@ const NONE: readonly Listener[] = [];
  * `AsyncLocalStorage` in which it was added.
  */
 export class EventEmitter<Events extends EventMap<Events>> {
-  // The arrays are replaced and never changed, so listeners may add and remove listeners.
-  readonly #entries = new Map<keyof Events, Entry[]>();
+  readonly #entries = new Map<keyof Events, Entries>();
   readonly #internal = new Map<keyof Events, Listener[]>();
+  #added = 0;
 
   /** @internal Vue wraps objects without a tag in a proxy, which cannot reach private fields. */
   get [Symbol.toStringTag](): string {
@@ -45,9 +56,9 @@ export class EventEmitter<Events extends EventMap<Events>> {
 
   /** Removes a listener. */
   off<Name extends keyof Events>(event: Name, listener: (...args: Events[Name]) => unknown): this {
-    const entries = [...(this.#entries.get(event) ?? [])].reverse();
-    const found = entries.find((entry) => entry.listener === (listener as unknown));
-    return this.#remove(event, found);
+    const same = this.#entries.get(event)?.byListener.get(listener as unknown as Listener);
+    if (same) this.#remove(event, same.at(-1)!);
+    return this;
   }
 
   /** The same as {@link on}. */
@@ -84,7 +95,7 @@ export class EventEmitter<Events extends EventMap<Events>> {
 
   /** Returns the listeners of an event. */
   listeners(event: keyof Events): Function[] {
-    return this.#entries.get(event)?.map((entry) => entry.listener) ?? [];
+    return this.#ordered(event)?.map((entry) => entry.listener) ?? [];
   }
 
   /** The same as {@link listeners}. */
@@ -117,7 +128,7 @@ export class EventEmitter<Events extends EventMap<Events>> {
 
   /** Returns the number of listeners of an event. */
   listenerCount(event: keyof Events): number {
-    return this.#entries.get(event)?.length ?? 0;
+    return this.#entries.get(event)?.count ?? 0;
   }
 
   /** Calls the listeners of this object. It sends nothing to other nodes. */
@@ -145,7 +156,7 @@ export class EventEmitter<Events extends EventMap<Events>> {
 
   /** @internal Calls the listeners that were added before this position. */
   protected emitAt(position: number, event: keyof Events, args: unknown[]): boolean {
-    const entries = this.#entries.get(event);
+    const entries = this.#ordered(event);
     for (const listener of this.#internal.get(event) ?? NONE) callListener(listener, this, args);
     if (!entries && event === 'error') log('error', ...args);
     for (const entry of entries ?? []) {
@@ -166,18 +177,47 @@ export class EventEmitter<Events extends EventMap<Events>> {
 
   #add(event: keyof Events, listener: Listener, once: boolean, isFirst = false): this {
     if (typeof listener !== 'function') throw new TypeError('the listener must be a function');
-    const entry = { listener, once, context: currentContext(), since: this.listenerBegins(event) };
-    const others = this.#entries.get(event) ?? [];
-    this.#entries.set(event, isFirst ? [entry, ...others] : [...others, entry]);
+    this.#added += 1;
+    const order = isFirst ? -this.#added : this.#added;
+    const since = this.listenerBegins(event);
+    const entry = { listener, once, context: currentContext(), since, order };
+
+    const entries: Entries = this.#entries.get(event) ?? {
+      byListener: new Map(),
+      count: 0,
+      ordered: undefined,
+    };
+    const same = entries.byListener.get(listener) ?? [];
+    if (isFirst) same.unshift(entry);
+    else same.push(entry);
+    entries.byListener.set(listener, same);
+    entries.count += 1;
+    entries.ordered = undefined;
+
+    this.#entries.set(event, entries);
     this.listenersChanged(true);
     return this;
   }
 
-  #remove(event: keyof Events, entry: Entry | undefined): this {
-    const rest = this.#entries.get(event)?.filter((other) => other !== entry) ?? [];
-    if (rest.length === 0) return this.removeAllListeners(event);
-    this.#entries.set(event, rest);
-    return this;
+  #remove(event: keyof Events, entry: Entry): void {
+    const entries = this.#entries.get(event);
+    const same = entries?.byListener.get(entry.listener) ?? [];
+    const position = same.lastIndexOf(entry);
+    if (!entries || position < 0) return;
+
+    same.splice(position, 1);
+    if (same.length === 0) entries.byListener.delete(entry.listener);
+    entries.count -= 1;
+    entries.ordered = undefined;
+    if (entries.count === 0) this.removeAllListeners(event);
+  }
+
+  #ordered(event: keyof Events): Entry[] | undefined {
+    const entries = this.#entries.get(event);
+    if (!entries) return undefined;
+
+    entries.ordered ??= [...entries.byListener.values()].flat().sort((a, b) => a.order - b.order);
+    return entries.ordered;
   }
 }
 

@@ -234,3 +234,19 @@ test('await using releases a guard and closes a collection', async (t) => {
   const { guard, map } = await group.run(use());
   assert.deepEqual([guard.held, lock.holders, map.closed], [false, [], true]);
 });
+
+test('listeners keep their order, and `off` removes the last of equal ones', async (t) => {
+  const group = await Group.of(t, 1);
+  const map = group.leader.createMap({ mapId: 'm' });
+  const seen: string[] = [];
+  const listenerOf = (name: string) => () => seen.push(name);
+  const [a, b, c] = [listenerOf('a'), listenerOf('b'), listenerOf('c')];
+
+  map.on('clear', a).once('clear', b).on('clear', a).prependListener('clear', c);
+  map.prependOnceListener('clear', a).off('clear', a);
+  assert.deepEqual(map.listeners('clear'), [a, c, a, b]);
+
+  map.emit('clear');
+  map.emit('clear');
+  assert.deepEqual([seen.join(''), map.listenerCount('clear')], ['acabca', 2]);
+});

@@ -195,3 +195,14 @@ test('the error of a store does not show its password', async (t) => {
   assert.doesNotMatch(inspect(error, { depth: Infinity, showHidden: true }), /hunter2/);
   assert.equal(error.cause, cause);
 });
+
+test('a result that is too large for the log has `missed` in place of its events', async (t) => {
+  const { group, store, maps } = await setUp(t);
+  const keys = Array.from({ length: 3 }, (_, at) => String(at));
+  for (const key of keys) store.entries.set(key, 'x'.repeat(500_000) as never);
+
+  const events = maps.map((map) => record(map, 'remove', 'missed'));
+  await assert.rejects(group.run(maps[0].deleteAll(keys)), { code: 'ResultUnavailable' });
+  await group.until(() => events.every((seen) => seen.length > 0));
+  assert.deepEqual([events, store.entries.size], [maps.map(() => [['missed']]), 0]);
+});

@@ -25,6 +25,9 @@ pub(crate) fn output_of(event: &Event, watched: &BTreeSet<String>) -> Option<Val
             let event = event_of(change, name.clone())?;
             of_collection(name, event.map(|event| list!["changed", change.index(), event]))
         }
+        Event::Unreported { collection, .. } => {
+            of_collection(watched.get(collection)?, Ok(list!["missed"]))
+        }
         Event::Restored { collection, .. } => {
             of_collection(watched.get(collection)?, Ok(list!["restored"]))
         }

@@ -11,6 +11,8 @@ import { closed, disconnection, errorOf } from './errors.js';
 import type { ClientEvent, ClientInput, ClientOutput } from './machine/io.js';
 import { Machine } from './machine/machine.js';
 import type { Timeout } from './machine/request.js';
+import { SpanIndex } from './machine/span-index.js';
+import { type Follow, keysOf } from './protocol/follow.js';
 import type { Goodbye } from './protocol/messages.js';
 import {
   type Outcome,
@@ -20,6 +22,7 @@ import {
   notExecuted,
   unknown,
 } from './protocol/outcome.js';
+import { type Span, WHOLE } from './protocol/spans.js';
 import { deferred } from './protocol/wire.js';
 import { type ToTicks, type TypedRequest, decodeAnswer } from './requests/typed.js';
 import { type Endpoints, Transport } from './transport.js';
@@ -42,6 +45,10 @@ export class Connection {
   readonly #clock = new Clock((now) => this.#accept({ type: 'Resumed' }, now));
   /** Each with the time by which it needs a step. */
   readonly #watchers = new Map<Watcher, number>();
+  /** Those that only run after a change of their keys, or of the admission of the client. */
+  readonly #keyWatchers = new SpanIndex<Watcher>();
+  /** Those of them that run after the next step. */
+  readonly #woken = new Set<Watcher>();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isStepQueued = false;
   #isStarted = false;
@@ -51,6 +58,7 @@ export class Connection {
     this.machine = new Machine(endpoints, DEFAULT_TIMEOUT, drawBelow);
     this.#transport = new Transport(endpoints, (input) => this.#accept(input));
     this.#onReport = onReport;
+    this.machine.mirror.onChanged = (name, keys) => this.#wake(within(name, keys));
   }
 
   /** Until this call, the connection has no socket and no timer. */
@@ -143,6 +151,22 @@ export class Connection {
     this.#watchers.delete(watcher);
   }
 
+  /** Calls a watcher after the next step, and then after those that concern these keys. Returns a function that ends that. */
+  watchKeys(follow: Follow, watcher: Watcher): () => void {
+    const remove = this.#keyWatchers.add(within(follow.name, keysOf(follow)), watcher);
+    this.#woken.add(watcher);
+    return () => {
+      remove();
+      this.#woken.delete(watcher);
+    };
+  }
+
+  /** Like `stepSoon`, for the watchers of these keys. */
+  wakeKeys(follow: Follow): void {
+    this.#wake(within(follow.name, keysOf(follow)));
+    this.stepSoon();
+  }
+
   /** Queues a step. Call it after a change that a watcher may be waiting for. */
   stepSoon(): void {
     if (this.#isStepQueued) return;
@@ -165,6 +189,10 @@ export class Connection {
     this.machine.close();
     this.#transport.close();
     this.#step();
+  }
+
+  #wake(keys: Span): void {
+    for (const watcher of this.#keyWatchers.find(keys)) this.#woken.add(watcher);
   }
 
   #attempt(request: TypedRequest, timeout: Timeout): Promise<Outcome> {
@@ -206,6 +234,9 @@ export class Connection {
     for (const watcher of [...this.#watchers.keys()]) {
       if (this.#watchers.has(watcher)) watcher();
     }
+    for (const watcher of [...this.#woken]) {
+      if (this.#woken.delete(watcher)) watcher();
+    }
 
     clearTimeout(this.#timer);
     if (this.#isClosed) return;
@@ -230,6 +261,7 @@ export class Connection {
       case 'Ready':
         this.admissions += 1;
         this.refusal = undefined;
+        this.#wake(WHOLE);
         this.#transport.tokens.forget();
         this.#onReport({ type: 'Connected' });
         break;
@@ -240,11 +272,21 @@ export class Connection {
         output.onReply(output.outcome);
         break;
       case 'Event':
-        if (output.event.type === 'Refused') this.refusal = disconnection(output.event.reason);
+        if (output.event.type === 'Refused') {
+          this.refusal = disconnection(output.event.reason);
+          this.#wake(WHOLE);
+        }
         this.#onReport(output.event);
         break;
     }
   }
+}
+
+/** Places the keys of a collection among those of all others. No quoted name begins with another one. */
+function within(name: string, { start, end }: Span): Span {
+  const quoted = JSON.stringify(name);
+  // Even an empty range must meet itself.
+  return { start: quoted + start, end: quoted + (end > start ? end : `${start}\0`) };
 }
 
 /** Returns whether a call has had no effect, and may succeed later. */

@@ -22,6 +22,10 @@ export type User = 'Subscription' | Target | StoreUser;
 /** A listener of a store. */
 export class StoreUser {
   isEnded = false;
+  /** What it has begun to follow, by the result of `idOf`. */
+  readonly subjects = new Map<string, Subject>();
+  /** Is called when it is no longer a user of a follow. */
+  onRemoved = nothing;
 
   constructor(
     /** Whether the snapshot shows a failure, so that no event needs to report it. */
@@ -58,6 +62,7 @@ export class Follows {
   /** Like `add`, but follows the whole prefix in a group that has no bounds yet. Returns what it follows. */
   async addForStore(subject: Subject, user: StoreUser): Promise<Subject> {
     try {
+      user.subjects.set(idOf(subject), subject);
       if (!user.isEnded) await this.add(subject, user);
       return subject;
     } catch (error) {
@@ -66,7 +71,7 @@ export class Follows {
     }
   }
 
-  /** Follows again after each failure, until the user has ended. It fails once the client is closed. */
+  /** Follows again after each failure, until the user has ended. */
   async keep(subject: Subject, user: StoreUser): Promise<void> {
     const backoff = new Backoff(this.#connection);
     const isEnded = (): boolean => user.isEnded;
@@ -83,7 +88,9 @@ export class Follows {
 
       user.onAttempt(undefined);
       backoff.reset();
-      await this.#connection.until(() => !this.#wanted.get(id)?.users.has(user));
+      if (this.#wanted.get(id)?.users.has(user)) {
+        await new Promise<void>((resolve) => (user.onRemoved = resolve));
+      }
     }
   }
 
@@ -91,7 +98,7 @@ export class Follows {
     const follow = this.#wanted.get(idOf(subject));
     if (!follow) return;
 
-    follow.users.delete(user);
+    if (follow.users.delete(user) && user instanceof StoreUser) user.onRemoved();
     if (follow.users.size > 0) return;
 
     this.#wanted.delete(idOf(subject));
@@ -100,15 +107,15 @@ export class Follows {
 
   /** Ends the follow of this target. If it has none, this ends those of all targets with the same keys. */
   async unfollow(subject: Subject, target: Target): Promise<void> {
-    const users = [...(this.#wanted.get(idOf(subject))?.users ?? [])];
-    const ended = users.includes(target) ? [target] : users.filter(isTarget);
+    const users = this.#wanted.get(idOf(subject))?.users ?? new Set();
+    const ended = users.has(target) ? [target] : [...users].filter(isTarget);
     await Promise.all(ended.map((user) => this.delete(subject, user)));
   }
 
   /** Removes a user from all follows of a collection. */
   async deleteAll(name: string, user: User): Promise<void> {
     const deletions: Promise<void>[] = [];
-    for (const { subject } of this.#wanted.values()) {
+    for (const subject of this.#subjectsOf(user)) {
       if (subject.name === name) deletions.push(this.delete(subject, user));
     }
     await Promise.all(deletions);
@@ -121,7 +128,15 @@ export class Follows {
     if (!wanted?.isActive) return false;
 
     this.#wanted.delete(id);
+    for (const user of wanted.users) {
+      if (user instanceof StoreUser) user.onRemoved();
+    }
     return ![...wanted.users].every((user) => user instanceof StoreUser && user.showsErrors);
+  }
+
+  #subjectsOf(user: User): Iterable<Subject> {
+    if (user instanceof StoreUser) return user.subjects.values();
+    return Array.from(this.#wanted.values(), ({ subject }) => subject);
   }
 
   #start(subject: Subject): WantedFollow {

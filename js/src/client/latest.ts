@@ -49,7 +49,7 @@ interface Loaded {
 
 /** @internal */
 export function createLatest(range: AnyRange, count: number, sourceOf: SourceOf): Store<Snapshot> {
-  const { connection } = sourceOf(range);
+  const { connection, subject } = sourceOf(range);
   const subscriptions = new Set<() => void>();
   let pages = new Pages(range, count, sourceOf);
   let snapshot = pages.snapshot();
@@ -62,7 +62,7 @@ export function createLatest(range: AnyRange, count: number, sourceOf: SourceOf)
 
   const subscribe = (listener: (snapshot: Snapshot) => void): (() => void) => {
     const notify = (): void => callListener(listener, undefined, [getSnapshot()]);
-    const stopObserving = observe(connection, getSnapshot, notify);
+    const stopObserving = observe(connection, getSnapshot, notify, subject);
     subscriptions.add(stopObserving);
     pages.start();
 
@@ -126,11 +126,15 @@ class Pages {
 
   readonly #loadOlder = (): void => {
     this.#wantsOlder = this.#loaded?.older !== undefined;
-    this.#source.connection.stepSoon();
+    this.#onChanged();
   };
 
+  #onChanged(): void {
+    this.#source.connection.wakeKeys(this.#source.subject);
+  }
+
   async #keep(): Promise<void> {
-    const { connection } = this.#source;
+    const { connection, subject } = this.#source;
     const backoff = new Backoff(connection);
     const isEnded = (): boolean => this.#user.isEnded;
 
@@ -142,6 +146,7 @@ class Pages {
         this.#loaded = await this.#loadPage();
       } catch (error) {
         this.#error = error as HamokError;
+        this.#onChanged();
         await backoff.wait(isEnded);
         continue;
       }
@@ -149,7 +154,15 @@ class Pages {
       this.#wantsOlder = false;
       this.#error = undefined;
       backoff.reset();
-      await connection.until(() => isEnded() || this.#lacksPage() || this.#needsOlder());
+      this.#onChanged();
+
+      await new Promise<void>((resolve) => {
+        const stop = connection.watchKeys(subject, () => {
+          if (!isEnded() && !this.#lacksPage() && !this.#needsOlder()) return;
+          stop();
+          resolve();
+        });
+      });
     }
   }
 
@@ -199,6 +212,7 @@ class Pages {
   #discard(): void {
     this.#loaded = undefined;
     this.#wantsOlder = false;
+    this.#onChanged();
     this.#source.follows.deleteAll(this.#range.id, this.#user).catch(nothing);
   }
 }

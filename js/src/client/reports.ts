@@ -51,6 +51,9 @@ export function deliver(report: Report, to: Recipients): void {
     case 'Emitted':
       emit(to, report.name, 'emitted', [report.eventName, report.payload]);
       break;
+    case 'Missed':
+      emit(to, report.name, 'missed', []);
+      break;
     case 'OtherShape':
       if (!to.isWindingDown) emitError(to, report.name, 'OtherShape', OTHER_SHAPE);
       break;

@@ -72,8 +72,8 @@ export function createWatch<T>(source: StoreSource<T>): Store<Watched<T>> {
 
   const subscribe = (listener: (snapshot: Watched<T>) => void): (() => void) => {
     const user = new StoreUser(true, (error) => {
+      if (error !== followError) source.connection.wakeKeys(source.subject);
       followError = error;
-      source.connection.stepSoon();
     });
     const notify = (): void => callListener(listener, undefined, [getSnapshot()]);
     return follow(source, user, getSnapshot, notify);
@@ -82,11 +82,15 @@ export function createWatch<T>(source: StoreSource<T>): Store<Watched<T>> {
   return { subscribe, getSnapshot };
 }
 
-/** @internal Calls `notify` at once, and after each step that changes the state. Returns a function that ends that. */
+/**
+ * @internal Calls `notify` at once, and after each step that changes the state. Returns a function that ends that.
+ * With a subject, the state depends only on its keys, and on the admission of the client.
+ */
 export function observe(
   connection: Connection,
   state: () => unknown,
   notify: () => void,
+  subject?: Subject,
 ): () => void {
   let notified = state();
   const watcher: Watcher = () => {
@@ -97,9 +101,12 @@ export function observe(
     notify();
   };
 
-  connection.watch(watcher);
+  let stop = (): void => connection.unwatch(watcher);
+  if (subject) stop = connection.watchKeys(subject, watcher);
+  else connection.watch(watcher);
+
   notify();
-  return () => connection.unwatch(watcher);
+  return stop;
 }
 
 /** Like `observe`, and follows the subject meanwhile. */
@@ -111,7 +118,7 @@ function follow(
 ): () => void {
   const { connection, follows, subject } = source;
   follows.keep(subject, user).catch(nothing);
-  const stopObserving = observe(connection, state, notify);
+  const stopObserving = observe(connection, state, notify, subject);
 
   return () => {
     stopObserving();

@@ -46,6 +46,11 @@ export interface ReadConfig {
 export interface CollectionEvents {
   /** This object was closed. */
   close: [];
+  /**
+   * Some changes have had no events, so read the collection again. This follows a snapshot, the reload of a client, an
+   * import without events, and a result of a remote map that is too large for the log.
+   */
+  missed: [];
   /** A change could not be decoded, so its event is missing, or a task in the background failed. */
   error: [error: HamokError];
 }
@@ -313,7 +318,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
 
   /** @internal */
   protected override listenerBegins(event: PropertyKey): number {
-    if (event === 'close' || event === 'error') return 0;
+    if (event === 'close' || event === 'error' || event === 'missed') return 0;
     const { events } = KINDS[this.kind];
     if (!events.includes(event as string)) {
       warnOnce(
@@ -328,7 +333,8 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     if (type === 'error') return this.report(type, errorOf(args[0]));
     try {
       if (type === 'emitted') return this.onEmitted(args[0] as string, args[1]);
-      if (type === 'restored') return this.onChanged(type, []);
+      if (type === 'restored') this.onChanged(type, []);
+      if (type === 'restored' || type === 'missed') return this.report('missed');
       const [index, [change, ...parts]] = args as [number, [string, ...Value[]]];
       this.onChanged(change, parts);
       for (const name of this.namesOf(change)) {

@@ -47,6 +47,8 @@ export type ClientEvent =
   | { type: 'Emitted'; name: string; eventName: string; payload: Uint8Array }
   /** Replaces a change of a collection whose codec is not `Cbor`. */
   | { type: 'OtherShape'; name: string }
+  /** Contents replace the changes that the client has not got. */
+  | { type: 'Missed'; name: string }
   /** The owned entries have ended with the lease. */
   | { type: 'OwnershipLost'; name: string }
   | { type: 'Unfollowed'; follow: Follow };

@@ -5,6 +5,7 @@ import { type Follow, idOf, isWhole } from '../protocol/follow.js';
 import type { Held, HeldJob } from '../protocol/held.js';
 import { ALL_KEYS, keyOf, nameOf } from '../protocol/keys.js';
 import type { DataMessage, Emission, PingId } from '../protocol/messages.js';
+import type { Span } from '../protocol/spans.js';
 import type { Index, Ticks } from '../protocol/wire.js';
 import type { Certainty } from './lease.js';
 import { type Loading, differences } from './loading.js';
@@ -29,6 +30,8 @@ export class Mirror {
   ownRequests: ReadonlyMap<Index, OwnRequest> = new Map();
   /** The number of updates. A listener gets the events of those that were applied after it was added. */
   updates = 0;
+  /** Gets the keys whose items change, or whose follows begin or end. It must not read the mirror. */
+  onChanged: ((name: string, keys: Span) => void) | undefined;
   readonly #outbox: Outbox;
   /** By the names of their collections. An empty list stands for owned entries. */
   readonly #holdings = new Map<string, Held[]>();
@@ -138,10 +141,12 @@ export class Mirror {
     const { follow, isForeign, additions } = this.#loading;
     this.#loading = undefined;
 
-    const table = this.tables.get(follow.name) ?? new Table(() => this.#newVersion());
+    const onChanged = (keys: Span): void => this.onChanged?.(follow.name, keys);
+    const table = this.tables.get(follow.name) ?? new Table(() => this.#newVersion(), onChanged);
     this.tables.set(follow.name, table);
     table.isForeign = isForeign;
 
+    if (table.follows.has(idOf(follow))) this.#outbox.event({ type: 'Missed', name: follow.name });
     const former = table.follow(follow);
     for (const change of differences(former, additions))
       this.#change(follow.name, change, isForeign);

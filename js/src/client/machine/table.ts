@@ -3,10 +3,11 @@
 import type { Change, Item } from '../protocol/changes.js';
 import type { Detail } from '../protocol/details.js';
 import { type Follow, idOf, isWhole, keysOf } from '../protocol/follow.js';
-import type { Key } from '../protocol/keys.js';
-import { type Span, contains, spanOfKey } from '../protocol/spans.js';
+import { ALL_KEYS, type Key, countBelow } from '../protocol/keys.js';
+import { type Span, WHOLE, spanOfKey } from '../protocol/spans.js';
 import { Details } from './details.js';
 import { SortedItems } from './sorted.js';
+import { SpanIndex } from './span-index.js';
 
 /** Identifies one state of the items of a follow. No two states of any follows have the same one. */
 export type Version = number;
@@ -15,6 +16,8 @@ export type Version = number;
 interface Followed extends Span {
   readonly follow: Follow;
   version: Version;
+  /** Removes it from the index. */
+  remove?: () => void;
 }
 
 export class Table {
@@ -33,10 +36,14 @@ export class Table {
   /** The position of the first queued value, and the position after the last one. */
   #front = 0;
   #back = 0;
+  readonly #index = new SpanIndex<Followed>();
   readonly #newVersion: () => Version;
+  readonly #onChanged: (keys: Span) => void;
 
-  constructor(newVersion: () => Version) {
+  /** `onChanged` gets the keys whose items change, or whose follows begin or end. */
+  constructor(newVersion: () => Version, onChanged: (keys: Span) => void) {
     this.#newVersion = newVersion;
+    this.#onChanged = onChanged;
   }
 
   /** Returns whether the follows have all these keys together. */
@@ -50,8 +57,7 @@ export class Table {
     let next = keys.start;
     while (next < keys.end) {
       let best: Followed | undefined;
-      for (const followed of this.follows.values()) {
-        if (!contains(followed, next)) continue;
+      for (const followed of this.#index.find(spanOfKey(next))) {
         if (!best || fitsBetter(followed, best, keys.end)) best = followed;
       }
       if (!best) return undefined;
@@ -77,20 +83,27 @@ export class Table {
   follow(follow: Follow): Map<Key, Item> {
     const id = idOf(follow);
     const keys = keysOf(follow);
-    if (!this.follows.has(id))
-      this.follows.set(id, { ...keys, follow, version: this.#newVersion() });
-    return this.#select((key) => contains(keys, key));
+    if (!this.follows.has(id)) {
+      const followed: Followed = { ...keys, follow, version: this.#newVersion() };
+      followed.remove = this.#index.add(keys, followed);
+      this.follows.set(id, followed);
+      this.#onChanged(keys);
+    }
+    return this.#select(follow);
   }
 
   /** Removes the items that no other follow covers, and returns them. */
   unfollow(follow: Follow): Map<Key, Item> {
+    this.follows.get(idOf(follow))?.remove?.();
     this.follows.delete(idOf(follow));
+    this.#onChanged(keysOf(follow));
     if (isWhole(follow)) this.details = undefined;
 
-    const keys = keysOf(follow);
-    const removed = this.#select((key) => contains(keys, key) && !this.covers(spanOfKey(key)));
-    for (const key of removed.keys()) this.items.delete(key);
-    this.#sorted = undefined;
+    const removed = this.#select(follow);
+    for (const [key, item] of removed) {
+      if (this.covers(spanOfKey(key))) removed.delete(key);
+      else this.#apply({ type: 'Remove', key, item });
+    }
     return removed;
   }
 
@@ -144,8 +157,11 @@ export class Table {
     (this.details ?? this.#formerDetails)?.onChange(change);
 
     // A change without a key concerns all follows.
-    const key = 'key' in change ? change.key : undefined;
-    this.#markChanged((keys) => key === undefined || contains(keys, key));
+    this.#markChanged('key' in change ? spanOfKey(change.key) : WHOLE);
+    this.#apply(change);
+  }
+
+  #apply(change: Change): void {
     if (!this.#sorted?.tryApply(change)) this.#sorted = undefined;
 
     switch (change.type) {
@@ -183,22 +199,24 @@ export class Table {
     if (wasQueued) this.#front += 1;
   }
 
-  #select(isSelected: (key: Key) => boolean): Map<Key, Item> {
-    const selected = new Map<Key, Item>();
-    for (const [key, item] of this.items) {
-      if (isSelected(key)) selected.set(key, item);
-    }
-    return selected;
+  #select(follow: Follow): Map<Key, Item> {
+    if (isWhole(follow)) return new Map(this.items);
+
+    const { start, end } = keysOf(follow);
+    const { keys } = this.sorted();
+    const selected = keys.slice(countBelow(keys, start), countBelow(keys, end));
+    return new Map(selected.map((key) => [key, this.items.get(key)!]));
   }
 
   #markWholeChanged(): void {
-    this.#markChanged(({ follow }) => isWhole(follow));
+    this.#markChanged(spanOfKey(ALL_KEYS), true);
   }
 
-  #markChanged(isChanged: (followed: Followed) => boolean): void {
-    for (const followed of this.follows.values()) {
-      if (isChanged(followed)) followed.version = this.#newVersion();
+  #markChanged(keys: Span, onlyWhole = false): void {
+    for (const followed of this.#index.find(keys)) {
+      if (!onlyWhole || isWhole(followed.follow)) followed.version = this.#newVersion();
     }
+    this.#onChanged(keys);
   }
 }
 
