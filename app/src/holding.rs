@@ -3,7 +3,9 @@
 //! A guard or a worker uses it in the application's task. Its [keeper](crate::keeper) makes all calls for
 //! it on the node's thread. They share its state.
 
+use std::collections::BTreeSet;
 use std::panic::Location;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hamok::{
@@ -11,13 +13,19 @@ use hamok::{
 };
 
 use crate::interruption::Interruption;
-use crate::watch::Watch;
+use crate::watch::{Watch, locked};
 
 #[derive(Debug)]
 pub(crate) struct Holding {
     pub(crate) subject: Subject,
     pub(crate) state: Watch<State>,
+    /// Its key among the holdings of the process.
+    pub(crate) id: u64,
+    pub(crate) stopped_workers: Arc<StoppedWorkers>,
 }
+
+/// The ids of the claims that have ended without a job, until they are removed.
+pub(crate) type StoppedWorkers = Mutex<BTreeSet<u64>>;
 
 #[derive(Debug)]
 pub(crate) enum Subject {
@@ -73,12 +81,12 @@ impl Holding {
 
     /// Lets the keeper remove it. The first end counts.
     pub(crate) fn end(&self, end: End) {
-        self.state.update(|state| state.end_with(end));
+        self.update(|state| state.end_with(end));
     }
 
     /// Ends it, unless the application has taken it.
     pub(crate) fn withdraw(&self) {
-        self.state.update(|state| {
+        self.update(|state| {
             if !state.is_taken {
                 state.end_with(End::Release);
             }
@@ -89,7 +97,7 @@ impl Holding {
     ///
     /// A guard or a job that is in use remains valid for as long as the lease is confirmed.
     pub(crate) fn interrupt(&self, interruption: Interruption) {
-        self.state.update(|state| {
+        self.update(|state| {
             if !state.is_taken {
                 let failure = if state.may_have_run {
                     interruption.unknown()
@@ -100,6 +108,22 @@ impl Holding {
                 state.end_with(End::Release);
             } else if self.is_claim() || state.end.is_some() {
                 state.failure = Some(interruption.unknown());
+            }
+        });
+    }
+
+    /// Records that the group no longer has it.
+    pub(crate) fn finish(&self) {
+        self.state.update(|state| state.is_over = true);
+        locked(&self.stopped_workers).remove(&self.id);
+    }
+
+    /// Makes a change that may end it.
+    fn update(&self, change: impl FnOnce(&mut State)) {
+        self.state.update(|state| {
+            change(state);
+            if self.is_claim() && state.waits_for_removal() {
+                locked(&self.stopped_workers).insert(self.id);
             }
         });
     }
@@ -119,6 +143,11 @@ impl Holding {
 }
 
 impl State {
+    /// Whether it has ended without a job, and the group may still have it.
+    pub(crate) fn waits_for_removal(&self) -> bool {
+        self.end.is_some() && self.attempt.is_none() && !self.is_over
+    }
+
     pub(crate) fn end_with(&mut self, end: End) {
         self.is_revoked = true;
         self.end.get_or_insert(end);

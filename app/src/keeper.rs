@@ -15,7 +15,7 @@ use crate::holding::{End, Holding, Subject};
 use crate::interruption::is_interruption;
 use crate::retry::Persistence::Always;
 use crate::shared::Shared;
-use crate::watch::{Watch, unless, yield_now};
+use crate::watch::{Watch, locked, unless, yield_now};
 
 /// The application's side of a holding. The holding is released when this is dropped.
 #[derive(Debug)]
@@ -44,8 +44,7 @@ impl Held {
         call: Call<R>,
         index: fn(R) -> Option<Index>,
     ) -> Result<Self, Failure> {
-        let holding = Arc::new(Holding { subject, state: Watch::default() });
-        let Some(id) = register(shared, &holding).await else {
+        let Some(holding) = register(shared, subject).await else {
             yield_now().await;
             return Err(Failure::NotExecuted(NotExecuted::Stopped));
         };
@@ -54,8 +53,8 @@ impl Held {
             if let Some(index) = keeper.request(call, index).await {
                 keeper.keep(index).await;
             }
-            keeper.shared.process.get().holdings.remove(&id);
-            keeper.holding.state.update(|state| state.is_over = true);
+            keeper.shared.process.get().holdings.remove(&keeper.holding.id);
+            keeper.holding.finish();
         });
         Ok(Self { holding, shared: Arc::clone(shared) })
     }
@@ -74,10 +73,10 @@ impl Held {
 ///
 /// The caller waits for the end of a shutdown, since a program that ends with its failure would interrupt
 /// the shutdown. A job or a holder of a lock fails at once, since the shutdown waits for it.
-async fn register(shared: &Shared, holding: &Arc<Holding>) -> Option<u64> {
+async fn register(shared: &Shared, subject: Subject) -> Option<Arc<Holding>> {
     let task = shared.host.task();
-    let is_awaited =
-        || !holding.is_claim() && shared.holdings().iter().any(|it| it.is_used_by(task));
+    let is_lock = matches!(subject, Subject::Lock(..));
+    let is_awaited = || is_lock && shared.holdings().iter().any(|it| it.is_used_by(task));
     loop {
         let changed = shared.process.changed();
         let is_closing = {
@@ -85,8 +84,11 @@ async fn register(shared: &Shared, holding: &Arc<Holding>) -> Option<u64> {
             if process.is_open() {
                 process.last_holding += 1;
                 let id = process.last_holding;
-                process.holdings.insert(id, Arc::clone(holding));
-                return Some(id);
+                let stopped_workers = Arc::clone(&shared.stopped_workers);
+                let holding =
+                    Arc::new(Holding { subject, state: Watch::default(), id, stopped_workers });
+                process.holdings.insert(id, Arc::clone(&holding));
+                return Some(holding);
             } else if process.is_stopped {
                 return None;
             }
@@ -231,12 +233,19 @@ impl Keeper {
         if self.holding.state.get().end == Some(End::Release) {
             self.shared.sleep(TOGETHER).await;
         }
-        for other in self.shared.holdings() {
-            if other.subject.name() == self.holding.subject.name() {
-                other
-                    .state
-                    .wait_for(|it| it.end.is_none() || it.attempt.is_some() || it.is_over)
-                    .await;
+
+        // Those that stop meanwhile count, too, unless they are new.
+        let newest = self.shared.process.get().last_holding;
+        let mut next = 0;
+        loop {
+            let stopped = locked(&self.shared.stopped_workers).range(next..).next().copied();
+            let Some(id) = stopped.filter(|id| *id <= newest) else { return };
+            next = id + 1;
+
+            let other = self.shared.process.get().holdings.get(&id).cloned();
+            if let Some(other) = other.filter(|it| it.subject.name() == self.holding.subject.name())
+            {
+                other.state.wait_for(|state| !state.waits_for_removal()).await;
             }
         }
     }

@@ -18,7 +18,7 @@ use hamok::{
 };
 
 use crate::acquisitions::Acquisitions;
-use crate::holding::Holding;
+use crate::holding::{Holding, StoppedWorkers};
 use crate::host::{Host, Settings};
 use crate::inbox::{Inbox, Submitted};
 use crate::retry::Persistence;
@@ -35,6 +35,7 @@ pub(crate) struct Shared {
     pub(crate) subscribers: Mutex<Subscribers>,
     pub(crate) acquisitions: Watch<Acquisitions>,
     pub(crate) process: Watch<Process>,
+    pub(crate) stopped_workers: Arc<StoppedWorkers>,
     /// The checks for a stuck application since its last sign of life.
     pub(crate) silent_rounds: AtomicU32,
     pub(crate) is_unused: AtomicBool,
@@ -91,6 +92,7 @@ impl Shared {
             timers: Timers::default(),
             acquisitions: Watch::default(),
             process: Watch::default(),
+            stopped_workers: Arc::default(),
             silent_rounds: AtomicU32::new(0),
             is_unused: AtomicBool::new(false),
         }

@@ -39,8 +39,8 @@ pub(super) struct Captured {
 pub(crate) struct Followed {
     /// The keys of the follows, each with its number.
     pub(crate) follows: SortedMap<Name, SpanSet<u64>>,
-    /// The kinds of the collections in which the client owns something.
-    pub(crate) owned: Vec<CollectionKind>,
+    /// In how many collections of each kind the client owns something.
+    pub(crate) owned: SortedMap<CollectionKind, u64>,
     /// The collections whose details the client has.
     pub(crate) detailed: SortedSet<Name>,
     pub(crate) remote_maps: SortedMap<Name, RemoteMapView>,
@@ -121,7 +121,7 @@ impl Source {
 
     pub(super) fn owns_any(&self, kind: CollectionKind) -> bool {
         if let Some(followed) = self.followed() {
-            return followed.owned.contains(&kind);
+            return followed.owned.get(&kind).is_some_and(|count| *count > 0);
         }
         let owner = self.process().identity.into();
         self.directory().after(None).any(|(_, it)| it.kind() == kind && it.has_owner(owner))

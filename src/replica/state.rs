@@ -100,6 +100,15 @@ impl ReplicatedState {
         names.filter_map(|name| Some((name, self.collections.get(name)?)))
     }
 
+    /// Returns the collections of one kind in which this owner has entries.
+    pub(crate) fn collections_with_entries(
+        &self,
+        owner: Owner,
+        kind: CollectionKind,
+    ) -> impl Iterator<Item = &Name> {
+        self.collections.owners().collections_of_kind(owner, kind)
+    }
+
     /// Returns whether a process run has a claim of jobs, which may be waiting.
     pub(crate) fn is_worker(&self, process: Identity) -> bool {
         self.collections.owners().first_collection(process.into(), CollectionKind::Jobs).is_some()

@@ -41,10 +41,20 @@ impl Owners {
 
     /// Returns the first collection of a kind that contains entries of this owner. O(log n).
     pub(crate) fn first_collection(&self, owner: Owner, kind: CollectionKind) -> Option<&Name> {
+        self.collections_of_kind(owner, kind).next()
+    }
+
+    pub(crate) fn collections_of_kind(
+        &self,
+        owner: Owner,
+        kind: CollectionKind,
+    ) -> impl Iterator<Item = &Name> {
         let first = (kind, Name::new("").expect("it is short"));
-        let ((found, name), _) =
-            self.entries.get(&owner)?.iter_from(Bound::Included(&first)).next()?;
-        (*found == kind).then_some(name)
+        let later = self.entries.get(&owner).map(|all| all.iter_from(Bound::Included(&first)));
+        later
+            .into_iter()
+            .flatten()
+            .map_while(move |((found, name), _)| (*found == kind).then_some(name))
     }
 
     /// Records that an entry of a collection has another lifetime, has been added or is removed.

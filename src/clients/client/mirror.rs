@@ -10,7 +10,6 @@ mod follows;
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::mem::take;
 
 use super::io::ClientOutput;
 use super::lease::Certainty;
@@ -45,25 +44,20 @@ pub(super) struct Mirror {
     /// Those of the latest leases of this client.
     identities: VecDeque<Identity>,
     holdings: SortedMap<Name, Held>,
-    /// The claims that have jobs.
-    served: SortedMap<Claim, Visibility>,
+    /// The claims whose jobs the program sees.
+    shown: SortedSet<Claim>,
+    /// The other claims that have jobs. Without the wait for this pong, a delayed update would start an attempt that
+    /// has expired.
+    after_pong: SortedMap<Claim, PingId>,
     /// The locks and job queues that must be written anew.
     changed: SortedSet<Name>,
     loading: Option<Loading>,
 }
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Claim {
     queue: Name,
     index: Index,
-}
-
-/// Whether the program sees the jobs of a claim.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Visibility {
-    /// Without the wait for this pong, a delayed update would start an attempt that has expired.
-    AfterPong(PingId),
-    Shown,
 }
 
 /// The follow whose contents are arriving.
@@ -96,7 +90,8 @@ impl Mirror {
             was_detailed: SortedSet::new(),
             identities: VecDeque::new(),
             holdings: SortedMap::new(),
-            served: SortedMap::new(),
+            shown: SortedSet::new(),
+            after_pong: SortedMap::new(),
             changed: SortedSet::new(),
             loading: None,
         }
@@ -127,16 +122,14 @@ impl Mirror {
         for held in self.holdings.values() {
             report_granted_requests(held, outbox);
         }
-        for (claim, visibility) in &self.served {
-            if *visibility == Visibility::Shown {
-                outbox.outputs.push(ClientOutput::Granted(claim.index));
-            }
+        for claim in self.shown.iter() {
+            outbox.outputs.push(ClientOutput::Granted(claim.index));
         }
     }
 
     pub(super) fn forget_holdings(&mut self) {
-        for (name, _) in take(&mut self.holdings) {
-            self.changed.insert(name);
+        while let Some((name, _)) = self.holdings.first() {
+            self.set_holdings(name.clone(), None);
         }
     }
 
@@ -164,14 +157,11 @@ impl Mirror {
                     outbox.event(Event::Emitted(emission));
                 }
             }
-            ToClient::Holdings(name, Some(held)) => {
-                report_granted_requests(&held, outbox);
-                self.holdings.insert(name.clone(), held);
-                self.changed.insert(name);
-            }
-            ToClient::Holdings(name, None) => {
-                self.holdings.remove(&name);
-                self.changed.insert(name);
+            ToClient::Holdings(name, held) => {
+                if let Some(held) = &held {
+                    report_granted_requests(held, outbox);
+                }
+                self.set_holdings(name, held);
             }
             ToClient::Welcome(_)
             | ToClient::Reply(..)
@@ -205,19 +195,16 @@ impl Mirror {
         self.was_detailed.clear();
         self.update_served(safe_deadline, certainty);
 
-        for (claim, visibility) in self.served.iter_mut() {
-            if let Visibility::AfterPong(ping) = *visibility
-                && ping <= certainty.renewed
-            {
-                *visibility = Visibility::Shown;
+        self.after_pong.retain(|claim, ping| {
+            let is_shown = *ping <= certainty.renewed;
+            if is_shown {
+                self.shown.insert(claim.clone());
                 self.changed.insert(claim.queue.clone());
                 outbox.outputs.push(ClientOutput::Granted(claim.index));
             }
-        }
+            !is_shown
+        });
 
-        if !self.changed.is_empty() {
-            Arc::make_mut(&mut self.followed).owned = self.holdings.values().map(kind_of).collect();
-        }
         let me = Identity::of_client(lease.unwrap_or(Index::ZERO));
         while let Some(name) = self.changed.pop_first() {
             self.write_anew(&name, me);
@@ -231,19 +218,40 @@ impl Mirror {
     fn update_served(&mut self, safe_deadline: Option<u64>, certainty: &mut Certainty) {
         for name in self.changed.iter() {
             let claims = self.holdings.get(name).map_or(&[][..], claims);
-            let is_held = |index: Index| claims.iter().any(|held| held.claim.0 == index);
-            self.served.retain(|claim, _| claim.queue != *name || is_held(claim.index));
+            let held: SortedSet<Index> = claims.iter().map(|held| held.claim.0).collect();
+            let has_ended = |claim: &Claim| claim.queue == *name && !held.contains(&claim.index);
+
+            self.after_pong.retain(|claim, _| !has_ended(claim));
+            let first = Claim { queue: name.clone(), index: Index::ZERO };
+            let shown = self.shown.iter_from(&first).take_while(|claim| claim.queue == *name);
+            let ended: Vec<Claim> = shown.filter(|claim| has_ended(claim)).cloned().collect();
+            for claim in ended {
+                self.shown.remove(&claim);
+            }
 
             for HeldClaim { claim, jobs } in claims {
                 let Some(deadline) = jobs.iter().map(|job| job.deadline).min() else { continue };
                 let key = Claim { queue: name.clone(), index: claim.0 };
-                if !self.served.contains_key(&key) {
+                if !self.shown.contains(&key) && !self.after_pong.contains_key(&key) {
                     let is_safe = safe_deadline.is_some_and(|safe| deadline >= safe);
                     let ping = if is_safe { certainty.renewed } else { certainty.ping_at_once() };
-                    self.served.insert(key, Visibility::AfterPong(ping));
+                    self.after_pong.insert(key, ping);
                 }
             }
         }
+    }
+
+    /// Replaces the holdings in a collection.
+    fn set_holdings(&mut self, name: Name, held: Option<Held>) {
+        let owned = &mut Arc::make_mut(&mut self.followed).owned;
+        if let Some(former) = self.holdings.remove(&name) {
+            *owned.get_mut(&kind_of(&former)).expect("holdings are counted") -= 1;
+        }
+        if let Some(held) = held {
+            *owned.get_or_insert_with(kind_of(&held), || 0) += 1;
+            self.holdings.insert(name.clone(), held);
+        }
+        self.changed.insert(name);
     }
 
     /// Gives an entry a new version. Its lifetime is a detail.
@@ -309,8 +317,8 @@ impl Mirror {
     ) {
         let target = Target { name, kind: CollectionKind::Jobs, shape };
         for HeldClaim { claim, jobs } in claims {
-            let visibility = self.served.get(&Claim { queue: name.clone(), index: claim.0 });
-            let shown = if visibility == Some(&Visibility::Shown) { &jobs[..] } else { &[] };
+            let is_shown = self.shown.contains(&Claim { queue: name.clone(), index: claim.0 });
+            let shown = if is_shown { &jobs[..] } else { &[] };
             self.edit(target, claim.0, |queue| jobs::store(queue, me, *claim, shown));
         }
     }

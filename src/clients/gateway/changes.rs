@@ -17,7 +17,11 @@ impl Gateway {
     pub(super) fn route_changes(&mut self, node: &mut Node) {
         let (has_gap, unread) = node.history_mut().take_unread();
         let edits = node.journal_mut().take(!self.connections.is_empty());
+        for edit in &edits {
+            self.edits.add(edit);
+        }
         if has_gap {
+            self.edits.add_gap();
             // The snapshot may also cover commands, whose replies would then claim that they have not run.
             self.close_where(Goodbye::Unavailable, &|connection| connection.stage == Stage::Open);
         }

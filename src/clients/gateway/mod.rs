@@ -64,7 +64,7 @@ use core::time::Duration;
 use self::arrivals::Arrivals;
 use self::batch::Batch;
 use self::connection::Connection;
-use self::holdings::Holdings;
+use self::holdings::{Holdings, RecentEdits};
 use self::inbox::Awaited;
 pub use self::io::{GatewayInput, GatewayOutput, ReadLimit};
 pub use self::notices::Notice;
@@ -108,6 +108,7 @@ pub struct Gateway {
     tokens: TokenChecks,
     /// The connections by their leases.
     owners: SortedMap<Index, ConnectionId>,
+    edits: RecentEdits,
     users: Users,
     arrivals: Arrivals,
     /// The time of the last input or flush.
@@ -264,6 +265,7 @@ impl Gateway {
             anonymous: SortedSet::new(),
             tokens: TokenChecks::default(),
             owners: SortedMap::new(),
+            edits: RecentEdits::default(),
             users: Users::default(),
             arrivals: Arrivals::default(),
             now: Duration::ZERO,

@@ -281,7 +281,13 @@ impl Gateway {
         self.update_follows(id, connection, node);
         if let Some(lease) = connection.lease {
             let before = self.work.total();
-            connection.holdings.update(lease, &mut connection.queue, node, &mut self.work);
+            connection.holdings.update(
+                lease,
+                &self.edits,
+                &mut connection.queue,
+                node,
+                &mut self.work,
+            );
             self.count_overhead(connection, before);
         }
 

@@ -2,8 +2,8 @@
 
 use hamok::clients::ClientInput;
 use hamok::{
-    Collection, Event, Failure, JobState, Jobs, Leases, Lock, Map, Refusal, Ticks, Transaction,
-    end_process,
+    Collection, CollectionKind, Event, Failure, JobState, Jobs, Leases, Lock, Map, Refusal, Ticks,
+    Transaction, end_process,
 };
 
 use super::{LEASE, World};
@@ -171,4 +171,33 @@ fn a_delayed_update_starts_no_expired_attempt() {
     world.advance(40);
     let job = world.view(client).jobs(&JOBS).claimed(claim).next().expect("it has the job");
     assert_eq!((job.value, job.attempt, job.time_left), (Ok(7), 2, Ticks::new(60)));
+}
+
+/// The gateway then compares only the collections that were edited.
+#[test]
+fn a_client_with_many_locks_learns_of_each_change_of_its_holdings() {
+    let mut world = World::new();
+    let (client, other) = (world.client(1), world.client(2));
+    for number in 0..20 {
+        let lock = Lock::<u8>::named(format!("lock {number}")).unwrap();
+        world.call(client, lock.acquire(0)).unwrap();
+    }
+
+    let first = world.call(other, SEAT.acquire(1)).unwrap();
+    let second = world.call(client, SEAT.acquire(2)).unwrap();
+    world.call(other, SEAT.release(first)).unwrap();
+    world.until(|world| world.view(client).lock(&SEAT).fence(second).is_some());
+    world.call(client, SEAT.release(second)).unwrap();
+    assert!(!world.view(client).lock(&SEAT).contains(second));
+
+    let claim = world.call(client, JOBS.claim(1, Ticks::new(1_000))).unwrap();
+    let job = world.call(other, JOBS.push(7)).unwrap();
+    world.until(|world| world.view(client).jobs(&JOBS).attempt(claim).is_some());
+    world.call(other, JOBS.remove(job)).unwrap();
+    world.until(|world| world.view(client).jobs(&JOBS).attempt(claim).is_none());
+
+    world.call(client, ONLINE.set(1, ())).unwrap();
+    assert!(world.view(client).owns_any(CollectionKind::Map));
+    world.call(client, ONLINE.delete(1)).unwrap();
+    assert!(!world.view(client).owns_any(CollectionKind::Map));
 }
