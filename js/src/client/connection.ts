@@ -23,16 +23,16 @@ import {
   unknown,
 } from './protocol/outcome.js';
 import { type Span, WHOLE } from './protocol/spans.js';
-import { deferred } from './protocol/wire.js';
+import { type Index, deferred } from './protocol/wire.js';
 import { type ToTicks, type TypedRequest, decodeAnswer } from './requests/typed.js';
 import { type Endpoints, Transport } from './transport.js';
+import { type Watcher, Watchers } from './watchers.js';
 
 /** What the application learns of a connection, apart from replies. */
 export type Report =
   { type: 'Connected' } | { type: 'Disconnected'; reason: Goodbye } | ClientEvent;
 
-/** Is called after each step, once its reports are delivered. */
-export type Watcher = () => void;
+export type { Watcher };
 
 export class Connection {
   readonly machine: Machine;
@@ -43,8 +43,7 @@ export class Connection {
   readonly #transport: Transport;
   readonly #onReport: (report: Report) => void;
   readonly #clock = new Clock((now) => this.#accept({ type: 'Resumed' }, now));
-  /** Each with the time by which it needs a step. */
-  readonly #watchers = new Map<Watcher, number>();
+  readonly #watchers: Watchers;
   /** Those that only run after a change of their keys, or of the admission of the client. */
   readonly #keyWatchers = new SpanIndex<Watcher>();
   /** Those of them that run after the next step. */
@@ -57,6 +56,7 @@ export class Connection {
   constructor(endpoints: Endpoints, onReport: (report: Report) => void) {
     this.machine = new Machine(endpoints, DEFAULT_TIMEOUT, drawBelow);
     this.#transport = new Transport(endpoints, (input) => this.#accept(input));
+    this.#watchers = new Watchers(this.machine);
     this.#onReport = onReport;
     this.machine.mirror.onChanged = (name, keys) => this.#wake(within(name, keys));
   }
@@ -117,23 +117,27 @@ export class Connection {
     return resultOf(request, outcome);
   }
 
-  /** Waits for a step after which the condition holds, or for the time. It fails once the client is closed. */
-  until(holds: () => boolean, milliseconds = Infinity): Promise<void> {
+  /**
+   * Waits for a step after which the condition holds, or for the time. It fails once the client is closed.
+   *
+   * With a request, the condition is only checked after a change of that request or of the certainty, or after `wakeRequest`.
+   */
+  until(holds: () => boolean, milliseconds = Infinity, request?: Index): Promise<void> {
     if (this.#isClosed) return Promise.reject(closed());
 
     const deadline = this.now() + milliseconds;
     return new Promise((resolve, reject) => {
       const watcher: Watcher = () => {
         if (this.#isClosed) {
-          this.unwatch(watcher);
+          this.#watchers.delete(watcher, request);
           reject(closed());
         } else if (holds() || this.now() >= deadline) {
-          this.unwatch(watcher);
+          this.#watchers.delete(watcher, request);
           resolve();
         }
       };
 
-      this.watch(watcher, deadline);
+      this.#watchers.add(watcher, deadline, request);
       this.stepSoon();
     });
   }
@@ -144,7 +148,7 @@ export class Connection {
   }
 
   watch(watcher: Watcher, deadline = Infinity): void {
-    this.#watchers.set(watcher, deadline);
+    this.#watchers.add(watcher, deadline);
   }
 
   unwatch(watcher: Watcher): void {
@@ -164,6 +168,12 @@ export class Connection {
   /** Like `stepSoon`, for the watchers of these keys. */
   wakeKeys(follow: Follow): void {
     this.#wake(within(follow.name, keysOf(follow)));
+    this.stepSoon();
+  }
+
+  /** Queues a step, which also checks the conditions of a request. */
+  wakeRequest(request: Index | undefined): void {
+    if (request !== undefined) this.#watchers.wake(request);
     this.stepSoon();
   }
 
@@ -224,16 +234,13 @@ export class Connection {
     }
 
     const now = this.now();
-    let nextStep = this.#isClosed ? Infinity : this.machine.advance(now);
+    const nextStep = this.#isClosed ? Infinity : this.machine.advance(now);
 
     for (const output of this.machine.outbox.take()) {
       if (!this.#isClosed || output.type === 'Reply') this.#carryOut(output);
     }
 
-    // A watcher may add and remove others.
-    for (const watcher of [...this.#watchers.keys()]) {
-      if (this.#watchers.has(watcher)) watcher();
-    }
+    const nextCheck = this.#watchers.run(now, this.#isClosed);
     for (const watcher of [...this.#woken]) {
       if (this.#woken.delete(watcher)) watcher();
     }
@@ -241,8 +248,7 @@ export class Connection {
     clearTimeout(this.#timer);
     if (this.#isClosed) return;
 
-    for (const deadline of this.#watchers.values()) nextStep = Math.min(nextStep, deadline);
-    const wait = Math.min(Math.ceil(nextStep - now), LONGEST_TIMER);
+    const wait = Math.min(Math.ceil(Math.min(nextStep, nextCheck) - now), LONGEST_TIMER);
     this.#timer = setTimeout(() => this.#step(), wait);
   }
 

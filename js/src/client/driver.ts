@@ -108,7 +108,7 @@ export class ClientDriver implements Host, Recipients {
 
     if (name === 'end') holding.isEnded = true;
     else holding.jobResult = args.next<JobResult>();
-    this.connection.stepSoon();
+    holding.wake();
   }
 
   begin(kind: string, values: Value[], task: Task): number {

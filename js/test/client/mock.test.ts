@@ -110,6 +110,34 @@ test('updates keep a lock without any timer, and a guard ends at once after sile
   }
 });
 
+test('an update checks only the guards that it concerns', async (t) => {
+  const gateway = new Gateway(t);
+  const guards = [];
+  const readings: number[] = [];
+  for (let index = 1; index <= 100; index++) {
+    const name = `lock ${index}`;
+    const acquired = gateway.client.createLock({ lockId: name }).acquire();
+    if (index === 1) await gateway.openLease();
+
+    // Each check of a guard reads the clock.
+    const clock = t.mock.method(performance, 'now', () => gateway.now);
+    const held = ['Requests', [[index, bytes(null), index]]];
+    await gateway.answer(['Index', index], ['Holdings', name, held]);
+    guards.push(await acquired);
+    readings.push(clock.mock.callCount());
+    clock.mock.restore();
+  }
+  assert.equal(readings[99], readings[9]);
+
+  // The signal reports a loss without a read of its guard.
+  const signals = guards.map((guard) => guard.signal);
+  const lost = () => signals.filter((signal) => signal.aborted).length;
+  await gateway.update(['Holdings', 'lock 50', null]);
+  assert.deepEqual([lost(), signals[49]!.aborted], [1, true]);
+  await gateway.runTimer(8050);
+  assert.equal(lost(), 100);
+});
+
 test('a worker extends its attempt, and stops once the group refuses that', async (t) => {
   const gateway = new Gateway(t);
   const started: Job<unknown>[] = [];

@@ -72,7 +72,16 @@ export class Holding {
   cancel(error: HamokError): void {
     this.isEnded = true;
     this.task.failed(error);
-    this.connection.stepSoon();
+    this.wake();
+  }
+
+  /** Waits for a condition of its request, of the certainty, or of a field whose change calls `wake`. */
+  until(holds: () => boolean, milliseconds?: number): Promise<void> {
+    return this.connection.until(holds, milliseconds, this.index);
+  }
+
+  wake(): void {
+    this.connection.wakeRequest(this.index);
   }
 
   /** Executes a variant of `LockCommand` or `JobsCommand`. Returns the field of its answer, if it has one. */

@@ -50,6 +50,7 @@ export class Keeper {
     for (const holding of this.holdings.values()) {
       if (!holding.isHandedOut()) holding.cancel(closed());
       else if (holding.kind === 'Lock') holding.isRevoked = true;
+      holding.wake();
     }
   }
 

@@ -30,7 +30,7 @@ export async function runLock(
     const request = await keeper.request(holding, ['Acquire', value, waits, permits]);
     if (request === undefined) return;
 
-    await holding.connection.until(() => holding.isEnded || isHeld(holding) || holding.isRemoved());
+    await holding.until(() => holding.isEnded || isHeld(holding) || holding.isRemoved());
     if (!holding.isEnded && isHeld(holding)) await hold(holding);
     await holding.remove();
   }
@@ -49,21 +49,21 @@ async function giveUpAfter(holding: Holding, timeout: Timeout): Promise<void> {
 
 /** Gives the application its guard, and waits until it releases that. */
 async function hold(holding: Holding): Promise<void> {
-  const { connection, task } = holding;
+  const { task } = holding;
   holding.currentFence = () => fenceOf(holding);
   task.progress?.(['held', holding.index]);
 
-  await connection.until(() => holding.isEnded || !isHeld(holding));
+  await holding.until(() => holding.isEnded || !isHeld(holding));
   holding.isRevoked = true;
   if (!holding.isEnded) task.progress?.(['lost']);
 
-  await connection.until(() => holding.isEnded);
+  await holding.until(() => holding.isEnded);
   reportRelease(holding).catch(nothing);
 }
 
 /** Limits how long the application waits. The release then continues in the background. */
 async function reportRelease(holding: Holding): Promise<void> {
-  await holding.connection.until(() => holding.isRemoved(), RELEASE_TIME);
+  await holding.until(() => holding.isRemoved(), RELEASE_TIME);
   holding.task.done(undefined);
 }
 

@@ -19,7 +19,7 @@ export async function runWorker(keeper: Keeper, holding: Holding): Promise<void>
     if (claim === undefined) return;
 
     const hasJob = (): boolean => usableJob(holding, claim) !== undefined;
-    await connection.until(() => holding.isEnded || hasJob() || holding.isRemoved());
+    await holding.until(() => holding.isEnded || hasJob() || holding.isRemoved());
 
     const job = holding.isEnded ? undefined : usableJob(holding, claim);
     let lastCommand: WireVariant | undefined;
@@ -71,13 +71,13 @@ class Attempt {
     this.#handOut(fence);
     while (!this.#isOver()) {
       const { connection } = holding;
-      await connection.until(() => this.#isOver(), this.#extendAt - connection.now());
+      await holding.until(() => this.#isOver(), this.#extendAt - connection.now());
       if (this.#isOver()) break;
 
       // The attempt may end before the group has answered.
       const sentAt = connection.now();
       void this.#extend(sentAt);
-      await connection.until(() => !this.#isExtending || this.#isOver(), this.#validUntil - sentAt);
+      await holding.until(() => !this.#isExtending || this.#isOver(), this.#validUntil - sentAt);
     }
 
     const result = holding.jobResult;
@@ -119,7 +119,7 @@ class Attempt {
     }
 
     this.#isExtending = false;
-    holding.connection.stepSoon();
+    holding.wake();
   }
 
   /** Uses only half of the time, since the clocks of the group may be faster than this one. */

@@ -27,7 +27,9 @@ export class Mirror {
   /** By the names of their collections. */
   readonly tables = new Map<string, Table>();
   /** As of the last complete update. */
-  ownRequests: ReadonlyMap<Index, OwnRequest> = new Map();
+  readonly ownRequests = new Map<Index, OwnRequest>();
+  /** The requests that may have changed or ended. The connection empties it. */
+  readonly changedRequests = new Set<Index>();
   /** The number of updates. A listener gets the events of those that were applied after it was added. */
   updates = 0;
   /** Gets the keys whose items change, or whose follows begin or end. It must not read the mirror. */
@@ -35,6 +37,10 @@ export class Mirror {
   readonly #outbox: Outbox;
   /** By the names of their collections. An empty list stands for owned entries. */
   readonly #holdings = new Map<string, Held[]>();
+  /** The former holdings of the collections whose requests must be listed anew. */
+  readonly #outdated = new Map<string, Held[]>();
+  /** The claims whose jobs wait for a pong. */
+  readonly #hidden = new Set<Index>();
   #loading: Loading | undefined;
   #lastVersion: Version = 0;
 
@@ -72,7 +78,7 @@ export class Mirror {
   }
 
   forgetHoldings(): void {
-    this.#holdings.clear();
+    for (const name of this.#holdings.keys()) this.#setHoldings(name, undefined);
   }
 
   /** Prepares the first update of a connection. */
@@ -100,8 +106,7 @@ export class Mirror {
         this.#deliver(message.emission);
         break;
       case 'Holdings':
-        if (message.held) this.#holdings.set(message.name, message.held);
-        else this.#holdings.delete(message.name);
+        this.#setHoldings(message.name, message.held);
         break;
       case 'Detail':
         this.tables.get(message.name)?.applyDetail(message.detail);
@@ -116,23 +121,43 @@ export class Mirror {
   complete(safeDeadline: Ticks | undefined, certainty: Certainty): void {
     this.#endContents();
 
-    const ownRequests = new Map<Index, OwnRequest>();
-    for (const [name, requests] of this.#holdings) {
-      for (const held of requests) {
+    for (const [name, former] of this.#outdated) {
+      const ended = new Set(former.map((held) => held.index));
+      for (const held of this.#holdings.get(name) ?? []) {
         let afterPong = this.ownRequests.get(held.index)?.afterPong;
         if (!held.job) {
           afterPong = undefined;
         } else if (afterPong === undefined) {
           const isSafe = safeDeadline !== undefined && held.job.deadline >= safeDeadline;
           afterPong = isSafe ? certainty.renewed : certainty.pingAtOnce();
+          this.#hidden.add(held.index);
         }
 
-        ownRequests.set(held.index, { ...held, name, afterPong });
+        ended.delete(held.index);
+        this.ownRequests.set(held.index, { ...held, name, afterPong });
+        this.changedRequests.add(held.index);
+      }
+
+      for (const index of ended) {
+        this.ownRequests.delete(index);
+        this.changedRequests.add(index);
       }
     }
+    this.#outdated.clear();
 
-    this.ownRequests = ownRequests;
+    for (const claim of this.#hidden) {
+      if ((this.ownRequests.get(claim)?.afterPong ?? 0) > certainty.renewed) continue;
+      this.#hidden.delete(claim);
+      this.changedRequests.add(claim);
+    }
     this.updates += 1;
+  }
+
+  #setHoldings(name: string, held: Held[] | undefined): void {
+    if (!this.#outdated.has(name)) this.#outdated.set(name, this.#holdings.get(name) ?? []);
+
+    if (held) this.#holdings.set(name, held);
+    else this.#holdings.delete(name);
   }
 
   /** Applies only the differences, so that other follows of the same keys see no change. */
