@@ -72,12 +72,10 @@ pub(super) fn check<C: Collection>(rng: &mut Rng, source: &Source<C>) {
     let on_client = Reader::start(&mut bench, (source.open)(&client));
 
     for round in 0..3 {
-        let interruption = match *rng.pick(&INTERRUPTIONS) {
-            Interruption::Snapshot | Interruption::Unfollow if !is_logged => Interruption::None,
-            // The last round shows that the streams continue.
-            _ if round == 2 => Interruption::None,
-            drawn => drawn,
-        };
+        let drawn = *rng.pick(&INTERRUPTIONS);
+        // The last round shows that the streams continue.
+        let is_possible = round < 2 && (is_logged || drawn == Interruption::Closing);
+        let interruption = if is_possible { drawn } else { Interruption::None };
         interruption.begin(&mut bench, &client, &source.collection);
         if interruption == Interruption::Closing {
             assert_eq!(on_member.items.borrow()[..], [Err(Missed::Closed)]);
