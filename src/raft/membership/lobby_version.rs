@@ -23,7 +23,8 @@ impl Raft {
 
         // Another leader or other members may allow the switch. Otherwise an ended demand is not repeated at once,
         // so that the calls that have waited behind this one fail with it.
-        let (term, now) = (core.hard.term, core.clock.elapsed);
+        let term = core.hard.term;
+        let now = core.clock.elapsed;
         let is_current = core.seats.demand.is_some_and(|demand| {
             demand.version >= needed
                 && demand.term == term
