@@ -4,6 +4,8 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::fmt;
+use core::pin::pin;
+use core::task::{Context, Poll, Waker};
 
 use crate::collections::{Call, Failure, leave};
 use crate::commands::{RemoteCall, RemoteResult};
@@ -11,6 +13,7 @@ use crate::config::{Bootstrap, Config, ConfigError};
 use crate::interface::{Event, Input, Membership, Output, Reply, Request, Status};
 use crate::log::{RestoreError, Stored};
 use crate::node::Node;
+use crate::remote::PlainStore;
 use crate::types::{Incarnation, MAX_MEMBERS, NodeId, RequestId, SortedMap, Ticks};
 
 /// One or more nodes in this process, with a network and disks in memory.
@@ -338,6 +341,21 @@ impl Cluster {
         self.remote_store = Box::new(execute);
     }
 
+    /// Keeps the entries of [`RemoteMap`](crate::RemoteMap)s in a plain store, such as a
+    /// [`MemoryStore`](crate::MemoryStore).
+    ///
+    /// A cluster has no runtime, so the methods of the store must block instead of waiting. A call that would wait
+    /// counts as unanswered.
+    pub fn set_plain_store(&mut self, store: impl PlainStore + Send + 'static) {
+        self.set_remote_store(move |call| {
+            let performed = pin!(call.perform_on(&store));
+            match performed.poll(&mut Context::from_waker(Waker::noop())) {
+                Poll::Ready(Ok(result)) => result,
+                Poll::Ready(Err(_)) | Poll::Pending => RemoteResult::Unanswered,
+            }
+        });
+    }
+
     fn start(
         &mut self,
         bootstrap: Bootstrap,
@@ -585,7 +603,7 @@ mod tests {
         let silent = Failure::NotExecuted(NotExecuted::StoreUnavailable);
         assert_eq!(cluster.call(users.len()), Err(silent));
         cluster.set_remote_store(|call| match call.action() {
-            RemoteAction::Execute { .. } => {
+            RemoteAction::Execute { .. } | RemoteAction::ExecuteBatch { .. } => {
                 RemoteResult::Completed(RemoteOutcome::Done(RemoteAnswer::Count(5)))
             }
             RemoteAction::Read(_) => {

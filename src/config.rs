@@ -206,9 +206,15 @@ pub struct Config {
     pub remote_retry: Ticks,
     /// The maximum time between retries of a call to an external store. Default 100.
     pub max_remote_retry: Ticks,
-    /// The maximum number of concurrent operations on external stores by this node. There is at
+    /// The maximum number of concurrent calls of this node that change external stores. There is at
     /// most one per remote map. Default 1,024.
     pub max_remote_calls: u64,
+    /// Whether the external store of this node executes [batches](crate::RemoteBatch). Default false; `hamok-tokio`
+    /// asks its store instead.
+    ///
+    /// A leader makes batches only while all members have this setting, in a group with format version 6. A batch has
+    /// at most about `step_budget_bytes`. With this setting, reads of one step also share their calls.
+    pub store_executes_batches: bool,
     /// The maximum number of keys in a command. A bulk call with more keys is split into several
     /// commands and is not atomic. Default 0, which sets no limit.
     pub max_keys: u64,
@@ -338,6 +344,7 @@ impl Config {
             remote_retry: Ticks::new(2),
             max_remote_retry: Ticks::new(100),
             max_remote_calls: 1024,
+            store_executes_batches: false,
             max_keys: 0,
             max_values: 0,
             report_differences: false,

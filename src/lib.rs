@@ -42,7 +42,7 @@ pub use crate::collections::{
 };
 pub use crate::commands::{
     Answer, Change, CollectionKind, JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState,
-    JobTicket, Pusher, Refusal, RemoteAction, RemoteAnswer, RemoteCall, RemoteFence,
+    JobTicket, Pusher, Refusal, RemoteAction, RemoteAnswer, RemoteBatch, RemoteCall, RemoteFence,
     RemoteOperation, RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, RemoteRow,
     RemoteVerdict, ScheduleFailure, StoreError,
 };
@@ -56,6 +56,10 @@ pub use crate::interface::{
 };
 pub use crate::log::{Preceding, RestoreError, Stored, Write};
 pub use crate::node::{Node, NodeView};
+pub use crate::remote::{
+    MemoryStore, PLAIN_STORE_WARNING, PlainError, PlainPage, PlainStore, StagedChanges,
+    StagedEntries,
+};
 pub use crate::running_node::RunningNode;
 pub use crate::types::{
     Bytes, ChangeRefusal, Configuration, EntryId, Fence, FenceCheck, GroupId, GroupVersion,

@@ -170,9 +170,9 @@ impl Settings {
         self.configure = Some(Mutex::new(Box::new(configure)));
     }
 
-    /// Adds a function that runs after that of [`configure`](Settings::configure). Only for the simulator.
+    /// Adds a function that runs after that of [`configure`](Settings::configure). Only for this workspace.
     #[doc(hidden)]
-    pub fn configure_further(&mut self, further: fn(&mut Config)) {
+    pub fn configure_further(&mut self, further: impl FnOnce(&mut Config) + Send + 'static) {
         let first = self.take_configure();
         self.configure(move |config| {
             if let Some(first) = first {

@@ -13,8 +13,8 @@ use super::queue::{PopBound, QueueCommand};
 use super::remote_operation::RemoteOutcome;
 use super::transaction::TransactionCommand;
 use crate::types::{
-    Bytes, Identity, Index, Malformed, Name, OLDEST_VERSION, Owner, Reader, Sequence, SessionId,
-    Shape, Writer,
+    Bytes, Identity, Index, Malformed, Name, OLDEST_VERSION, Owner, Peer, Reader, Sequence,
+    SessionId, Shape, Writer,
 };
 
 /// The command of a log entry.
@@ -56,6 +56,8 @@ pub(crate) enum Command {
         shapes: Vec<(Name, Shape)>,
         bound: PopBound,
     },
+    /// Records whether the external store of a member executes batches. From format version 6 on.
+    AnnounceStore { member: Peer, executes_batches: bool },
 }
 
 /// Why a command cannot be decoded.
@@ -785,6 +787,14 @@ mod tests {
         ]
     }
 
+    #[test]
+    fn the_encoding_of_an_announcement_is_stable() {
+        let member = Peer { id: NodeId::new(2), incarnation: Incarnation::new(3) };
+        let command = Command::AnnounceStore { member, executes_batches: true };
+        assert_eq!(&*command.encode(6), b"\x06\x07\x02\x03\x01");
+        assert_eq!(Command::decode(&command.encode(6), 6), Ok(command));
+    }
+
     /// The same for format version 5.
     fn golden_of_results() -> Vec<(Command, &'static [u8])> {
         let pop = Command::ExecuteWithBound {
@@ -843,6 +853,7 @@ mod tests {
                 Command::OpenSession { .. }
                 | Command::CompleteRemote { .. }
                 | Command::EndOwners(_)
+                | Command::AnnounceStore { .. }
                 | Command::DefaultLimit(_) => continue,
             };
 

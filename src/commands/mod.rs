@@ -1,7 +1,7 @@
 //! Operations on collections, their results and the changes they cause, as plain data.
 //!
 //! `command.rs` defines what a log entry contains. The commands of each kind are in a file named
-//! after the kind; `remote_call.rs` and `remote_operation.rs` define the calls on external stores.
+//! after the kind; `remote_call.rs`, `remote_operation.rs` and `remote_batch.rs` define the calls on external stores.
 
 pub(crate) mod answer;
 mod change;
@@ -19,6 +19,7 @@ mod queue;
 mod range;
 mod record;
 mod refusal;
+mod remote_batch;
 mod remote_call;
 mod remote_operation;
 mod schedule;
@@ -50,8 +51,8 @@ pub(crate) use self::transaction::{
     ConditionKind, MAX_STEPS, NamedCondition, ScheduledTransaction, TransactionCommand,
 };
 pub(crate) use self::versions::{
-    CLIENTS_FROM_VERSION, LIMIT_FROM_VERSION, ORIGINS_FROM_VERSION, RANGE_FOLLOWS_FROM_VERSION,
-    RESULT_LIMITS_FROM_VERSION,
+    BATCHES_FROM_VERSION, CLIENTS_FROM_VERSION, LIMIT_FROM_VERSION, ORIGINS_FROM_VERSION,
+    RANGE_FOLLOWS_FROM_VERSION, RESULT_LIMITS_FROM_VERSION,
 };
 
 pub use self::answer::Answer;
@@ -60,6 +61,7 @@ pub use self::jobs::{JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobStat
 pub use self::kind::CollectionKind;
 pub use self::origin::Pusher;
 pub use self::refusal::Refusal;
+pub use self::remote_batch::RemoteBatch;
 pub use self::remote_call::{
     RemoteAction, RemoteCall, RemoteFence, RemoteRefusal, RemoteResult, RemoteRow, RemoteVerdict,
 };

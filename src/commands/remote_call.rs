@@ -1,7 +1,7 @@
 //! Calls on external stores, their results, and the fence that makes them safe to repeat.
 //!
 //! The log orders the operations on a [`RemoteMap`](crate::RemoteMap), and the leader executes
-//! them, one at a time per map. A leader may be deposed while a call is in flight, and a call may
+//! them, with one call at a time per map. A leader may be deposed while a call is in flight, and a call may
 //! take effect although its result is lost, so a later leader may repeat it. To detect this, the
 //! store keeps one [`RemoteRow`] per map, next to the entries. It compares the row with the
 //! [`RemoteFence`] of each call, and updates it in the same transaction as the entries.
@@ -13,6 +13,7 @@ use core::fmt;
 
 use serde::Serialize;
 
+use super::remote_batch::RemoteBatch;
 use super::remote_operation::{RemoteOperation, RemoteOutcome, RemoteQuery};
 use crate::types::{GroupId, Index, Name, RemoteCallId, Term};
 
@@ -45,6 +46,13 @@ pub enum RemoteAction {
     /// Reads entries, and the `group` and `last` of the map's row, from the same state of the
     /// store. Returns [`RemoteResult::Read`].
     Read(RemoteQuery),
+    /// Like `Execute`, for several operations. Only with [`Config::store_executes_batches`](crate::Config).
+    ExecuteBatch {
+        /// The fence of the first operation.
+        fence: RemoteFence,
+        /// The operations to execute.
+        batch: RemoteBatch,
+    },
 }
 
 /// The result of a call.
@@ -70,6 +78,8 @@ pub enum RemoteResult {
     /// The store could not be reached or did not respond. The call may have taken effect, or may
     /// still do so. It is repeated after a delay.
     Unanswered,
+    /// The result of a read of a [plain store](crate::PlainStore), which has no row.
+    PlainRead(RemoteOutcome),
 }
 
 /// The position of an operation in the history of its map, which the store compares with its
@@ -103,7 +113,7 @@ pub struct RemoteRow {
     pub term: Term,
     /// The last operation that was executed.
     pub last: Index,
-    /// The outcome of that operation.
+    /// The outcome of that operation, or [of its batch](RemoteOutcome::of_batch).
     pub outcome: RemoteOutcome,
 }
 
@@ -113,8 +123,8 @@ pub enum RemoteVerdict {
     /// Execute the operation. In the same transaction, replace the row by [`RemoteFence::row`] with
     /// the outcome.
     Execute,
-    /// Do not execute the operation again: return this outcome of the earlier call, and set the
-    /// row's term to the fence's term.
+    /// Execute nothing: return this outcome of the earlier call, and set the row's term to the fence's
+    /// term. That call may have been a batch, even if this one is not.
     Repeat(RemoteOutcome),
     /// Change nothing, and return [`RemoteResult::Refused`].
     Refuse(RemoteRefusal),
@@ -185,7 +195,9 @@ impl RemoteFence {
                 refuse(RemoteRefusal::StaleTerm { highest: row.term })
             }
             // Checked before the order, so that a repeated call always returns the first outcome.
-            Some(row) if row.last == self.index => RemoteVerdict::Repeat(row.outcome.clone()),
+            Some(row) if row.has_outcome_of(self.index) => {
+                RemoteVerdict::Repeat(row.outcome.clone())
+            }
             Some(row) if row.last == self.previous => RemoteVerdict::Execute,
             // The indexes of a map's operations increase, so a lower index is a delayed call.
             Some(row) if self.adopt && row.last < self.index => RemoteVerdict::Execute,
@@ -193,10 +205,17 @@ impl RemoteFence {
         }
     }
 
-    /// Returns the row to store after the operation was executed with this outcome.
+    /// Returns the row to store after the operation, or a batch, was executed with this outcome.
     #[must_use]
     pub fn row(&self, outcome: RemoteOutcome) -> RemoteRow {
-        RemoteRow { group: self.group, term: self.term, last: self.index, outcome }
+        let last = outcome.batch_indexes().next_back().unwrap_or(self.index);
+        RemoteRow { group: self.group, term: self.term, last, outcome }
+    }
+}
+
+impl RemoteRow {
+    fn has_outcome_of(&self, operation: Index) -> bool {
+        self.last == operation || self.outcome.batch_indexes().any(|index| index == operation)
     }
 }
 
@@ -217,6 +236,9 @@ impl fmt::Display for RemoteCall {
         write!(f, "{} on {:?}: ", self.id, self.map)?;
         match &*self.action {
             RemoteAction::Execute { fence, operation } => write!(f, "{operation}, {fence}"),
+            RemoteAction::ExecuteBatch { fence, batch } => {
+                write!(f, "{} operations from {fence}", batch.operations().len())
+            }
             RemoteAction::Read(query) => write!(f, "{query:?}"),
         }
     }
@@ -238,6 +260,7 @@ impl fmt::Display for RemoteResult {
                 let last = row.map_or(Index::ZERO, |(_, last)| last);
                 write!(f, "read at {last}: {outcome}")
             }
+            Self::PlainRead(outcome) => write!(f, "read: {outcome}"),
             Self::Refused(reason) => write!(f, "refused: {reason}"),
             Self::Unanswered => f.write_str("unanswered"),
         }
@@ -305,6 +328,25 @@ mod tests {
             assert_eq!(fence.judge(row.as_ref()), verdict, "{fence} at {row:?}");
             let adopt = RemoteFence { adopt: true, ..fence };
             assert_eq!(adopt.judge(row.as_ref()), adopting, "{adopt} at {row:?}");
+        }
+    }
+
+    #[test]
+    fn the_row_of_a_batch_repeats_each_of_its_operations_and_permits_only_the_next() {
+        let outcome = RemoteOutcome::Done(RemoteAnswer::Nothing);
+        let batch = RemoteOutcome::of_batch([5, 7, 9].map(|index| (Index::new(index), &outcome)));
+        let row = fence(1, 3, 5, 2).row(batch.clone());
+        assert_eq!(row.last, Index::new(9));
+
+        for adopt in [false, true] {
+            let judge = |fence| RemoteFence { adopt, ..fence }.judge(Some(&row));
+            for (index, previous) in [(5, 2), (7, 5), (9, 7)] {
+                let repeat = RemoteVerdict::Repeat(batch.clone());
+                assert_eq!(judge(fence(1, 4, index, previous)), repeat);
+            }
+            assert_eq!(judge(fence(1, 4, 11, 9)), RemoteVerdict::Execute);
+            assert!(matches!(judge(fence(1, 4, 2, 0)), RemoteVerdict::Refuse(_)));
+            assert!(matches!(judge(fence(1, 2, 7, 5)), RemoteVerdict::Refuse(_)));
         }
     }
 

@@ -146,6 +146,19 @@ pub(crate) enum RemoteCommand {
 }
 
 impl RemoteOperation {
+    /// Returns the keys that the operation names, in order. A key can appear several times.
+    #[must_use]
+    pub fn keys(&self) -> Vec<Bytes> {
+        match self {
+            Self::Set(entries) | Self::Insert(entries) => {
+                entries.iter().map(|(key, _)| key.clone()).collect()
+            }
+            Self::UpdateIf { key, .. } | Self::RemoveIf { key, .. } => [key.clone()].into(),
+            Self::Remove(keys) | Self::Delete(keys) => keys.clone(),
+            Self::Clear | Self::Adopt => Vec::new(),
+        }
+    }
+
     /// Returns the size of its keys and values in bytes.
     pub(crate) fn size(&self) -> u64 {
         match self {
@@ -259,7 +272,8 @@ impl RemoteQuery {
 
 impl RemoteAnswer {
     /// Returns the size of its keys and values in bytes.
-    pub(crate) fn size(&self) -> u64 {
+    #[must_use]
+    pub fn size(&self) -> u64 {
         let cursor = |next: &Option<Bytes>| next.as_ref().map_or(0, Bytes::len_u64);
         match self {
             Self::Nothing | Self::Count(_) | Self::TooLarge { .. } => 0,

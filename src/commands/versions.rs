@@ -23,6 +23,9 @@ pub(crate) const ORIGINS_FROM_VERSION: u8 = 5;
 /// From this format version on, every gateway supports the follow of a range. An older one would ignore its bounds.
 pub(crate) const RANGE_FOLLOWS_FROM_VERSION: u8 = 5;
 
+/// The first format version in which members announce their stores, and the row of a remote map can hold a batch.
+pub(crate) const BATCHES_FROM_VERSION: u8 = 6;
+
 impl Operation {
     /// Returns the first format version that has this operation and all of its parts.
     pub(crate) fn first_version(&self) -> u8 {

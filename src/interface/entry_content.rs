@@ -57,6 +57,7 @@ impl Entry {
             }
             Command::OpenSession { .. }
             | Command::CompleteRemote { .. }
+            | Command::AnnounceStore { .. }
             | Command::DefaultLimit(_) => None,
         }
     }

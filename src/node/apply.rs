@@ -40,6 +40,18 @@ impl Engine {
         for operation in self.machine.take_completed_operations() {
             self.execution.on_completed(operation, self.machine.state(), self.now);
         }
+        if self.machine.state().queued_operations() > 0 {
+            self.announce_store();
+        }
+    }
+
+    /// Nothing waits for the proposal. If it is lost, the announcer repeats it after a later entry.
+    #[inline(never)]
+    fn announce_store(&mut self) {
+        let state = self.machine.state();
+        if let Some(proposal) = self.announcer.announcement(&self.raft, state, self.now) {
+            self.raft.propose(self.requests.next_message(), proposal);
+        }
     }
 
     #[cold]

@@ -7,7 +7,7 @@ use crate::commands::Calls;
 use crate::config::Config;
 use crate::delivery::ReceiveWindows;
 use crate::raft::Raft;
-use crate::remote::RemoteExecutor;
+use crate::remote::{RemoteExecutor, StoreAnnouncer};
 use crate::replica::{Applied, StateMachine};
 use crate::requests::Requests;
 
@@ -19,6 +19,7 @@ pub(super) struct Engine {
     /// The result of the last applied entry.
     pub(super) applied: Applied,
     pub(super) execution: RemoteExecutor,
+    pub(super) announcer: StoreAnnouncer,
     pub(super) calls: Calls,
     pub(super) receive_windows: ReceiveWindows,
     /// Whether the application was last informed that it can use its locks.
@@ -41,6 +42,7 @@ impl Engine {
             machine: StateMachine::new(config),
             applied: Applied::default(),
             execution: RemoteExecutor::new(config),
+            announcer: StoreAnnouncer::new(config),
             calls: Calls::default(),
             receive_windows: ReceiveWindows::new(config),
             raft,

@@ -94,7 +94,8 @@ impl Engine {
         if let Some(result) =
             self.requests.on_remote_result(call, result, self.raft.group(), self.now)
         {
-            self.execution.on_result(call, result, &self.raft, self.machine.state(), self.now);
+            let state = self.machine.state();
+            self.execution.on_result(call, result, &mut self.raft, state, self.now);
         }
     }
 

@@ -8,7 +8,7 @@
 use super::parts::Notice;
 use super::progress::Progress;
 use super::roles::{AdminRequester, Leader, Transfer};
-use super::state::{Core, Raft};
+use super::state::{Core, Raft, Role};
 use crate::config::Priority;
 use crate::interface::{DropReason, Event};
 use crate::types::{Identity, NodeId, Peer};
@@ -26,6 +26,20 @@ impl Raft {
     /// Whether this node leads although it is no member.
     pub(crate) fn has_to_hand_over(&self) -> bool {
         self.role.as_leader().is_some() && !self.is_member()
+    }
+
+    /// Lets a leader transfer its leadership to a responsive voter that is suited, if there is one.
+    pub(crate) fn hand_over_to(&mut self, is_suited: impl Fn(Peer) -> bool) {
+        let Role::Leader(leader) = &mut self.role else { return };
+        let core = &mut self.core;
+        let successor = core.configurations.configuration().new_voters().find(|&voter| {
+            voter != core.me.peer && is_suited(voter) && leader.is_responsive(core, voter)
+        });
+        if let Some(successor) = successor
+            && !leader.is_transferring()
+        {
+            leader.begin_transfer(core, successor, None);
+        }
     }
 
     pub(crate) fn transferring_to(&self) -> Option<NodeId> {

@@ -1,26 +1,34 @@
 //! Executes the queued operations of remote maps, by calls on external stores, while this node is
 //! leader.
 //!
-//! One log entry queues an operation, and a later one completes it with its outcome. In between,
-//! the leader calls the external store, for one operation per map at a time and in log order, and
-//! proposes the outcome. A call that is refused or unanswered is repeated with increasing delays.
-//! It never fails, because it may have taken effect. An outcome that cannot be proposed yet is kept
-//! and proposed again; the operation is not executed again.
+//! One log entry queues an operation, and a later one completes it with its outcome. In between, the leader passes
+//! the front of the queue to the external store, with one call per map at a time, and proposes the outcomes. A call
+//! that is refused or unanswered is repeated with increasing delays. It never fails, because it may have taken effect.
+//! An outcome that cannot be proposed yet is kept and proposed again; the operation is not executed again.
 //!
-//! A leader makes calls only after it has applied the first entry of its term. It has then applied
-//! all outcomes that earlier leaders committed, so it repeats at most one operation per map: the
-//! one whose outcome was not committed. The external store detects the repetition by its
-//! [`RemoteFence`]. A deposed leader ignores the results of its calls. They may take effect until
-//! the first call of the next leader reaches the store, but not afterwards.
+//! Each operation takes effect once, for these reasons:
+//!
+//! - A call always begins with the first operation that the applied state has not completed. A new leader first
+//!   applies all outcomes that earlier leaders committed.
+//! - The row of the store has the outcomes of the last call that it executed. If the first operation of a call is
+//!   among them, the store executes nothing and returns them ([`RemoteFence::judge`]). So it does not matter how long
+//!   the next batch is, or how many outcomes were committed.
+//! - The store only replaces the row for a call that begins after its last operation. All its outcomes are committed
+//!   by then.
+//!
+//! A deposed leader ignores the results of its calls. They may take effect until the first call of the next leader
+//! reaches the store, but not afterwards.
 //!
 //! Closing a map on the leader, or stopping the leader, does not stop the execution, because the
 //! operations belong to the group.
 
 use alloc::borrow::ToOwned;
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use crate::commands::{
-    Calls, Command, RemoteAction, RemoteAnswer, RemoteFence, RemoteOutcome, RemoteResult,
+    Calls, Command, RemoteAction, RemoteAnswer, RemoteBatch, RemoteFence, RemoteOperation,
+    RemoteOutcome, RemoteRefusal, RemoteResult,
 };
 use crate::config::Config;
 use crate::interface::{Event, Output, move_outputs};
@@ -34,11 +42,13 @@ use crate::wire::Proposal;
 #[derive(Debug)]
 pub(crate) struct RemoteExecutor {
     limits: Limits,
+    store_executes_batches: bool,
     /// The term in which this node makes calls, or `None` if it must not make any.
     term: Option<Term>,
     /// Queued operations up to this index were scanned in this term.
     scanned: Index,
-    /// The first operation of each queue, by index.
+    /// The front of each queue: by its first operation until the store has executed that, and then by the last one
+    /// that has an outcome.
     active: SortedMap<Index, ActiveOperation>,
     /// Active operations to call, and completed ones to propose, by due time.
     to_call: SortedSet<(u64, Index)>,
@@ -59,13 +69,15 @@ struct Limits {
     step_bytes: u64,
 }
 
-/// The first operation in the queue of a map.
+/// The front of the queue of a map.
 #[derive(Debug)]
 struct ActiveOperation {
     map: Name,
     stage: Stage,
     /// The delay before the next retry.
     retry_delay: u64,
+    /// The most operations in the next call.
+    max_operations: usize,
 }
 
 #[derive(Debug)]
@@ -75,14 +87,17 @@ enum Stage {
         at: u64,
         is_retry: bool,
     },
-    Called(RemoteCallId),
-    /// The store has returned the outcome. The command that contains it is to be proposed at this
+    Called {
+        call: RemoteCallId,
+        operations: usize,
+    },
+    /// The store has returned outcomes. The commands that contain them are to be proposed at this
     /// time.
     Completed {
-        command: Bytes,
+        commands: VecDeque<Bytes>,
         at: u64,
     },
-    /// The command is in the log of this leader. It is applied unless this node loses leadership.
+    /// The commands are in the log of this leader. They are applied unless this node loses leadership.
     Proposed,
 }
 
@@ -96,6 +111,7 @@ impl RemoteExecutor {
                 entry_bytes: config.max_entry_bytes,
                 step_bytes: config.step_budget_bytes,
             },
+            store_executes_batches: config.store_executes_batches,
             term: None,
             scanned: Index::ZERO,
             active: SortedMap::new(),
@@ -155,17 +171,17 @@ impl RemoteExecutor {
         }
     }
 
-    /// Handles the completion of an operation. The next one of its map becomes active.
+    /// Handles the completion of an operation. After the last one of a call, the next one of its map becomes active.
     pub(crate) fn on_completed(&mut self, operation: Index, state: &ReplicatedState, now: u64) {
         let Some(entry) = self.active.remove(&operation) else { return };
         match entry.stage {
             Stage::ToCall { at, .. } => drop(self.to_call.remove(&(at, operation))),
-            Stage::Called(call) => drop(self.in_flight.get_mut(&call).map(Option::take)),
+            Stage::Called { call, .. } => drop(self.in_flight.get_mut(&call).map(Option::take)),
             Stage::Completed { at, .. } => drop(self.to_propose.remove(&(at, operation))),
             Stage::Proposed => {}
         }
         if let Some(next) = state.first_queued_index(&entry.map) {
-            self.activate(next, entry.map, now);
+            self.activate(next, entry.map, entry.max_operations, now);
         }
     }
 
@@ -174,37 +190,93 @@ impl RemoteExecutor {
         &mut self,
         call: RemoteCallId,
         result: RemoteResult,
-        raft: &Raft,
+        raft: &mut Raft,
         state: &ReplicatedState,
         now: u64,
     ) {
         let Some(operation) = self.in_flight.remove(&call).flatten() else {
             return self.ignore(call);
         };
-        let Some(entry) = self.active.get_mut(&operation) else { return self.ignore(call) };
+        let Some(mut entry) = self.active.remove(&operation) else { return self.ignore(call) };
+
         match result {
-            RemoteResult::Completed(outcome) if accepts(state, &entry.map, operation, &outcome) => {
-                let command =
-                    self.limits.completion(&entry.map, operation, outcome, raft.version());
-                entry.stage = Stage::Completed { command, at: now };
-                entry.retry_delay = self.limits.retry_delay;
-                self.to_propose.insert((now, operation));
-                return;
+            RemoteResult::Completed(outcome) => {
+                let outcomes = self.accepted_outcomes(state, &entry.map, operation, outcome);
+                if let Some(&(last, _)) = outcomes.last() {
+                    let complete = |(index, outcome)| {
+                        self.limits.completion(&entry.map, index, outcome, raft.version())
+                    };
+                    let commands: VecDeque<_> = outcomes.into_iter().map(complete).collect();
+                    entry.adapt_to(commands.len());
+                    entry.stage = Stage::Completed { commands, at: now };
+                    entry.retry_delay = self.limits.retry_delay;
+                    self.active.insert(last, entry);
+                    self.to_propose.insert((now, last));
+                    return;
+                }
+                self.ignore(call);
             }
             RemoteResult::Refused(reason) => {
-                self.refused += 1;
-                let collection = entry.map.as_str().to_owned();
-                let operation = Some(operation);
-                let event = Event::RemoteRefused { collection, operation, reason };
-                self.outputs.push(Output::Event(event));
+                self.on_refused(&entry.map, operation, reason, raft, state);
             }
-            RemoteResult::Completed(_) | RemoteResult::Read { .. } => self.ignore(call),
+            RemoteResult::Read { .. } | RemoteResult::PlainRead(_) => self.ignore(call),
             RemoteResult::Unanswered => {}
         }
-        if let Some(entry) = self.active.get_mut(&operation) {
-            let at = entry.next_retry(now, self.limits.max_retry_delay);
-            entry.stage = Stage::ToCall { at, is_retry: true };
-            self.to_call.insert((at, operation));
+
+        let at = entry.next_retry(now, self.limits.max_retry_delay);
+        entry.stage = Stage::ToCall { at, is_retry: true };
+        self.active.insert(operation, entry);
+        self.to_call.insert((at, operation));
+    }
+
+    /// Returns the outcomes for the front of a queue, which begins with `first`. Stops before an outcome that its
+    /// operation cannot have.
+    fn accepted_outcomes(
+        &self,
+        state: &ReplicatedState,
+        map: &Name,
+        first: Index,
+        outcome: RemoteOutcome,
+    ) -> Vec<(Index, RemoteOutcome)> {
+        let outcomes = outcome.to_batch().unwrap_or_else(|| [(first, outcome)].into());
+        // An earlier leader may have committed the first outcomes of its batch.
+        let open = outcomes.into_iter().skip_while(|(index, _)| *index < first);
+
+        let mut accepted = Vec::new();
+        for ((index, outcome), (queued, operation)) in open.zip(self.front(state, map)) {
+            let is_possible = match &outcome {
+                RemoteOutcome::Done(answer) => operation.may_answer(answer),
+                RemoteOutcome::Failed(_) => true,
+            };
+            if index != queued || !is_possible {
+                break;
+            }
+            accepted.push((index, outcome));
+        }
+        accepted
+    }
+
+    fn on_refused(
+        &mut self,
+        map: &Name,
+        operation: Index,
+        reason: RemoteRefusal,
+        raft: &mut Raft,
+        state: &ReplicatedState,
+    ) {
+        self.refused += 1;
+        let collection = map.as_str().to_owned();
+        let event = Event::RemoteRefused { collection, operation: Some(operation), reason };
+        self.outputs.push(Output::Event(event));
+
+        // Only a batch can have executed a later operation of the queue. This node has become a member, or has got
+        // another store, while that batch ran. Its store cannot return the outcomes, but another member's can.
+        if let RemoteRefusal::OutOfOrder { last } = reason
+            && !self.store_executes_batches
+            && last > operation
+            && state.is_queued(last)
+        {
+            raft.hand_over_to(|member| state.executes_batches(member));
         }
     }
 
@@ -270,17 +342,18 @@ impl RemoteExecutor {
             budget = budget.saturating_sub(SCAN_COST);
             self.scanned = operation;
             if state.first_queued_index(map) == Some(operation) {
-                self.activate(operation, map.clone(), now);
+                self.activate(operation, map.clone(), FIRST_BATCH, now);
             }
         }
     }
 
     /// Activates the first operation of a map, unless it is active.
-    fn activate(&mut self, operation: Index, map: Name, now: u64) {
+    fn activate(&mut self, operation: Index, map: Name, max_operations: usize, now: u64) {
         let retry_delay = self.limits.retry_delay;
         self.active.get_or_insert_with(operation, || {
             self.to_call.insert((now, operation));
-            ActiveOperation { map, stage: Stage::ToCall { at: now, is_retry: false }, retry_delay }
+            let stage = Stage::ToCall { at: now, is_retry: false };
+            ActiveOperation { map, stage, retry_delay, max_operations }
         });
     }
 
@@ -310,38 +383,98 @@ impl RemoteExecutor {
         calls: &mut Calls,
     ) {
         self.to_call.pop_first();
-        let entry = self.active.get_mut(&operation).expect("operations to call are active");
+        let entry = self.active.get(&operation).expect("operations to call are active");
         let map = &entry.map;
-        let (index, queued) = state.first_queued(map).expect("active operations are queued");
         let progress = state.collection(map.as_str()).map(CollectionRef::progress);
         let progress = progress.expect("a map with a queue exists");
         let fence = RemoteFence {
             group: raft.group().expect("a leader has a group"),
             term,
-            index,
+            index: operation,
             previous: progress.executed,
-            adopt: index <= progress.adopted,
+            adopt: operation <= progress.adopted,
         };
-        *budget = budget.saturating_sub(SCAN_COST + queued.operation.size());
-        let action = RemoteAction::Execute { fence, operation: queued.operation };
+
+        let mut operations = self.next_operations(budget, raft, state, entry);
+        assert_eq!(operations.first().map(|(index, _)| *index), Some(operation));
+        let count = operations.len();
+        let action = if count == 1 {
+            RemoteAction::Execute { fence, operation: operations.swap_remove(0).1 }
+        } else {
+            let batch = RemoteBatch { operations, budget: self.limits.step_bytes };
+            RemoteAction::ExecuteBatch { fence, batch }
+        };
+
         let call = calls.make(map.clone(), action);
+        let entry = self.active.get_mut(&operation).expect("it was just found");
         self.repeated += u64::from(matches!(entry.stage, Stage::ToCall { is_retry: true, .. }));
-        entry.stage = Stage::Called(call.id);
+        entry.stage = Stage::Called { call: call.id, operations: count };
         self.in_flight.insert(call.id, Some(operation));
         self.outputs.push(Output::Remote(call));
+    }
+
+    /// Returns the operations of the next call on a map. There is at least one.
+    fn next_operations(
+        &self,
+        budget: &mut u64,
+        raft: &Raft,
+        state: &ReplicatedState,
+        entry: &ActiveOperation,
+    ) -> Vec<(Index, RemoteOperation)> {
+        // The configuration of the log also has the members whose admission is not applied yet.
+        let may_batch = self.store_executes_batches
+            && raft.configuration().peers().all(|member| state.executes_batches(member));
+
+        let mut operations = Vec::new();
+        for (index, operation) in self.front(state, &entry.map).take(entry.max_operations) {
+            let cost = SCAN_COST + operation.size();
+            let fits_batch = may_batch && operation.fits_batch();
+            if !operations.is_empty() && (!fits_batch || cost > *budget) {
+                break;
+            }
+            *budget = budget.saturating_sub(cost);
+            operations.push((index, operation));
+            if !fits_batch {
+                break;
+            }
+        }
+        operations
+    }
+
+    /// Returns the first operation of a map, and the following ones that were scanned. The scan could activate a later
+    /// one for a second time, in the middle of its batch.
+    fn front(
+        &self,
+        state: &ReplicatedState,
+        map: &Name,
+    ) -> impl Iterator<Item = (Index, RemoteOperation)> {
+        let last = self.scanned.max(state.first_queued_index(map).unwrap_or_default());
+        let queue = state.queue_of(map).map(|(index, queued)| (index, queued.operation));
+        queue.take_while(move |(index, _)| *index <= last)
     }
 
     fn propose(&mut self, budget: &mut u64, operation: Index, raft: &mut Raft, now: u64) {
         self.to_propose.pop_first();
         let entry = self.active.get_mut(&operation).expect("operations to propose are active");
-        let Stage::Completed { command, .. } = &entry.stage else { return };
-        let command = command.clone();
-        *budget = budget.saturating_sub(SCAN_COST + command.len_u64());
-        if raft.propose_as_leader(Proposal { needs_time: false, command: command.clone() }) {
+        let Stage::Completed { commands, .. } = &mut entry.stage else { return };
+        let mut commands = core::mem::take(commands);
+
+        let mut at = now;
+        while *budget > 0
+            && let Some(command) = commands.front()
+        {
+            *budget = budget.saturating_sub(SCAN_COST + command.len_u64());
+            if !raft.propose_as_leader(Proposal { needs_time: false, command: command.clone() }) {
+                at = entry.next_retry(now, self.limits.max_retry_delay);
+                break;
+            }
+            commands.pop_front();
+        }
+
+        if commands.is_empty() {
             entry.stage = Stage::Proposed;
         } else {
-            let at = entry.next_retry(now, self.limits.max_retry_delay);
-            entry.stage = Stage::Completed { command, at };
+            entry.stage = Stage::Completed { commands, at };
             self.to_propose.insert((at, operation));
         }
     }
@@ -385,6 +518,18 @@ impl Limits {
 }
 
 impl ActiveOperation {
+    /// Lets the next call have twice as many operations as the store has executed, or more if it has executed all.
+    ///
+    /// So a store that executes only the beginning of each batch does not get, and perhaps read, the whole rest again
+    /// and again.
+    fn adapt_to(&mut self, executed: usize) {
+        let has_left_some =
+            matches!(self.stage, Stage::Called { operations, .. } if executed < operations);
+        if has_left_some || self.max_operations < 2 * executed {
+            self.max_operations = 2 * executed;
+        }
+    }
+
     /// Returns the time of the next retry, and doubles the delay.
     fn next_retry(&mut self, now: u64, max_delay: u64) -> u64 {
         let until = now.saturating_add(self.retry_delay);
@@ -393,17 +538,10 @@ impl ActiveOperation {
     }
 }
 
-/// Returns whether the operation is the first of its queue and can have this outcome.
-fn accepts(state: &ReplicatedState, map: &Name, operation: Index, outcome: &RemoteOutcome) -> bool {
-    let first = state.first_queued(map).filter(|(index, _)| *index == operation);
-    first.is_some_and(|(_, queued)| match outcome {
-        RemoteOutcome::Done(answer) => queued.operation.may_answer(answer),
-        RemoteOutcome::Failed(_) => true,
-    })
-}
-
 /// The cost of handling an operation, besides its bytes, as part of the step's budget.
 const SCAN_COST: u64 = 64;
+/// The most operations in the first call after the queue was empty.
+const FIRST_BATCH: usize = 64;
 
 #[cfg(test)]
 mod tests {
@@ -483,7 +621,7 @@ mod tests {
         }
 
         fn result(&mut self, call: RemoteCallId, result: RemoteResult, now: u64) -> Vec<Output> {
-            self.execution.on_result(call, result, &self.raft, &self.state, now);
+            self.execution.on_result(call, result, &mut self.raft, &self.state, now);
             self.outputs()
         }
 

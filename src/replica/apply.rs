@@ -80,6 +80,9 @@ impl ReplicatedState {
             Command::EndOwners(owners) => applied.changes = self.end_owners(index, owners),
             Command::DefaultLimit(_) if self.has_chosen_limit() => {}
             Command::DefaultLimit(bytes) => self.set_limit(Some(*bytes)),
+            &Command::AnnounceStore { member, executes_batches } => {
+                self.on_store_announced(member, executes_batches);
+            }
         }
     }
 
@@ -89,6 +92,7 @@ impl ReplicatedState {
         let mut changes = Vec::new();
         let transitions = transitions(&self.members, &members);
         self.sessions.set_version(members.version());
+        self.batch_members.retain(|member| members.contains(*member));
         self.members = members.into();
         if transitions.is_empty() {
             return changes;

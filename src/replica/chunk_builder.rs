@@ -63,6 +63,7 @@ impl ChunkBuilder {
             Item::Limits(..)
             | Item::Time { .. }
             | Item::StateLimit(_)
+            | Item::BatchMembers(_)
             | Item::Session { .. }
             | Item::ClientSession { .. }
             | Item::Reply { .. }

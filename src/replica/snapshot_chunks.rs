@@ -1,8 +1,8 @@
 //! Writes a snapshot of the replicated state, chunk by chunk, while commands are applied.
 //!
 //! A chunk is a version byte followed by items in the postcard encoding. The order of the items is
-//! determined by the state: the limits; the time; the limit of the state; the sessions by id, each followed by its executed commands;
-//! the collections by name, each followed by its shape, the progress of its index and its slots; the digest of
+//! determined by the state: the limits; the time; the limit of the state; the members whose stores execute batches;
+//! the sessions by id, each followed by its executed commands; the collections by name, each followed by its shape, the progress of its index and its slots; the digest of
 //! the state. `chunk_builder.rs` determines where a chunk ends.
 
 use alloc::boxed::Box;

@@ -11,7 +11,7 @@ use crate::commands::{Answer, AnswerData, Refusal};
 use crate::config::{RemoteQueueLimits, SessionLimits};
 use crate::tables::{Metadata, SnapshotSlot};
 use crate::types::{
-    Bytes, Identity, Index, Malformed, Name, Reader, Sequence, SessionId, Shape, Writer,
+    Bytes, Identity, Index, Malformed, Name, Peer, Reader, Sequence, SessionId, Shape, Writer,
 };
 
 /// An item of a snapshot.
@@ -65,6 +65,8 @@ pub(super) enum Item {
         last_used: Index,
         answered_below: Sequence,
     },
+    /// The members whose stores execute batches, if there are any. Precedes the sessions. From format version 6 on.
+    BatchMembers(Vec<Peer>),
 }
 
 /// The limit of the state of a group in which one was set or removed.

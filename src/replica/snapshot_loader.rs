@@ -81,7 +81,7 @@ impl Loader {
         let in_sessions = self.section == Section::Sessions;
         let in_collections = self.section == Section::Collections;
         let (is_valid, section) = match item {
-            Item::Limits(..) | Item::Time { .. } | Item::StateLimit(_) => {
+            Item::Limits(..) | Item::Time { .. } | Item::StateLimit(_) | Item::BatchMembers(_) => {
                 return self.add_head(&item);
             }
             Item::Session { id, owner, last_used, answered_below } => {
@@ -142,6 +142,11 @@ impl Loader {
             }
             (Section::Sessions, Item::StateLimit(limit)) if state.sessions.len() == 0 => {
                 state.limit.replace(*limit).is_none().then_some(Section::Sessions)
+            }
+            (Section::Sessions, Item::BatchMembers(members)) if state.sessions.len() == 0 => {
+                let is_valid = state.batch_members.is_empty() && !members.is_empty();
+                state.batch_members.clone_from(members);
+                is_valid.then_some(Section::Sessions)
             }
             _ => None,
         }

@@ -42,6 +42,8 @@ pub(crate) struct ReplicatedState {
     pub(super) members: Arc<Configuration>,
     /// The operations that external stores have not completed.
     pub(super) queued: QueuedOperations,
+    /// The members that have announced that their stores execute batches, in the order of that.
+    pub(super) batch_members: Vec<Peer>,
     /// The progress of the snapshot, while one is written.
     writer: Option<SnapshotWriter>,
     pub(crate) marks: Marks,
@@ -63,6 +65,7 @@ impl ReplicatedState {
             ended: SortedSet::new(),
             members: Arc::default(),
             queued: QueuedOperations::default(),
+            batch_members: Vec::new(),
             writer: None,
             marks: Marks::default(),
             discarded: Discarded::default(),
@@ -167,6 +170,9 @@ impl ReplicatedState {
         let RemoteQueueLimits { operations, bytes } = self.remote_queue;
         let state = Digest::of(Element::State).number(self.ended.len() as u64);
         let state = self.ended.iter().fold(state, |state, process| state.identity(*process));
+        let state = self.batch_members.iter().fold(state, |state, member| {
+            state.number(member.id.get()).number(member.incarnation.get())
+        });
         let state = self.limit.map_or(state, |StateLimit { bytes, last_refusal }| {
             state
                 .number(bytes.is_some().into())
@@ -283,10 +289,12 @@ impl ReplicatedState {
         self.queued.next(after)
     }
 
-    /// Returns the first queued operation of a remote map.
-    pub(crate) fn first_queued(&self, name: &Name) -> Option<(Index, QueuedOperation)> {
-        let map = self.collection(name.as_str())?;
-        (map.kind() == CollectionKind::RemoteMap).then(|| remote_map::first(map))?
+    /// Returns the queued operations of a remote map, in order.
+    pub(crate) fn queue_of(&self, name: &Name) -> impl Iterator<Item = (Index, QueuedOperation)> {
+        let map = self.collection(name.as_str());
+        map.filter(|map| map.kind() == CollectionKind::RemoteMap)
+            .into_iter()
+            .flat_map(remote_map::queue)
     }
 
     /// Returns the index of the first queued operation of a remote map, without decoding it.
@@ -304,6 +312,19 @@ impl ReplicatedState {
     /// Returns whether an operation is queued.
     pub(crate) fn is_queued(&self, operation: Index) -> bool {
         self.queued.map_of(operation).is_some()
+    }
+
+    /// Returns whether a member has announced that its store executes batches.
+    pub(crate) fn executes_batches(&self, member: Peer) -> bool {
+        self.batch_members.contains(&member)
+    }
+
+    #[cold]
+    pub(super) fn on_store_announced(&mut self, member: Peer, executes_batches: bool) {
+        self.batch_members.retain(|listed| *listed != member);
+        if executes_batches && self.members.contains(member) {
+            self.batch_members.push(member);
+        }
     }
 
     /// Returns the names, kinds and numbers of slots of all collections, ordered by name.
@@ -366,7 +387,12 @@ impl ReplicatedState {
             entries: self.sessions.time_entries(),
             ended: self.ended.iter().copied().collect(),
         };
-        [limits, time].into_iter().chain(self.limit.map(Item::StateLimit)).collect()
+        let mut items = Vec::from([limits, time]);
+        items.extend(self.limit.map(Item::StateLimit));
+        if !self.batch_members.is_empty() {
+            items.push(Item::BatchMembers(self.batch_members.clone()));
+        }
+        items
     }
 
     /// Returns whether a snapshot is being written.

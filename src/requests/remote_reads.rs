@@ -4,21 +4,28 @@
 //! index from the leader, applies it, and waits until all operations on the map up to that index
 //! are complete. Calls without a result are repeated with exponential backoff until the request
 //! times out.
+//!
+//! The reads of keys that are due in one step share a call. A call that was sent gets no further read, since the store
+//! may have executed it before that read began.
 
 use alloc::borrow::ToOwned;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use super::pending::{RemoteReadStage, RequestKey};
-use super::table::Requests;
+use super::table::{CalledRead, Requests};
 use crate::commands::{
-    Answer, AnswerData, Calls, CollectionKind, Refusal, RemoteAction, RemoteOutcome, RemoteQuery,
-    RemoteRefusal, RemoteResult,
+    Answer, AnswerData, Calls, CollectionKind, Refusal, RemoteAction, RemoteAnswer, RemoteCall,
+    RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult,
 };
 use crate::interface::{Event, Outcome, Output};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
 use crate::tables::CollectionRef;
 use crate::types::{GroupId, Index, RemoteCallId, SortedSet};
+
+/// The most keys in a shared call. A store serves no other call while it reads them.
+const MAX_SHARED_KEYS: usize = 128;
 
 impl Requests {
     /// Handles the result of a call. Returns the result if the call was not made by a read.
@@ -29,49 +36,77 @@ impl Requests {
         group: Option<GroupId>,
         now: u64,
     ) -> Option<RemoteResult> {
-        let Some(key) = self.remote_reads.calls.remove(&call) else { return Some(result) };
-        let ignored = Output::Event(Event::RemoteResultIgnored { call });
-        let Some(key) = key else {
-            self.outputs.push(ignored);
-            return None;
-        };
-        let remote = self.pending.get_mut(&key).and_then(|pending| pending.remote_read_mut())?;
-        let min_executed = match remote.stage {
-            RemoteReadStage::Result { min_executed, .. } => min_executed,
-            RemoteReadStage::ReadIndex { .. }
-            | RemoteReadStage::Apply(_)
-            | RemoteReadStage::Operations(_)
-            | RemoteReadStage::Call { .. }
-            | RemoteReadStage::Backoff => None,
-        };
-        match result {
-            RemoteResult::Read { row, outcome }
-                if is_valid(remote.read.query.as_ref(), &outcome) =>
-            {
-                match check_row(row, min_executed, group) {
-                    Ok(index) => {
-                        let answer = Answer(AnswerData::Remote(outcome));
-                        self.finish(key, Outcome::Done { index, answer });
-                        return None;
-                    }
-                    Err(None) => {}
-                    Err(Some(reason)) => {
-                        let collection = remote.read.map.as_str().to_owned();
-                        let event = Event::RemoteRefused { collection, operation: None, reason };
-                        self.outputs.push(Output::Event(event));
-                    }
-                }
-            }
-            RemoteResult::Unanswered => {}
-            RemoteResult::Read { .. } | RemoteResult::Completed(_) | RemoteResult::Refused(_) => {
-                self.outputs.push(ignored);
+        let Some(reads) = self.remote_reads.calls.remove(&call) else { return Some(result) };
+
+        let mut is_used = false;
+        if let [read] = &reads[..] {
+            is_used = self.on_read_result(read.key, call, result, group, now);
+        } else {
+            let total = reads.last().map_or(0, |read| read.keys.end);
+            for CalledRead { key, keys } in reads {
+                let part = part_of(&result, keys, total);
+                is_used |= self.on_read_result(key, call, part, group, now);
             }
         }
+
+        if !is_used {
+            self.outputs.push(Output::Event(Event::RemoteResultIgnored { call }));
+        }
+        None
+    }
+
+    /// Ends a read, or lets it wait for its next call. Returns false if it has ended before, or cannot have this result.
+    fn on_read_result(
+        &mut self,
+        key: RequestKey,
+        call: RemoteCallId,
+        result: RemoteResult,
+        group: Option<GroupId>,
+        now: u64,
+    ) -> bool {
+        let Some(remote) = self.pending.get_mut(&key).and_then(|pending| pending.remote_read_mut())
+        else {
+            return false;
+        };
+        let RemoteReadStage::Result { call: awaited, min_executed } = remote.stage else {
+            return false;
+        };
+        assert_eq!(awaited, call, "a read has one call at a time");
+
+        let is_unanswered = result == RemoteResult::Unanswered;
+        let checked = match result {
+            RemoteResult::Read { row, outcome } => {
+                Some((check_row(row, min_executed, group), outcome))
+            }
+            RemoteResult::PlainRead(outcome) => {
+                Some((Ok(min_executed.unwrap_or_default()), outcome))
+            }
+            RemoteResult::Completed(_) | RemoteResult::Refused(_) | RemoteResult::Unanswered => {
+                None
+            }
+        };
+        let checked = checked.filter(|(_, outcome)| is_valid(remote.read.query.as_ref(), outcome));
+        let is_used = is_unanswered || checked.is_some();
+
+        match checked {
+            Some((Ok(index), outcome)) => {
+                let answer = Answer(AnswerData::Remote(outcome));
+                self.finish(key, Outcome::Done { index, answer });
+                return true;
+            }
+            Some((Err(Some(reason)), _)) => {
+                let collection = remote.read.map.as_str().to_owned();
+                let event = Event::RemoteRefused { collection, operation: None, reason };
+                self.outputs.push(Output::Event(event));
+            }
+            Some((Err(None), _)) | None => {}
+        }
+
         remote.stage = RemoteReadStage::Backoff;
         let retry = now.saturating_add(remote.backoff);
         remote.backoff = remote.backoff.saturating_mul(2).min(self.limits.max_remote_retry);
         self.set_retry(key, Some(retry));
-        None
+        is_used
     }
 
     /// Calls the stores for the reads that are due.
@@ -94,9 +129,12 @@ impl Requests {
             !waiting.is_empty()
         });
         reads.due.extend(ready);
+
+        let mut shared = None;
         while let Some(key) = self.remote_reads.due.pop_first() {
-            self.read_store(key, applied, state, calls);
+            self.read_store(key, applied, state, calls, &mut shared);
         }
+        self.outputs.extend(shared.map(Output::Remote));
     }
 
     /// Whether [`read_stores`](Self::read_stores) may have something to do.
@@ -155,12 +193,15 @@ impl Requests {
     }
 
     /// Calls the store for one read. A read without a query ends here.
+    ///
+    /// `shared` is the call of this step that further reads may join. It is not among the outputs yet.
     fn read_store(
         &mut self,
         key: RequestKey,
         applied: Index,
         state: &ReplicatedState,
         calls: &mut Calls,
+        shared: &mut Option<RemoteCall>,
     ) {
         let Some(remote) = self.pending.get_mut(&key).and_then(|pending| pending.remote_read_mut())
         else {
@@ -180,12 +221,55 @@ impl Requests {
         };
         let is_retry = matches!(remote.stage, RemoteReadStage::Call { is_retry: true });
         self.remote_reads.repeated += u64::from(is_retry);
-        let call = calls.make(read.map.clone(), RemoteAction::Read(query));
         let min_executed = read.ordered.then_some(executed);
+
+        // A retry has its own call, so a key that makes the store fail affects no other read for long.
+        let keys = match &query {
+            RemoteQuery::Get(keys) if self.limits.shares_reads && !is_retry => Some(&keys[..]),
+            RemoteQuery::Get(_)
+            | RemoteQuery::Len
+            | RemoteQuery::Keys { .. }
+            | RemoteQuery::Entries { .. } => None,
+        };
+        if let (Some(keys), Some(call)) = (keys, shared.as_mut())
+            && call.map == read.map
+            && let RemoteAction::Read(RemoteQuery::Get(all)) = &mut *call.action
+            && all.len() + keys.len() <= MAX_SHARED_KEYS
+        {
+            let reads = self.remote_reads.calls.get_mut(&call.id).expect("it has no result");
+            reads.push(CalledRead { key, keys: all.len()..all.len() + keys.len() });
+            all.extend_from_slice(keys);
+            remote.stage = RemoteReadStage::Result { call: call.id, min_executed };
+            return;
+        }
+
+        let count = keys.map(<[_]>::len);
+        let call = calls.make(read.map.clone(), RemoteAction::Read(query));
         remote.stage = RemoteReadStage::Result { call: call.id, min_executed };
-        self.remote_reads.calls.insert(call.id, Some(key));
-        self.outputs.push(Output::Remote(call));
+        let called = CalledRead { key, keys: 0..count.unwrap_or(0) };
+        self.remote_reads.calls.insert(call.id, [called].into());
+        let complete = if count.is_some() { shared.replace(call) } else { Some(call) };
+        self.outputs.extend(complete.map(Output::Remote));
     }
+}
+
+/// Returns the result of one of the reads that share a call with `total` keys.
+fn part_of(result: &RemoteResult, keys: Range<usize>, total: usize) -> RemoteResult {
+    let part = |outcome: &RemoteOutcome| match outcome {
+        RemoteOutcome::Done(RemoteAnswer::Values(values)) if values.len() == total => {
+            Some(RemoteOutcome::Done(RemoteAnswer::Values(values[keys].to_vec())))
+        }
+        // The cause may be the key of another read.
+        RemoteOutcome::Done(_) | RemoteOutcome::Failed(_) => None,
+    };
+    let result = match result {
+        RemoteResult::Read { row, outcome } => {
+            part(outcome).map(|outcome| RemoteResult::Read { row: *row, outcome })
+        }
+        RemoteResult::PlainRead(outcome) => part(outcome).map(RemoteResult::PlainRead),
+        RemoteResult::Completed(_) | RemoteResult::Refused(_) | RemoteResult::Unanswered => None,
+    };
+    result.unwrap_or(RemoteResult::Unanswered)
 }
 
 /// Checks the fence row of a store against a read. Returns the last operation of this group that

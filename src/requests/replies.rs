@@ -203,13 +203,8 @@ impl Requests {
             RemoteReadStage::Call { .. } => {
                 reads.due.remove(&key);
             }
-            RemoteReadStage::Result { call, .. } => {
-                // The result still arrives, unless it already has.
-                if let Some(read) = reads.calls.get_mut(&call) {
-                    *read = None;
-                }
-            }
-            RemoteReadStage::Backoff => {}
+            // The call counts until its result arrives.
+            RemoteReadStage::Result { .. } | RemoteReadStage::Backoff => {}
         }
     }
 

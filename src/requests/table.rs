@@ -79,6 +79,7 @@ pub(super) struct Limits {
     pub(super) retry: u64,
     pub(super) remote_retry: u64,
     pub(super) max_remote_retry: u64,
+    pub(super) shares_reads: bool,
     pub(super) bulk: BulkLimits,
     pub(super) newest_version: u8,
 }
@@ -119,9 +120,17 @@ pub(super) struct RemoteReads {
     pub(super) by_operation: SortedMap<Name, SortedSet<(Index, RequestKey)>>,
     /// The reads whose store is called at the end of the step.
     pub(super) due: SortedSet<RequestKey>,
-    /// The calls without a result. The read is `None` if it has ended.
-    pub(super) calls: SortedMap<RemoteCallId, Option<RequestKey>>,
+    /// The calls without a result, and their reads, which may have ended.
+    pub(super) calls: SortedMap<RemoteCallId, Vec<CalledRead>>,
     pub(super) repeated: u64,
+}
+
+/// A read for which the store was called.
+#[derive(Debug)]
+pub(super) struct CalledRead {
+    pub(super) key: RequestKey,
+    /// The positions of its keys in a call that it shares.
+    pub(super) keys: core::ops::Range<usize>,
 }
 
 /// Counts the events that this node has published since its start.
@@ -248,7 +257,7 @@ impl Requests {
     }
 
     /// Returns a number for a message to the leader.
-    pub(super) fn next_message(&mut self) -> u64 {
+    pub(crate) fn next_message(&mut self) -> u64 {
         let number = self.next_message;
         self.next_message += 1;
         number
@@ -317,6 +326,7 @@ impl Limits {
             entry_bytes: config.max_entry_bytes,
             timeout: config.request_timeout.get(),
             retry: config.election_timeout.get(),
+            shares_reads: config.store_executes_batches,
             remote_retry: config.remote_retry.get(),
             max_remote_retry: config.max_remote_retry.get().max(config.remote_retry.get()),
             bulk: BulkLimits { keys: config.max_keys, values: config.max_values },

@@ -16,7 +16,7 @@ pub(crate) struct Group {
     pub(crate) nodes: BTreeMap<u64, Node>,
     pub(crate) files: BTreeMap<u64, Vec<u8>>,
     /// The configuration of the last start of each node.
-    configs: BTreeMap<u64, Config>,
+    pub(crate) configs: BTreeMap<u64, Config>,
     starts: BTreeMap<u64, u64>,
     link: Link,
     isolated: BTreeSet<u64>,

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use hamok::{
-    Bytes, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome,
-    RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError,
+    Bytes, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteFence, RemoteOperation,
+    RemoteOutcome, RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError,
 };
 
 /// The entries and the fence row of each map.
@@ -16,36 +16,58 @@ pub(crate) struct Store {
     pub(crate) executed: BTreeMap<Index, u64>,
     /// If set, each operation fails with this error.
     pub(crate) failing: Option<StoreError>,
+    /// If set, only this many operations of a batch are executed.
+    pub(crate) longest_batch: Option<usize>,
 }
 
 impl Store {
     /// Executes a call as an adapter would: in one transaction with the check of the fence row.
     pub(crate) fn perform(&mut self, call: &RemoteCall) -> RemoteResult {
-        let row = self.rows.get_mut(call.map());
         match call.action() {
-            RemoteAction::Execute { fence, operation } => match fence.judge(row.as_deref()) {
-                RemoteVerdict::Refuse(reason) => RemoteResult::Refused(reason),
-                RemoteVerdict::Repeat(outcome) => {
-                    row.expect("a repeated operation has a row").term = fence.term;
-                    RemoteResult::Completed(outcome)
-                }
-                RemoteVerdict::Execute => {
-                    *self.executed.entry(fence.index).or_default() += 1;
-                    let map = self.maps.entry(call.map().to_owned()).or_default();
-                    let outcome = match &self.failing {
-                        Some(error) => RemoteOutcome::Failed(error.clone()),
-                        None => RemoteOutcome::Done(execute(map, operation)),
-                    };
-                    self.rows.insert(call.map().to_owned(), fence.row(outcome.clone()));
-                    RemoteResult::Completed(outcome)
-                }
-            },
+            RemoteAction::Execute { fence, operation } => self
+                .change(call.map(), fence, |store| store.run(call.map(), fence.index, operation)),
+            RemoteAction::ExecuteBatch { fence, batch } => {
+                self.change(call.map(), fence, |store| {
+                    let count = store.longest_batch.unwrap_or(usize::MAX);
+                    let mut outcomes = Vec::new();
+                    for (index, operation) in batch.operations().iter().take(count) {
+                        outcomes.push((*index, store.run(call.map(), *index, operation)));
+                    }
+                    RemoteOutcome::of_batch(
+                        outcomes.iter().map(|(index, outcome)| (*index, outcome)),
+                    )
+                })
+            }
             RemoteAction::Read(query) => {
-                let row = row.map(|row| (row.group, row.last));
+                let row = self.rows.get(call.map()).map(|row| (row.group, row.last));
                 let map = self.maps.entry(call.map().to_owned()).or_default();
                 RemoteResult::Read { row, outcome: RemoteOutcome::Done(answer(map, query)) }
             }
             other => panic!("unknown action {other:?}"),
+        }
+    }
+
+    fn change(
+        &mut self,
+        map: &str,
+        fence: &RemoteFence,
+        run: impl FnOnce(&mut Self) -> RemoteOutcome,
+    ) -> RemoteResult {
+        let outcome = match fence.judge(self.rows.get(map)) {
+            RemoteVerdict::Refuse(reason) => return RemoteResult::Refused(reason),
+            RemoteVerdict::Repeat(outcome) => outcome,
+            RemoteVerdict::Execute => run(self),
+        };
+        self.rows.insert(map.to_owned(), fence.row(outcome.clone()));
+        RemoteResult::Completed(outcome)
+    }
+
+    fn run(&mut self, map: &str, index: Index, operation: &RemoteOperation) -> RemoteOutcome {
+        *self.executed.entry(index).or_default() += 1;
+        let map = self.maps.entry(map.to_owned()).or_default();
+        match &self.failing {
+            Some(error) => RemoteOutcome::Failed(error.clone()),
+            None => RemoteOutcome::Done(execute(map, operation)),
         }
     }
 

@@ -10,7 +10,7 @@ use hamok::{Config, GroupId};
 use hamok_server::{Invitation, Settings, Ticket};
 
 use crate::sockets::Resolver;
-use crate::stores::{AnyStore, RemoteStore};
+use crate::stores::{AnyStore, Plain, RemoteStore};
 use crate::tls::Tls;
 
 /// Configures and starts a [`Node`](crate::Node). Created by [`Node::builder`](crate::Node::builder).
@@ -291,6 +291,14 @@ impl Builder {
     pub fn remote_store(mut self, store: impl RemoteStore) -> Self {
         self.remote_store = Some(AnyStore::new(store));
         self
+    }
+
+    /// Like [`remote_store`](Builder::remote_store), for a store without transactions.
+    ///
+    /// Such a store has [weaker guarantees](hamok::PlainStore#guarantees), which the node logs at its first call. Its
+    /// methods must detect lost connections, since the node waits for each result.
+    pub fn plain_store(self, store: impl hamok::PlainStore + Send + Sync + 'static) -> Self {
+        self.remote_store(Plain::new(store))
     }
 
     /// Serves [clients](hamok::manual::clients) on a separate port.

@@ -78,6 +78,9 @@ impl Builder {
         let listener = listen::open(&mut self, may_be_public).await?;
 
         let Self { mut settings, resolver, remote_store, tls, .. } = self;
+        // A node without a store gets no batch, so it does not keep the others from using them.
+        let executes_batches = remote_store.as_ref().is_none_or(|store| store.executes_batches);
+        settings.configure_further(move |config| config.store_executes_batches = executes_batches);
         let remote_store = remote_store.map(|store| Ok((store, AnyStore::runtime()?)));
         let remote_store = remote_store.transpose().map_err(StartError::Thread)?;
         (settings.has_disk, settings.has_remote_store) = (folder.is_some(), remote_store.is_some());

@@ -55,6 +55,7 @@ fields! {
     demote_after remove_after min_voters newest_version schema_version
     sessions.max_sessions sessions.window sessions.max_reply_bytes sessions.lifetime_entries
     remote_queue.operations remote_queue.bytes remote_retry max_remote_retry max_remote_calls
+    store_executes_batches
     max_keys max_values report_differences verbose
 }
 

@@ -1,4 +1,4 @@
-//! Calls on external stores. `js/src/remote-store.ts` performs them.
+//! Calls on external stores. `js/src/collections/remote-store.ts` performs them.
 //!
 //! The store keeps the row of a map as text, its *token*: `group.term.last.outcome`.
 
@@ -14,9 +14,18 @@ use crate::error::Error;
 use crate::list;
 use crate::value::{Arguments, Value};
 
-/// The calls that TypeScript performs, with their deadlines. Reads have no fence.
+/// The calls that TypeScript performs, by id.
 #[derive(Debug, Default)]
-pub(crate) struct RemoteCalls(BTreeMap<u64, (Option<RemoteFence>, u64)>);
+pub(crate) struct RemoteCalls(BTreeMap<u64, Call>);
+
+#[derive(Debug)]
+struct Call {
+    /// `None` for a read.
+    fence: Option<RemoteFence>,
+    /// The indexes of its operations.
+    operations: Vec<Index>,
+    deadline: u64,
+}
 
 /// The microseconds after which a call counts as unanswered, so that the node repeats it.
 const TIMEOUT: u64 = 10_000_000;
@@ -24,54 +33,85 @@ const TIMEOUT: u64 = 10_000_000;
 impl RemoteCalls {
     /// Returns the output for a call.
     pub(crate) fn begin(&mut self, call: &RemoteCall, now: u64) -> Value {
-        let (fence, action) = match call.action() {
-            RemoteAction::Execute { fence, operation } => (Some(*fence), describe(operation)),
-            RemoteAction::Read(RemoteQuery::Get(keys)) => (None, list!["get", Value::list(keys)]),
-            RemoteAction::Read(RemoteQuery::Len) => (None, list!["size"]),
-            _ => (None, list!["unsupported"]),
+        let mut pending = Call { fence: None, operations: Vec::new(), deadline: now + TIMEOUT };
+        let action = match call.action() {
+            RemoteAction::Execute { fence, operation } => {
+                pending.fence = Some(*fence);
+                pending.operations.push(fence.index);
+                list!["change", list![describe(operation)], 0_u64]
+            }
+            RemoteAction::ExecuteBatch { fence, batch } => {
+                pending.fence = Some(*fence);
+                pending.operations.extend(batch.operations().iter().map(|(index, _)| *index));
+                let operations =
+                    batch.operations().iter().map(|(_, operation)| describe(operation));
+                list!["change", Value::list(operations), batch.budget()]
+            }
+            RemoteAction::Read(query) => list!["read", list![describe_query(query)], 0_u64],
+            _ => list!["read", list![list!["unsupported"]], 0_u64],
         };
-        self.0.insert(call.id().get(), (fence, now + TIMEOUT));
+        self.0.insert(call.id().get(), pending);
         list!["remote", call.id().get(), call.map(), action]
     }
 
-    /// Takes the id of an operation, the stored token, and the answer if that is known already.
+    /// Takes the id of a change, the stored token, and the answers to its first operations if those are known already.
     ///
-    /// Returns the token to store, `true` if the answer is needed for that, or `undefined` if the store
+    /// Returns the token to store, `true` if the answers are needed for that, or `undefined` if the store
     /// must not be changed.
     pub(crate) fn next_token(&self, from: &mut Arguments) -> Result<Value, Error> {
-        let Some((Some(fence), _)) = self.0.get(&from.number()?) else { return Ok(Value::Nothing) };
+        let Some(Call { fence: Some(fence), operations, .. }) = self.0.get(&from.number()?) else {
+            return Ok(Value::Nothing);
+        };
         let outcome = match fence.judge(from.optional(row)?.as_ref()) {
             RemoteVerdict::Execute if from.is_empty() => return Ok(true.into()),
-            RemoteVerdict::Execute => outcome(from)?,
+            RemoteVerdict::Execute => {
+                let mut outcomes = from.each(outcome)?;
+                match outcomes.len() {
+                    1 => outcomes.swap_remove(0),
+                    _ => RemoteOutcome::of_batch(operations.iter().copied().zip(&outcomes)),
+                }
+            }
             RemoteVerdict::Repeat(outcome) => outcome,
             RemoteVerdict::Refuse(_) => return Ok(Value::Nothing),
         };
+
         let RemoteRow { group, term, last, outcome } = fence.row(outcome);
-        let hex: String = outcome.encode().iter().map(|byte| format!("{byte:02x}")).collect();
-        Ok(format!("{}.{}.{}.{hex}", group.get(), term.get(), last.get()).into())
+        let mut token = format!("{}.{}.{}.", group.get(), term.get(), last.get());
+        for byte in outcome.encode() {
+            for digit in [byte >> 4, byte & 15] {
+                token.extend(char::from_digit(digit.into(), 16));
+            }
+        }
+        Ok(token.into())
     }
 
-    /// Takes the id of a call and whether the store has responded. Then follow the token that it
-    /// contains now, and the answer of a read.
+    /// Takes the id of a call, and the kind of the store if that has responded.
+    ///
+    /// A plain store adds the answer. Any other adds the token that it contains now, and the answer of a read.
     pub(crate) fn end(&mut self, from: &mut Arguments) -> Result<Option<Input>, Error> {
         let id = from.number()?;
-        let Some((fence, _)) = self.0.remove(&id) else { return Ok(None) };
-        let result = if from.flag() { result(fence, from).ok() } else { None };
+        let Some(Call { fence, .. }) = self.0.remove(&id) else { return Ok(None) };
+        let result = match (from.optional(Arguments::text)?.as_deref(), fence) {
+            (None, _) => Ok(RemoteResult::Unanswered),
+            (Some("plain"), None) => outcome(from).map(RemoteResult::PlainRead),
+            (Some("plain"), Some(_)) => outcome(from).map(RemoteResult::Completed),
+            (Some(_), _) => result(fence, from),
+        };
         Ok(Some(Input::Remote(RemoteCallId::new(id), result.unwrap_or(RemoteResult::Unanswered))))
     }
 
-    /// Ends the calls whose deadline has passed.
+    /// Ends the calls whose deadline has passed. Ids and deadlines rise together.
     pub(crate) fn expire(&mut self, now: u64, inputs: &mut Vec<Input>) {
-        self.0.retain(|id, (_, deadline)| {
-            if *deadline <= now {
-                inputs.push(Input::Remote(RemoteCallId::new(*id), RemoteResult::Unanswered));
-            }
-            *deadline > now
-        });
+        while let Some(first) = self.0.first_entry()
+            && first.get().deadline <= now
+        {
+            let (id, _) = first.remove_entry();
+            inputs.push(Input::Remote(RemoteCallId::new(id), RemoteResult::Unanswered));
+        }
     }
 
     pub(crate) fn next_deadline(&self) -> Option<u64> {
-        self.0.values().map(|(_, deadline)| *deadline).min()
+        self.0.values().next().map(|call| call.deadline)
     }
 }
 
@@ -85,6 +125,14 @@ fn result(fence: Option<RemoteFence>, from: &mut Arguments) -> Result<RemoteResu
         Some(RemoteVerdict::Refuse(reason)) => RemoteResult::Refused(reason),
         Some(RemoteVerdict::Execute) => RemoteResult::Unanswered,
     })
+}
+
+fn describe_query(query: &RemoteQuery) -> Value {
+    match query {
+        RemoteQuery::Get(keys) => list!["get", Value::list(keys)],
+        RemoteQuery::Len => list!["size"],
+        _ => list!["unsupported"],
+    }
 }
 
 fn describe(operation: &RemoteOperation) -> Value {

@@ -81,10 +81,11 @@ impl QueuedOperation {
     }
 }
 
-/// Returns the first operation of the queue and its index.
-pub(crate) fn first(map: CollectionRef<'_>) -> Option<(Index, QueuedOperation)> {
-    let slot = map.first()?;
-    Some((slot.version, QueuedOperation::from_slot(&slot).expect("only operations are queued")))
+/// Returns the operations of the queue and their indexes.
+pub(crate) fn queue(map: CollectionRef<'_>) -> impl Iterator<Item = (Index, QueuedOperation)> {
+    let decode =
+        |slot: &Slot| QueuedOperation::from_slot(slot).expect("only operations are queued");
+    map.slots().map(move |slot| (slot.version, decode(&slot)))
 }
 
 /// Adds an operation at the end of the queue.
@@ -146,7 +147,7 @@ pub(crate) fn complete(
     operation: Index,
     outcome: &RemoteOutcome,
 ) -> Option<CommandId> {
-    let (index, queued) = first(map.as_ref())?;
+    let (index, queued) = queue(map.as_ref()).next()?;
     let is_valid = match outcome {
         RemoteOutcome::Done(answer) => queued.operation.may_answer(answer),
         RemoteOutcome::Failed(_) => true,
@@ -330,7 +331,7 @@ mod tests {
         assert_eq!(state.next_queued(Index::new(2)), Some((Index::new(3), &name())));
         assert_eq!(state.next_queued(Index::new(3)), None);
         assert!(matches!(complete(&mut state, 92, 2, DONE).effect, Some(Effect::Completed { .. })));
-        let (index, first) = state.first_queued(&name()).expect("the adoption");
+        let (index, first) = state.queue_of(&name()).next().expect("the adoption");
         assert_eq!((index, first.operation), (Index::new(3), RemoteOperation::Adopt));
     }
 }

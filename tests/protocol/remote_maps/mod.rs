@@ -1,9 +1,11 @@
 //! Remote maps on a store in memory: which node calls the store, when, and with which result.
 
+mod batches;
 mod bounds;
 mod calls;
 mod damage;
 mod many_maps;
+mod plain;
 mod schedules;
 
 use std::collections::BTreeMap;
@@ -31,7 +33,7 @@ fn set(key: &str, value: &str) -> hamok::Call<Option<String>> {
 
 fn fence(call: &RemoteCall) -> RemoteFence {
     match call.action() {
-        RemoteAction::Execute { fence, .. } => *fence,
+        RemoteAction::Execute { fence, .. } | RemoteAction::ExecuteBatch { fence, .. } => *fence,
         other @ (RemoteAction::Read(_) | _) => panic!("{other:?} executes nothing"),
     }
 }

@@ -65,8 +65,9 @@ struct Run {
 }
 
 impl Run {
-    fn new(version: u8) -> Self {
+    fn new(version: u8, has_batches: bool) -> Self {
         let mut group = Group::settled(3, |config| {
+            config.store_executes_batches = has_batches;
             config.newest_version = version;
             config.request_timeout = Ticks::new(40);
             (config.max_log_entries, config.trailing_log_bytes) = (20, 0);
@@ -142,7 +143,9 @@ impl Run {
             self.calls.push((at, self.group.life(at), call));
         }
         let terms = self.calls.iter().filter_map(|(at, life, call)| match call.action() {
-            RemoteAction::Execute { fence, .. } => Some((*at, *life, fence.term)),
+            RemoteAction::Execute { fence, .. } | RemoteAction::ExecuteBatch { fence, .. } => {
+                Some((*at, *life, fence.term))
+            }
             RemoteAction::Read(_) | _ => None,
         });
         let terms: Vec<_> = terms.collect();
@@ -189,8 +192,9 @@ proptest! {
     fn each_operation_takes_effect_once_and_returns_its_result(
         actions in prop::collection::vec(action(), 1..120),
         version in format_version(),
+        has_batches in prop::bool::weighted(0.8),
     ) {
-        let mut run = Run::new(version);
+        let mut run = Run::new(version, has_batches);
         actions.iter().for_each(|action| run.apply(action));
         run.recover();
         let group = &mut run.group;

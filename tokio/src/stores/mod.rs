@@ -1,5 +1,7 @@
 //! External stores, which contain the entries of remote maps.
 
+#[cfg(any(feature = "postgres", feature = "redis"))]
+mod change;
 #[cfg(feature = "postgres")]
 mod postgres;
 #[cfg(feature = "redis")]
@@ -10,5 +12,5 @@ mod store;
 pub use self::postgres::PostgresStore;
 #[cfg(feature = "redis")]
 pub use self::redis::RedisStore;
-pub(crate) use self::store::AnyStore;
 pub use self::store::RemoteStore;
+pub(crate) use self::store::{AnyStore, Plain};

@@ -1,10 +1,10 @@
 //! The interface of external stores, and the threads on which they run.
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, Once, PoisonError};
 use std::{fmt, io};
 
-use hamok::{RemoteCall, RemoteResult};
+use hamok::{PlainStore, RemoteCall, RemoteResult};
 use hamok_server::Input;
 use tokio::runtime::{self, Handle, Runtime};
 use tracing::instrument::WithSubscriber;
@@ -16,7 +16,7 @@ use crate::inbox::Inbox;
 ///
 /// `RedisStore` and `PostgresStore` implement it with the features `redis` and `postgres`. The
 /// manual of hamok explains what another store must do:
-/// [remote maps](hamok::manual::remote_maps).
+/// [remote maps](hamok::manual::remote_maps). A store without transactions implements [`PlainStore`] instead.
 ///
 /// Calls run in a separate tokio runtime with two threads, which all nodes of the process share.
 pub trait RemoteStore: Send + Sync + 'static {
@@ -26,22 +26,57 @@ pub trait RemoteStore: Send + Sync + 'static {
     /// [`RemoteResult::Unanswered`]. The node then makes the call again. An implementation must
     /// detect lost connections: the node waits for each result.
     fn perform(&self, call: &RemoteCall) -> impl Future<Output = RemoteResult> + Send;
+
+    /// Returns whether [`perform`](Self::perform) executes [batches](hamok::RemoteBatch), which are many times
+    /// faster under load. The default is false.
+    ///
+    /// A group uses batches only while the stores of all its members execute them.
+    fn executes_batches(&self) -> bool {
+        false
+    }
 }
 
 /// A store of any type.
 #[derive(Clone)]
-pub(crate) struct AnyStore(Arc<Perform>);
+pub(crate) struct AnyStore {
+    perform: Arc<Perform>,
+    pub(crate) executes_batches: bool,
+}
+
+/// Lets a plain store perform calls.
+pub(crate) struct Plain<S> {
+    store: S,
+    warning: Once,
+}
+
+impl<S> Plain<S> {
+    pub(crate) fn new(store: S) -> Self {
+        Self { store, warning: Once::new() }
+    }
+}
+
+impl<S: PlainStore + Send + Sync + 'static> RemoteStore for Plain<S> {
+    async fn perform(&self, call: &RemoteCall) -> RemoteResult {
+        self.warning.call_once(|| tracing::warn!("{}", hamok::PLAIN_STORE_WARNING));
+        call.perform_on(&self.store).await.unwrap_or_else(|error| {
+            tracing::warn!(map = call.map(), %error, "the store did not execute a call");
+            RemoteResult::Unanswered
+        })
+    }
+}
 
 type Perform =
     dyn Fn(RemoteCall) -> Pin<Box<dyn Future<Output = RemoteResult> + Send>> + Send + Sync;
 
 impl AnyStore {
     pub(crate) fn new(store: impl RemoteStore) -> Self {
+        let executes_batches = store.executes_batches();
         let store = Arc::new(store);
-        Self(Arc::new(move |call| {
+        let perform: Arc<Perform> = Arc::new(move |call| {
             let store = Arc::clone(&store);
             Box::pin(async move { store.perform(&call).await })
-        }))
+        });
+        Self { perform, executes_batches }
     }
 
     /// Returns the runtime of all stores. It never ends, since the application may share their
@@ -58,7 +93,7 @@ impl AnyStore {
     /// Performs a call in the background, and sends its result to the driver.
     pub(crate) fn perform(&self, call: RemoteCall, runtime: &Handle, driver: Arc<Inbox>) {
         let (id, map) = (call.id(), call.map().to_owned());
-        let result = runtime.spawn((self.0)(call).with_current_subscriber());
+        let result = runtime.spawn((self.perform)(call).with_current_subscriber());
         tokio::spawn(async move {
             // The node needs a result even if the store panicked.
             let result = result.await.unwrap_or(RemoteResult::Unanswered);

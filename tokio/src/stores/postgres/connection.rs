@@ -26,6 +26,7 @@ pub(super) struct Connection {
 #[derive(Clone, Copy)]
 pub(super) enum Parameter<'a> {
     Bytea(&'a [u8]),
+    Byteas(&'a [&'a [u8]]),
     Bigint(i64),
 }
 
@@ -106,6 +107,7 @@ impl Parameter<'_> {
     fn typed(&self) -> (&(dyn ToSql + Sync), Type) {
         match self {
             Self::Bytea(bytes) => (bytes, Type::BYTEA),
+            Self::Byteas(list) => (list, Type::BYTEA_ARRAY),
             Self::Bigint(number) => (number, Type::INT8),
         }
     }
@@ -148,6 +150,8 @@ async fn within<T>(
 fn are_inline(parameters: &[Parameter<'_>]) -> bool {
     let size = |parameter: &Parameter<'_>| match parameter {
         Parameter::Bytea(bytes) => bytes.len(),
+        // An array has a header, and the length of each element.
+        Parameter::Byteas(list) => 20 + list.iter().map(|bytes| 4 + bytes.len()).sum::<usize>(),
         Parameter::Bigint(number) => size_of_val(number),
     };
     parameters.iter().map(size).sum::<usize>() <= MAX_INLINE_BYTES

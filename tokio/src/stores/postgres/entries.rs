@@ -1,9 +1,11 @@
 //! The entries of remote maps, as rows of a table.
 
-use hamok::{Bytes, RemoteAnswer, RemoteOperation, RemoteQuery};
+use std::collections::{BTreeMap, BTreeSet};
+
+use hamok::{Bytes, Index, RemoteAnswer, RemoteOperation, RemoteQuery, StagedEntries};
 use tokio_postgres::Row;
 
-use super::connection::Parameter::{Bigint, Bytea};
+use super::connection::Parameter::{Bigint, Bytea, Byteas};
 use super::connection::{Connection, Error};
 
 /// Entries, and the cursor of the next page.
@@ -15,73 +17,69 @@ pub(super) struct Entries<'a> {
     pub(super) map: &'a [u8],
 }
 
+/// A stored value whose row is locked until the transaction ends.
+struct Locked {
+    size: u64,
+    /// `None` if it is large, and was not needed yet.
+    value: Option<Bytes>,
+}
+
 impl Entries<'_> {
-    /// Executes an operation. Returns None if it is from a later version of the library.
+    /// Executes the first operations, until the stored values that they need exceed the budget. Returns their answers.
+    ///
+    /// Returns `None` if another program has inserted one of the keys meanwhile. Then roll back, and try again.
     pub(super) async fn change(
         &self,
-        operation: &RemoteOperation,
-    ) -> Result<Option<RemoteAnswer>, Error> {
-        let (mut values, mut flags) = (Vec::new(), Vec::new());
-        match operation {
-            RemoteOperation::Set(entries) => {
-                for (key, value) in entries {
-                    let existing = self.insert(key, value).await?;
-                    if existing.is_some() {
-                        self.update(key, value).await?;
-                    }
-                    values.push(existing);
-                }
-            }
-            RemoteOperation::Insert(entries) => {
-                for (key, value) in entries {
-                    values.push(self.insert(key, value).await?);
-                }
-            }
-            RemoteOperation::UpdateIf { key, value, expected } => {
-                let is_due = self.locked(key).await?.as_ref() == Some(expected);
-                flags.push(is_due && self.update(key, value).await? > 0);
-            }
-            RemoteOperation::Remove(keys) => {
-                for key in keys {
-                    let existing = self.locked(key).await?;
-                    if existing.is_some() {
-                        self.delete(key).await?;
-                    }
-                    values.push(existing);
-                }
-            }
-            RemoteOperation::RemoveIf { key, expected } => {
-                let is_due = self.locked(key).await?.as_ref() == Some(expected);
-                flags.push(is_due && self.delete(key).await? > 0);
-            }
-            RemoteOperation::Delete(keys) => {
-                for key in keys {
-                    flags.push(self.delete(key).await? > 0);
-                }
-                return Ok(Some(RemoteAnswer::Flags(flags)));
-            }
-            RemoteOperation::Clear => {
-                let clear = "DELETE FROM hamok_entries WHERE map = $1";
-                let count = self.connection.execute(clear, &[Bytea(self.map)]).await?;
-                return Ok(Some(RemoteAnswer::Count(count)));
-            }
-            RemoteOperation::Adopt => return Ok(Some(RemoteAnswer::Nothing)),
-            _ => return Ok(None),
+        operations: &[(Index, &RemoteOperation)],
+        budget: u64,
+    ) -> Result<Option<Vec<RemoteAnswer>>, Error> {
+        if let [(_, RemoteOperation::Clear)] = operations {
+            let clear = "DELETE FROM hamok_entries WHERE map = $1";
+            let count = self.connection.execute(clear, &[Bytea(self.map)]).await?;
+            return Ok(Some(vec![RemoteAnswer::Count(count)]));
         }
-        let flagged = !flags.is_empty();
-        Ok(Some(if flagged { RemoteAnswer::Flags(flags) } else { RemoteAnswer::Values(values) }))
+
+        let keys: Vec<Vec<Bytes>> = operations.iter().map(|(_, it)| it.keys()).collect();
+        let mut locked = self.lock(keys.iter().flatten().collect()).await?;
+
+        let (mut count, mut bytes, mut large) = (0, 0, BTreeSet::new());
+        for ((_, operation), keys) in operations.iter().zip(&keys) {
+            count += 1;
+            if matches!(operation, RemoteOperation::Delete(_)) {
+                continue;
+            }
+            for (key, found) in keys.iter().filter_map(|key| Some((key, locked.get(key)?))) {
+                bytes += found.size;
+                large.extend(found.value.is_none().then(|| key.clone()));
+            }
+            if bytes >= budget {
+                break;
+            }
+        }
+        let large = Vec::from_iter(large);
+        for (key, value) in large.iter().zip(self.get(&large).await?) {
+            locked.entry(key.clone()).and_modify(|found| found.value = value);
+        }
+
+        // A deletion does not look at the value.
+        let found = locked.into_iter().map(|(key, found)| (key, found.value.unwrap_or_default()));
+        let mut staged = StagedEntries::new(found);
+        let (mut answers, mut bytes) = (Vec::new(), 0);
+        for (_, operation) in &operations[..count] {
+            let answer = staged.execute(operation).expect("no batch has `Clear`");
+            bytes += answer.size();
+            answers.push(answer);
+            if bytes >= budget {
+                break;
+            }
+        }
+        Ok(self.write(&staged).await?.then_some(answers))
     }
 
     /// Executes a query. Returns None if it is from a later version of the library.
     pub(super) async fn read(&self, query: &RemoteQuery) -> Result<Option<RemoteAnswer>, Error> {
         Ok(Some(match query {
-            RemoteQuery::Get(keys) => {
-                let mut values = Vec::new();
-                for key in keys {
-                    values.push(self.get(key).await?);
-                }
-                RemoteAnswer::Values(values)
-            }
+            RemoteQuery::Get(keys) => RemoteAnswer::Values(self.get(keys).await?),
             RemoteQuery::Len => {
                 let count = "SELECT count(*) FROM hamok_entries WHERE map = $1";
                 let count: i64 = self.connection.query(count, &[Bytea(self.map)]).await?[0].get(0);
@@ -99,41 +97,66 @@ impl Entries<'_> {
         }))
     }
 
-    async fn get(&self, key: &Bytes) -> Result<Option<Bytes>, Error> {
-        self.value("SELECT value FROM hamok_entries WHERE map = $1 AND key = $2", key).await
-    }
-
-    /// Reads a value and locks its row until the transaction ends.
-    async fn locked(&self, key: &Bytes) -> Result<Option<Bytes>, Error> {
-        let select = "SELECT value FROM hamok_entries WHERE map = $1 AND key = $2 FOR UPDATE";
-        self.value(select, key).await
-    }
-
-    async fn value(&self, select: &str, key: &Bytes) -> Result<Option<Bytes>, Error> {
-        let found = self.connection.query(select, &[Bytea(self.map), Bytea(key)]).await?;
-        Ok(found.first().map(|row| Bytes::copy_from(row.get(0))))
-    }
-
-    /// Inserts a value if the key has none. Returns the existing value otherwise.
-    async fn insert(&self, key: &Bytes, value: &Bytes) -> Result<Option<Bytes>, Error> {
-        let insert = "INSERT INTO hamok_entries VALUES ($1, $2, $3) ON CONFLICT DO NOTHING";
-        let entry = [Bytea(self.map), Bytea(key), Bytea(value)];
-        loop {
-            let existing = self.locked(key).await?;
-            if existing.is_some() || self.connection.execute(insert, &entry).await? > 0 {
-                return Ok(existing);
-            }
+    // The statements that read have a subquery for each key. With a join, outdated statistics could make PostgreSQL
+    // scan the whole map.
+    async fn get(&self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>, Error> {
+        if keys.is_empty() {
+            return Ok(Vec::new());
         }
+
+        let select = "SELECT (SELECT value FROM hamok_entries WHERE map = $1 AND key = wanted)
+            FROM unnest($2::bytea[]) WITH ORDINALITY AS keys (wanted, place) ORDER BY place";
+        let keys: Vec<&[u8]> = keys.iter().map(|key| &**key).collect();
+        let rows = self.connection.query(select, &[Bytea(self.map), Byteas(&keys)]).await?;
+        Ok(rows.iter().map(|row| row.get::<_, Option<&[u8]>>(0).map(Bytes::copy_from)).collect())
     }
 
-    async fn update(&self, key: &Bytes, value: &Bytes) -> Result<u64, Error> {
-        let update = "UPDATE hamok_entries SET value = $3 WHERE map = $1 AND key = $2";
-        self.connection.execute(update, &[Bytea(self.map), Bytea(key), Bytea(value)]).await
+    /// Locks the rows of those keys that have one.
+    async fn lock(&self, keys: BTreeSet<&Bytes>) -> Result<BTreeMap<Bytes, Locked>, Error> {
+        let select = "SELECT key, octet_length(value), CASE WHEN octet_length(value) <= 2048 THEN value END
+            FROM unnest($2::bytea[]) AS wanted,
+            LATERAL (SELECT key, value FROM hamok_entries WHERE map = $1 AND key = wanted FOR UPDATE) AS found";
+        let keys: Vec<&[u8]> = keys.into_iter().map(|key| &**key).collect();
+
+        let mut locked = BTreeMap::new();
+        for row in self.connection.query(select, &[Bytea(self.map), Byteas(&keys)]).await? {
+            let size = u64::from(row.get::<_, i32>(1).cast_unsigned());
+            let value = row.get::<_, Option<&[u8]>>(2).map(Bytes::copy_from);
+            locked.insert(Bytes::copy_from(row.get(0)), Locked { size, value });
+        }
+        Ok(locked)
     }
 
-    async fn delete(&self, key: &Bytes) -> Result<u64, Error> {
-        let delete = "DELETE FROM hamok_entries WHERE map = $1 AND key = $2";
-        self.connection.execute(delete, &[Bytea(self.map), Bytea(key)]).await
+    /// Returns false if one of the new keys exists by now.
+    async fn write(&self, staged: &StagedEntries) -> Result<bool, Error> {
+        let changes = staged.changes();
+        let inserted = self.insert(&changes.inserted, "DO NOTHING").await?;
+        if inserted < changes.inserted.len() as u64 {
+            return Ok(false);
+        }
+        self.insert(&changes.updated, "(map, key) DO UPDATE SET value = excluded.value").await?;
+
+        if !changes.removed.is_empty() {
+            let delete = "DELETE FROM hamok_entries WHERE map = $1 AND key = ANY ($2)";
+            let keys: Vec<&[u8]> = changes.removed.iter().map(|key| &**key).collect();
+            self.connection.execute(delete, &[Bytea(self.map), Byteas(&keys)]).await?;
+        }
+        Ok(true)
+    }
+
+    /// Returns the number of rows that were written.
+    async fn insert(&self, entries: &[(Bytes, Bytes)], on_conflict: &str) -> Result<u64, Error> {
+        if entries.is_empty() {
+            return Ok(0);
+        }
+
+        let insert = format!(
+            "INSERT INTO hamok_entries SELECT $1::bytea, * FROM unnest($2::bytea[], $3::bytea[])
+            ON CONFLICT {on_conflict}"
+        );
+        let (keys, values): (Vec<&[u8]>, Vec<&[u8]>) =
+            entries.iter().map(|(key, value)| (&**key, &**value)).unzip();
+        self.connection.execute(&insert, &[Bytea(self.map), Byteas(&keys), Byteas(&values)]).await
     }
 
     /// Reads a page in the order of the keys. The cursor is the last key of a full page.

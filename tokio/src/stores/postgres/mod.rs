@@ -10,8 +10,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hamok::{
-    GroupId, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteFence, RemoteOperation,
-    RemoteOutcome, RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError, Term,
+    GroupId, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome,
+    RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError, Term,
 };
 use tokio::sync::Semaphore;
 use tokio_postgres::{Config, Row};
@@ -19,6 +19,7 @@ use tokio_postgres::{Config, Row};
 use self::connection::Parameter::{Bigint, Bytea};
 use self::connection::{Connection, Error, TIMEOUT};
 use self::entries::Entries;
+use super::change::Change;
 use super::store::RemoteStore;
 
 /// Keeps the entries of remote maps in a PostgreSQL database.
@@ -49,6 +50,8 @@ const OWN_TABLES: &str = "SELECT 1 FROM pg_catalog.pg_tables
 /// After a timeout, the next attempt of an operation has this many times as long.
 const LIMIT_GROWTH: u32 = 4;
 const MAX_CONNECTIONS: usize = 8;
+/// Each of these has a subtransaction. With more than 64 of them, a transaction slows all others down.
+const MAX_SINGLE_OPERATIONS: usize = 60;
 
 impl PostgresStore {
     /// Creates a store that connects to a database, such as
@@ -66,23 +69,30 @@ impl PostgresStore {
     async fn try_perform(&self, call: &RemoteCall) -> Result<RemoteResult, Error> {
         let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
         let (map, mut limit) = (call.map().as_bytes(), TIMEOUT);
+        let mut change = Change::of(call.action());
         loop {
             let mut connection = self.connect().await?;
-            let result = match call.action() {
-                RemoteAction::Execute { fence, operation } => {
-                    execute(&mut connection, map, (fence, operation), limit).await
-                }
-                RemoteAction::Read(query) => read(&mut connection, map, query).await,
-                _ => Ok(RemoteResult::Unanswered), // From a later version of the library.
+            let result = match (&change, call.action()) {
+                (Some(change), _) => execute(&mut connection, map, change, limit).await,
+                (None, RemoteAction::Read(query)) => read(&mut connection, map, query).await,
+                (None, _) => Ok(RemoteResult::Unanswered), // From a later version of the library.
             };
             match &result {
                 Ok(_) => self.idle().push(connection),
-                Err(Error::Failed(_)) => {}
+                Err(error @ Error::Failed(_)) => {
+                    // A full disk may have room for the outcome of one operation, but not for those of a batch.
+                    if let Some(batch) = change.as_mut().filter(|it| it.operations.len() > 1)
+                        && final_error(error).is_some()
+                    {
+                        batch.operations.truncate(1);
+                        continue;
+                    }
+                }
                 Err(error @ Error::TimedOut(_)) => {
                     // The other connections take the same path, so each might take as long to fail.
                     self.idle().clear();
                     // With a fixed limit, a slow operation would block its map for ever.
-                    if let RemoteAction::Execute { .. } = call.action() {
+                    if change.is_some() {
                         tracing::warn!(map = call.map(), %error, "connecting to PostgreSQL again");
                         limit = limit.saturating_mul(LIMIT_GROWTH);
                         continue;
@@ -143,6 +153,10 @@ impl RemoteStore for PostgresStore {
             RemoteResult::Unanswered
         })
     }
+
+    fn executes_batches(&self) -> bool {
+        true
+    }
 }
 
 /// Creates the tables. Without the right to do so, those in a later schema of the search path suffice.
@@ -163,13 +177,14 @@ async fn create_tables(connection: &mut Connection) -> Result<(), Error> {
     Ok(())
 }
 
-/// Executes an operation in one transaction. `limit` is the time for each statement.
+/// Executes operations in one transaction. `limit` is the time for each statement.
 async fn execute(
     connection: &mut Connection,
     map: &[u8],
-    (fence, operation): (&RemoteFence, &RemoteOperation),
+    change: &Change<'_>,
     limit: Duration,
 ) -> Result<RemoteResult, Error> {
+    let fence = change.fence;
     connection.begin("START TRANSACTION", limit).await?;
     // Only an existing row can be locked.
     let insert = "INSERT INTO hamok_rows (map) VALUES ($1) ON CONFLICT DO NOTHING";
@@ -180,8 +195,8 @@ async fn execute(
         Some(RemoteVerdict::Refuse(reason)) => RemoteResult::Refused(reason),
         Some(RemoteVerdict::Repeat(outcome)) => RemoteResult::Completed(outcome),
         Some(RemoteVerdict::Execute) => {
-            let outcome = run(connection, map, operation).await?;
-            outcome.map_or(RemoteResult::Unanswered, RemoteResult::Completed)
+            let outcomes = run_all(&Entries { connection, map }, change).await?;
+            RemoteResult::Completed(change.outcome(outcomes))
         }
         None => RemoteResult::Unanswered, // Another program has just deleted the row.
     };
@@ -213,32 +228,63 @@ fn row(row: &Row) -> Result<Option<RemoteRow>, Error> {
     }))
 }
 
-/// Runs an operation. A permanent error of the database leaves the entries unchanged. Returns None
-/// for an operation from a later version of the library.
+/// Runs the first operations of a change, and returns their outcomes.
+async fn run_all(entries: &Entries<'_>, change: &Change<'_>) -> Result<Vec<RemoteOutcome>, Error> {
+    if change.operations.len() > 1
+        && let Ok(answers) = run(entries, &change.operations, change.budget).await?
+    {
+        return Ok(answers.into_iter().map(RemoteOutcome::Done).collect());
+    }
+
+    // Each operation runs by itself, so that only those fail that cause an error.
+    let (mut outcomes, mut bytes) = (Vec::new(), 0);
+    for operation in change.operations.chunks(1).take(MAX_SINGLE_OPERATIONS) {
+        match run(entries, operation, change.budget).await? {
+            Ok(mut answers) => {
+                bytes += answers[0].size();
+                outcomes.push(RemoteOutcome::Done(answers.swap_remove(0)));
+            }
+            Err(error) => outcomes.push(RemoteOutcome::Failed(error)),
+        }
+        if bytes >= change.budget {
+            break;
+        }
+    }
+    Ok(outcomes)
+}
+
+/// Runs operations together. A permanent error of the database leaves the entries unchanged.
 async fn run(
-    connection: &Connection,
-    map: &[u8],
-    operation: &RemoteOperation,
-) -> Result<Option<RemoteOutcome>, Error> {
+    entries: &Entries<'_>,
+    operations: &[(Index, &RemoteOperation)],
+    budget: u64,
+) -> Result<Result<Vec<RemoteAnswer>, StoreError>, Error> {
+    let connection = entries.connection;
     connection.run("SAVEPOINT operation").await?;
-    match (Entries { connection, map }).change(operation).await {
-        Ok(answer) => {
-            connection.run("RELEASE operation").await?;
-            Ok(answer.map(RemoteOutcome::Done))
+    loop {
+        match entries.change(operations, budget).await {
+            Ok(Some(answers)) => {
+                connection.run("RELEASE operation").await?;
+                return Ok(Ok(answers));
+            }
+            Ok(None) => connection.run("ROLLBACK TO operation").await?,
+            Err(error) => {
+                let reason = final_error(&error).ok_or(error)?;
+                connection.run("ROLLBACK TO operation; RELEASE operation").await?;
+                return Ok(Err(reason));
+            }
         }
-        // Invalid data (22), a violated constraint (23) and an exceeded limit (54) are permanent
-        // errors. A full disk (53100) counts as one, since the deletions that help wait behind this operation.
-        Err(Error::Failed(error)) if error.code().is_some_and(|code| is_final(code.code())) => {
-            connection.run("ROLLBACK TO operation").await?;
-            let said = error.as_db_error().map_or_else(String::new, ToString::to_string);
-            Ok(Some(RemoteOutcome::Failed(StoreError::new(&said))))
-        }
-        Err(error) => Err(error),
     }
 }
 
-fn is_final(code: &str) -> bool {
-    ["22", "23", "53100", "54"].iter().any(|class| code.starts_with(class))
+/// Invalid data (22), a violated constraint (23) and an exceeded limit (54) are permanent errors. A full disk (53100)
+/// counts as one, since the deletions that help wait behind this operation.
+fn final_error(error: &Error) -> Option<StoreError> {
+    let Error::Failed(error) = error else { return None };
+    let error = error.as_db_error()?;
+    let code = error.code().code();
+    let is_final = ["22", "23", "53100", "54"].iter().any(|class| code.starts_with(class));
+    is_final.then(|| StoreError::new(&error.to_string()))
 }
 
 /// Reads the fence row and the requested entries in one transaction.

@@ -5,13 +5,14 @@ mod servers;
 use std::fmt;
 
 use hamok::{
-    Bytes, GroupId, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteFence, RemoteOperation,
-    RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, StoreError, Term,
+    Bytes, GroupId, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome,
+    RemoteQuery, RemoteRefusal, RemoteResult, StoreError, Term,
 };
 use redis::aio::MultiplexedConnection;
 use redis::{Client, ErrorKind, RedisError, RedisResult, Script, Value, from_redis_value};
 
 use self::servers::{Server, Servers};
+use super::change::Change;
 use super::store::RemoteStore;
 
 /// Keeps the entries of remote maps in a Redis server or a Redis Cluster.
@@ -85,12 +86,12 @@ impl RedisStore {
 
     async fn try_perform(&self, server: &Server, call: &RemoteCall) -> RedisResult<RemoteResult> {
         let mut connection = server.connect().await?;
-        match call.action() {
-            RemoteAction::Execute { fence, operation } => {
-                self.execute(&mut connection, call.map(), fence, operation).await
-            }
-            RemoteAction::Read(query) => read(&self.read, &mut connection, call.map(), query).await,
-            _ => Ok(RemoteResult::Unanswered), // From a later version of the library.
+        if let RemoteAction::Read(query) = call.action() {
+            return read(&self.read, &mut connection, call.map(), query).await;
+        }
+        match Change::of(call.action()) {
+            Some(change) => self.execute(&mut connection, call.map(), &change).await,
+            None => Ok(RemoteResult::Unanswered), // From a later version of the library.
         }
     }
 
@@ -98,25 +99,28 @@ impl RedisStore {
         &self,
         connection: &mut MultiplexedConnection,
         map: &str,
-        fence: &RemoteFence,
-        operation: &RemoteOperation,
+        change: &Change<'_>,
     ) -> RedisResult<RemoteResult> {
-        let Some((name, arguments)) = encode(operation) else {
-            return Ok(RemoteResult::Unanswered);
-        };
-        let [term, index, previous] = [fence.term.get(), fence.index.get(), fence.previous.get()];
+        let fence = change.fence;
         let mut script = self.execute.prepare_invoke();
         script.key(entries_of(map)).key(row_of(map));
-        for number in [fence.group.get(), term, index, previous] {
+        for number in [fence.group.get(), fence.term.get(), fence.previous.get()] {
             script.arg(format!("{number:020}"));
         }
-        script.arg(u8::from(fence.adopt)).arg(name);
-        for argument in arguments {
-            script.arg(&**argument);
+        script.arg(u8::from(fence.adopt)).arg(change.budget);
+        for (index, operation) in &change.operations {
+            let Some((name, arguments)) = encode(operation) else {
+                return Ok(RemoteResult::Unanswered);
+            };
+            script.arg(format!("{:020}", index.get())).arg(name).arg(arguments.len());
+            for argument in arguments {
+                script.arg(&**argument);
+            }
         }
+
         let (verdict, detail): (String, Value) = script.invoke_async(connection).await?;
-        if verdict == "done" {
-            return Ok(RemoteResult::Completed(RemoteOutcome::Done(answer(operation, detail)?)));
+        if verdict == "completed" {
+            return Ok(RemoteResult::Completed(change.outcome(outcomes(change, detail)?)));
         }
         let detail: String = from_redis_value(detail)?;
         let number: u64 = detail.parse().unwrap_or_default();
@@ -130,7 +134,7 @@ impl RedisStore {
             "out of order" => RemoteResult::Refused(RemoteRefusal::OutOfOrder {
                 last: Index::try_from(number).unwrap_or(Index::MAX),
             }),
-            _ => RemoteResult::Completed(RemoteOutcome::Failed(StoreError::new(&detail))),
+            _ => RemoteResult::Unanswered,
         })
     }
 }
@@ -158,6 +162,10 @@ impl RemoteStore for RedisStore {
             }
             redirections += 1;
         }
+    }
+
+    fn executes_batches(&self) -> bool {
+        true
     }
 }
 
@@ -211,6 +219,25 @@ fn encode(operation: &RemoteOperation) -> Option<(&'static str, Vec<&Bytes>)> {
 
 fn pairs(entries: &[(Bytes, Bytes)]) -> Vec<&Bytes> {
     entries.iter().flat_map(|(key, value)| [key, value]).collect()
+}
+
+/// Reads the outcomes of the first operations. Those of an earlier, longer batch are left for the next call.
+fn outcomes(change: &Change<'_>, detail: Value) -> RedisResult<Vec<RemoteOutcome>> {
+    let stored: Vec<Value> = from_redis_value(detail)?;
+    let mut outcomes = Vec::new();
+    for (stored, (index, operation)) in stored.into_iter().zip(&change.operations) {
+        let [stored_index, ended]: [Value; 2] = from_redis_value(stored)?;
+        if from_redis_value::<u64>(stored_index)? != index.get() {
+            break;
+        }
+
+        let [kind, detail]: [Value; 2] = from_redis_value(ended)?;
+        outcomes.push(match &*from_redis_value::<String>(kind)? {
+            "done" => RemoteOutcome::Done(answer(operation, detail)?),
+            _ => RemoteOutcome::Failed(StoreError::new(&from_redis_value::<String>(detail)?)),
+        });
+    }
+    Ok(outcomes)
 }
 
 fn answer(operation: &RemoteOperation, detail: Value) -> RedisResult<RemoteAnswer> {

@@ -28,7 +28,7 @@ fn a_full_postgres_fails_additions_and_serves_all_else() {
     let admin = super::Sql::connect(&server.url()).expect("the server answers");
     fails_only_additions(server, "No space left", |is_full| {
         admin.execute(if is_full {
-            "CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql
+            "CREATE OR REPLACE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql
                 AS $$ BEGIN RAISE disk_full USING MESSAGE = 'No space left on device'; END $$;
             CREATE TRIGGER fail AFTER INSERT OR UPDATE ON hamok_entries FOR EACH ROW EXECUTE FUNCTION fail()"
         } else {
@@ -40,7 +40,7 @@ fn a_full_postgres_fails_additions_and_serves_all_else() {
 fn fails_only_additions(server: Server, reason: &str, set_full: impl Fn(bool)) {
     let (mut late, last) = (server.connect(), Arc::new(Mutex::new(None)));
     let recorded = Arc::clone(&last);
-    let mut group = Group::new(move || twice(server.connect(), Arc::clone(&recorded)));
+    let mut group = Group::with_batches(move || twice(server.connect(), Arc::clone(&recorded)));
     group.call_once(MAP.set_all(["a", "b", "c", "d"].map(|key| (key.to_owned(), 1))));
 
     set_full(true);
@@ -57,6 +57,18 @@ fn fails_only_additions(server: Server, reason: &str, set_full: impl Fn(bool)) {
     assert_eq!(group.call(MAP.read_len()), 2);
     assert_eq!(group.call_once(MAP.clear()), 2);
 
+    set_full(false);
+    group.call_once(MAP.set_all(["a", "b"].map(|key| (key.to_owned(), 1))));
+    set_full(true);
+    // The first call keeps the store busy while the others are queued. Then a removal is the first write of a batch.
+    let batch =
+        [MAP.insert("a", 2), MAP.remove("a"), MAP.set("a", 2), MAP.insert("e", 2), MAP.remove("b")];
+    let results: Vec<_> = group.call_together(batch).into_iter().map(Result::ok).collect();
+    assert_eq!(results, [Some(Some(1)), Some(Some(1)), None, None, Some(Some(1))]);
+    let action = last.lock().unwrap().as_ref().map(|call| call.action().clone());
+    assert!(matches!(action, Some(RemoteAction::ExecuteBatch { .. })), "{action:?}");
+    assert_eq!(group.call(MAP.read_len()), 0);
+
     // A copy of a failed change arrives when there is room again.
     assert!(group.try_call(MAP.set("late", 1)).is_err());
     set_full(false);
@@ -71,7 +83,7 @@ fn fails_only_additions(server: Server, reason: &str, set_full: impl Fn(bool)) {
 /// Performs each change twice, as after a lost response, and keeps the last one.
 fn twice(mut perform: Perform, last: Arc<Mutex<Option<RemoteCall>>>) -> Perform {
     Box::new(move |call| {
-        if let RemoteAction::Execute { .. } = call.action() {
+        if !matches!(call.action(), RemoteAction::Read(_)) {
             *last.lock().unwrap() = Some(call.clone());
             perform(call);
         }

@@ -15,7 +15,7 @@ use super::servers::Perform;
 
 const TICK: Duration = Duration::from_millis(5);
 /// The longest duration of a test, with a margin for a busy machine.
-const MAX_DURATION: Duration = Duration::from_secs(150);
+const MAX_DURATION: Duration = Duration::from_secs(300);
 
 /// Three nodes.
 pub(crate) struct Group {
@@ -45,10 +45,19 @@ struct Machine {
 impl Group {
     /// Starts a group. Each worker gets its connection to the store from `connect`.
     pub(crate) fn new(connect: impl Fn() -> Perform + 'static) -> Self {
+        Self::configured(connect, false)
+    }
+
+    pub(crate) fn with_batches(connect: impl Fn() -> Perform + 'static) -> Self {
+        Self::configured(connect, true)
+    }
+
+    fn configured(connect: impl Fn() -> Perform + 'static, has_batches: bool) -> Self {
         let ids: Vec<NodeId> = (1..=3).map(NodeId::new).collect();
         let machine = |&id: &NodeId| {
             let bootstrap = Bootstrap::Discover { peers: ids.clone() };
             let mut config = Config::latest(id, Incarnation::new(id.get()), bootstrap);
+            config.store_executes_batches = has_batches;
             config.request_timeout = Ticks::new(300);
             config.max_remote_retry = Ticks::new(20);
             let (to_worker, _) = channel();
@@ -143,6 +152,21 @@ impl Group {
         self.call(call.with_timeout(Ticks::new(100_000)))
     }
 
+    /// Makes calls at once and without a timeout, and returns their results.
+    pub(crate) fn call_together<R>(
+        &mut self,
+        calls: impl IntoIterator<Item = Call<R>>,
+    ) -> Vec<Result<R, Failure>> {
+        let request = |call: Call<R>| self.request(0, call.with_timeout(Ticks::new(100_000)));
+        let pending: Vec<_> = calls.into_iter().map(request).collect();
+        while !pending.iter().all(|(id, _)| self.replies.contains_key(id)) {
+            self.run();
+        }
+        let redeem =
+            |(id, ticket): (RequestId, Ticket<R>)| ticket.redeem(self.replies[&id].clone());
+        pending.into_iter().map(redeem).collect()
+    }
+
     /// Like `call`, but returns permanent errors of the store.
     pub(crate) fn try_call<R>(&mut self, call: Call<R>) -> Result<R, StoreError> {
         loop {
@@ -196,7 +220,7 @@ impl Group {
                     Output::Send(envelope) => self.in_flight.push_back(envelope),
                     Output::Reply(reply) => drop(self.replies.insert(reply.id(), reply)),
                     Output::Remote(call) => {
-                        if let RemoteAction::Execute { .. } = call.action() {
+                        if !matches!(call.action(), RemoteAction::Read(_)) {
                             machine.pending_calls.push(call.clone());
                         }
                         machine.to_worker.send(call).expect("the worker is running");

@@ -53,6 +53,23 @@ fn postgres_executes_operations_once_despite_killed_processes() {
     }
 }
 
+const MANY_FAULTS: super::Crashes =
+    super::Crashes { clients: 500, rounds: 250, faults: 60, store_period: 6 };
+
+#[test]
+fn redis_serves_500_callers_through_50_kills_of_leaders_and_10_of_its_own() {
+    if let Some(server) = Server::redis() {
+        super::each_operation_takes_effect_once(server, &MANY_FAULTS);
+    }
+}
+
+#[test]
+fn postgres_serves_500_callers_through_50_kills_of_leaders_and_10_of_its_own() {
+    if let Some(server) = Server::postgres() {
+        super::each_operation_takes_effect_once(server, &MANY_FAULTS);
+    }
+}
+
 /// The moments at which an operation is interrupted.
 struct Moments {
     /// Before the server has received the operation.

@@ -1,11 +1,13 @@
 //! Remote maps on real servers. Servers and nodes are killed during operations. Here, the nodes
 //! share a thread; in `killed.rs`, they are processes.
 
+mod batches;
 mod clients;
 mod full;
 mod group;
 mod killed;
 mod passwords;
+mod plain;
 mod postgres_setups;
 mod programs;
 mod proxies;
@@ -31,21 +33,29 @@ use self::sql::Sql;
 use crate::examples::output;
 use crate::ports::reserve_address;
 
-const CLIENTS: u64 = 4;
-/// The number of rounds that all clients complete between two faults.
-const ROUNDS: u64 = 20;
+/// The size of a test with crashes.
+struct Crashes {
+    clients: u64,
+    /// The number of rounds that the clients complete together between two faults.
+    rounds: u64,
+    faults: u64,
+    /// One of this many faults kills the store. The others kill the leader.
+    store_period: u64,
+}
+
+const FEW_FAULTS: Crashes = Crashes { clients: 8, rounds: 20, faults: 6, store_period: 2 };
 
 #[test]
 fn redis_executes_operations_once_despite_crashes() {
     if let Some(server) = Server::redis() {
-        each_operation_takes_effect_once(server);
+        each_operation_takes_effect_once(server, &FEW_FAULTS);
     }
 }
 
 #[test]
 fn postgres_executes_operations_once_despite_crashes() {
     if let Some(server) = Server::postgres() {
-        each_operation_takes_effect_once(server);
+        each_operation_takes_effect_once(server, &FEW_FAULTS);
     }
 }
 
@@ -163,21 +173,21 @@ fn keeps_a_user(example: &str, mut server: Server) {
 /// Runs clients while the server and the leader are killed in turn, each time during an operation.
 /// At the end, the store has the entries that the clients expect, and no operation was executed
 /// twice.
-fn each_operation_takes_effect_once(mut server: Server) {
+fn each_operation_takes_effect_once(mut server: Server, crashes: &Crashes) {
     server.start();
     let server = Rc::new(RefCell::new(server));
     let connect = Rc::clone(&server);
-    let mut group = Group::new(move || connect.borrow().connect());
+    let mut group = Group::with_batches(move || connect.borrow().connect());
     group.call(MAP.insert(COUNTER.to_owned(), 0));
 
-    let mut clients: Vec<Client> = (0..CLIENTS).map(Client::new).collect();
+    let mut clients: Vec<Client> = (0..crashes.clients).map(Client::new).collect();
     let work = |group: &mut Group, clients: &mut Vec<Client>| {
         group.run();
         clients.iter_mut().for_each(|client| client.advance(group));
     };
     let mut stale = Vec::new();
-    for fault in 1..=6 {
-        let enough = rounds(&clients) + ROUNDS;
+    for fault in 1..=crashes.faults {
+        let enough = rounds(&clients) + crashes.rounds;
         while rounds(&clients) < enough {
             work(&mut group, &mut clients);
         }
@@ -187,7 +197,7 @@ fn each_operation_takes_effect_once(mut server: Server) {
                 None => work(&mut group, &mut clients),
             }
         };
-        if fault % 2 == 0 {
+        if fault % crashes.store_period == 0 {
             server.borrow_mut().kill();
             (0..30).for_each(|_| work(&mut group, &mut clients));
             server.borrow_mut().start();
@@ -207,11 +217,11 @@ fn each_operation_takes_effect_once(mut server: Server) {
     let mut expected: BTreeMap<String, u64> = clients.iter().flat_map(Client::inserted).collect();
     expected.insert(COUNTER.to_owned(), counted);
     assert_eq!(contents(&mut group), expected);
-    assert!(counted >= ROUNDS, "only {counted} increments succeeded");
+    assert!(counted >= crashes.faults, "only {counted} increments succeeded");
 
     // The last calls of the killed leaders arrive late. Later leaders have executed these
     // operations.
-    assert_eq!(stale.len(), 3);
+    assert_eq!(stale.len() as u64, crashes.faults - crashes.faults / crashes.store_period);
     let mut perform = server.borrow().connect();
     for call in &stale {
         let result = call_until_answered(&mut perform, call);
@@ -228,7 +238,7 @@ fn rounds(clients: &[Client]) -> u64 {
 
 fn fence(call: &RemoteCall) -> RemoteFence {
     match call.action() {
-        RemoteAction::Execute { fence, .. } => *fence,
+        RemoteAction::Execute { fence, .. } | RemoteAction::ExecuteBatch { fence, .. } => *fence,
         other @ (RemoteAction::Read(_) | _) => panic!("{other:?} executes nothing"),
     }
 }
@@ -238,7 +248,7 @@ fn contents(group: &mut Group) -> BTreeMap<String, u64> {
     let mut found = BTreeMap::new();
     let mut from = None;
     loop {
-        let page = group.call(MAP.read_entries(from.as_ref(), 10));
+        let page = group.call(MAP.read_entries(from.as_ref(), 100));
         found.extend(page.items);
         from = page.next;
         if from.is_none() {

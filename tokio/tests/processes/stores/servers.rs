@@ -1,6 +1,7 @@
 //! Servers on the loopback interface, each with its own folder, that can be killed and restarted.
 
 use std::fs::File;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
@@ -13,7 +14,7 @@ use tokio_postgres::types::Type;
 
 use super::programs::{find, unprivileged};
 use super::sql::Sql;
-use crate::processes::reserve_addresses;
+use crate::ports::reserve_address;
 
 /// The longest time until a server answers, with a margin for a busy machine.
 const MAX_START_TIME: Duration = Duration::from_secs(30);
@@ -57,7 +58,8 @@ impl Server {
 
     fn new(kind: Kind, program: PathBuf) -> Self {
         let folder = TempDir::new().expect("a temporary folder can be created");
-        Self { kind, program, folder, port: reserve_addresses(1)[0].port(), process: None }
+        let address: SocketAddr = reserve_address().parse().expect("it has no host name");
+        Self { kind, program, folder, port: address.port(), process: None }
     }
 
     /// Starts the server and waits until it answers.

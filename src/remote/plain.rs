@@ -1,0 +1,207 @@
+//! Stores without transactions, which keep only the entries of remote maps and no row.
+
+use alloc::borrow::ToOwned;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::fmt;
+
+use super::staged_entries::{StagedChanges, StagedEntries};
+use crate::commands::{
+    RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome, RemoteQuery,
+    RemoteResult, StoreError,
+};
+use crate::types::Bytes;
+
+/// An external store that only reads and writes entries, and so needs no transaction.
+///
+/// Pass it to [`Cluster::set_plain_store`](crate::Cluster::set_plain_store), to `Builder::plain_store` of
+/// `hamok-tokio`, or to [`RemoteCall::perform_on`]. Each method gets the name of the map, and no empty list. All
+/// members of a group must use the same kind of store.
+///
+/// # Guarantees
+///
+/// The store gets one change of a map at a time, in the order of the log. Each change takes effect exactly once,
+/// unless its call is *abandoned*: a method returns [`PlainError::Unavailable`] or times out, or the leader changes
+/// before the result is committed. Then:
+///
+/// - **The change may run again.** Its result and its events are those of the run that the group commits, which can
+///   see the effect of an earlier run. For example, `insert` can return its own value, and emit no event.
+/// - **A late run may overwrite later changes**, also acknowledged ones, and emits no event. It only affects the keys
+///   of the abandoned change, which for `clear` are all keys.
+///
+/// Other keys are not affected, and a key never has a value that no change has written to it. The group also cannot
+/// detect that the store has lost data, or that another group uses it. A store with a [`RemoteRow`](crate::RemoteRow)
+/// has none of these limits.
+pub trait PlainStore {
+    /// Returns the value of each key, in order.
+    fn read(
+        &self,
+        map: &str,
+        keys: &[Bytes],
+    ) -> impl Future<Output = Result<Vec<Option<Bytes>>, PlainError>> + Send;
+
+    /// Sets the value of each key. No key appears twice.
+    fn write(
+        &self,
+        map: &str,
+        entries: &[(Bytes, Bytes)],
+    ) -> impl Future<Output = Result<(), PlainError>> + Send;
+
+    /// Removes the keys.
+    fn remove(
+        &self,
+        map: &str,
+        keys: &[Bytes],
+    ) -> impl Future<Output = Result<(), PlainError>> + Send;
+
+    /// Removes all entries.
+    fn clear(&self, map: &str) -> impl Future<Output = Result<(), PlainError>> + Send;
+
+    /// Returns the number of entries.
+    fn count(&self, map: &str) -> impl Future<Output = Result<u64, PlainError>> + Send;
+
+    /// Returns a page of about `limit` entries, in any stable order. `cursor` is the `next` of the page before.
+    fn list(
+        &self,
+        map: &str,
+        cursor: Option<&Bytes>,
+        limit: u64,
+    ) -> impl Future<Output = Result<PlainPage, PlainError>> + Send;
+}
+
+/// The result of [`PlainStore::list`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PlainPage {
+    /// The keys and their values.
+    pub entries: Vec<(Bytes, Bytes)>,
+    /// The cursor of the next page, or `None` if this is the last one.
+    pub next: Option<Bytes>,
+}
+
+/// Why a method of a [`PlainStore`] has failed. `?` turns any error into `Unavailable`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PlainError {
+    /// The store may or may not have executed the call. The node repeats it, and later changes of the map wait.
+    Unavailable(String),
+    /// The store has changed nothing, and would reject the call again, for example because it is full. The call fails
+    /// with [`Failure::Store`](crate::Failure::Store).
+    Rejected(StoreError),
+}
+
+/// What an adapter logs once if it has a plain store.
+#[doc(hidden)]
+pub const PLAIN_STORE_WARNING: &str = "this plain store has no transactions: after a change of the leader or a lost \
+    response, a change may run twice, and a late write may overwrite an acknowledged one";
+
+impl RemoteCall {
+    /// Performs this call on a plain store.
+    ///
+    /// # Errors
+    /// The message of [`PlainError::Unavailable`]. Log it, and pass [`RemoteResult::Unanswered`] to the node.
+    pub async fn perform_on(&self, store: &impl PlainStore) -> Result<RemoteResult, String> {
+        let map = self.map();
+        Ok(match self.action() {
+            RemoteAction::Execute { operation, .. } => {
+                RemoteResult::Completed(outcome(execute(store, map, operation).await)?)
+            }
+            // A store may execute only the first operation, which keeps the repetitions to one.
+            RemoteAction::ExecuteBatch { batch, .. } => {
+                let (_, first) = &batch.operations()[0];
+                RemoteResult::Completed(outcome(execute(store, map, first).await)?)
+            }
+            RemoteAction::Read(query) => {
+                RemoteResult::PlainRead(outcome(read(store, map, query).await)?)
+            }
+        })
+    }
+}
+
+async fn execute(
+    store: &impl PlainStore,
+    map: &str,
+    operation: &RemoteOperation,
+) -> Result<RemoteAnswer, PlainError> {
+    let keys = operation.keys();
+    let values = values(store, map, &keys).await?;
+    let found = keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?)));
+    let mut staged = StagedEntries::new(found);
+
+    let Some(answer) = staged.execute(operation) else {
+        let count = store.count(map).await?;
+        store.clear(map).await?;
+        return Ok(RemoteAnswer::Count(count));
+    };
+
+    // An operation either writes or removes, so a rejection leaves no part of it behind.
+    let StagedChanges { inserted, updated, removed } = staged.changes();
+    let written = [inserted, updated].concat();
+    assert!(written.is_empty() || removed.is_empty());
+    if !written.is_empty() {
+        store.write(map, &written).await?;
+    }
+    if !removed.is_empty() {
+        store.remove(map, &removed).await?;
+    }
+    Ok(answer)
+}
+
+async fn read(
+    store: &impl PlainStore,
+    map: &str,
+    query: &RemoteQuery,
+) -> Result<RemoteAnswer, PlainError> {
+    Ok(match query {
+        RemoteQuery::Get(keys) => RemoteAnswer::Values(values(store, map, keys).await?),
+        RemoteQuery::Len => RemoteAnswer::Count(store.count(map).await?),
+        RemoteQuery::Keys { cursor, limit } => {
+            let PlainPage { entries, next } = store.list(map, cursor.as_ref(), *limit).await?;
+            RemoteAnswer::Keys { keys: entries.into_iter().map(|(key, _)| key).collect(), next }
+        }
+        RemoteQuery::Entries { cursor, limit } => {
+            let PlainPage { entries, next } = store.list(map, cursor.as_ref(), *limit).await?;
+            RemoteAnswer::Entries { entries, next }
+        }
+    })
+}
+
+async fn values(
+    store: &impl PlainStore,
+    map: &str,
+    keys: &[Bytes],
+) -> Result<Vec<Option<Bytes>>, PlainError> {
+    if keys.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let values = store.read(map, keys).await?;
+    if values.len() != keys.len() {
+        let message = "`PlainStore::read` must return one value or `None` for each key";
+        return Err(PlainError::Rejected(message.to_owned().into()));
+    }
+    Ok(values)
+}
+
+fn outcome(result: Result<RemoteAnswer, PlainError>) -> Result<RemoteOutcome, String> {
+    match result {
+        Ok(answer) => Ok(RemoteOutcome::Done(answer)),
+        Err(PlainError::Rejected(error)) => Ok(RemoteOutcome::Failed(error)),
+        Err(PlainError::Unavailable(message)) => Err(message),
+    }
+}
+
+// For this conversion, `PlainError` itself cannot be an `Error`.
+impl<E: core::error::Error> From<E> for PlainError {
+    fn from(error: E) -> Self {
+        Self::Unavailable(error.to_string())
+    }
+}
+
+impl fmt::Display for PlainError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unavailable(message) => write!(f, "the store is unavailable: {message}"),
+            Self::Rejected(error) => write!(f, "the store has rejected the call: {error}"),
+        }
+    }
+}

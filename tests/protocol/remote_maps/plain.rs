@@ -1,0 +1,72 @@
+//! Plain stores, which have no row.
+
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
+
+use hamok::{Cluster, MemoryStore, RemoteCall, RemoteMap, RemoteResult};
+
+use super::{USERS, set, text, with_pending_calls};
+
+const NUMBERS: RemoteMap<u8, u8> = RemoteMap::new("numbers");
+
+fn perform(store: &MemoryStore, call: &RemoteCall) -> RemoteResult {
+    match pin!(call.perform_on(store)).poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(Ok(result)) => result,
+        other @ (Poll::Ready(Err(_)) | Poll::Pending) => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn every_method_works_on_a_plain_store() {
+    let mut cluster = Cluster::new(3).unwrap();
+    cluster.set_plain_store(MemoryStore::default());
+
+    assert_eq!(cluster.call(NUMBERS.set_all([(1, 1), (2, 2), (1, 3)])), Ok(vec![(1, 1)]));
+    assert_eq!(
+        cluster.call(NUMBERS.insert_all([(2, 9), (3, 3), (3, 9)])),
+        Ok(vec![(2, 2), (3, 3)])
+    );
+    assert_eq!(cluster.call(NUMBERS.update_if(1, 4, 1)), Ok(false));
+    assert_eq!(cluster.call(NUMBERS.update_if(1, 4, 3)), Ok(true));
+    assert_eq!(cluster.call(NUMBERS.adopt()), Ok(()));
+    assert_eq!(cluster.call_on(2, NUMBERS.read_all([3, 7, 1])), Ok(vec![(3, 3), (1, 4)]));
+
+    let page = cluster.call(NUMBERS.read_entries(None, 2)).unwrap();
+    assert_eq!(page.items, [(1, 4), (2, 2)]);
+    let page = cluster.call(NUMBERS.keys(page.next.as_ref(), 2)).unwrap();
+    assert_eq!((page.items, page.next), (vec![3], None));
+
+    assert_eq!(cluster.call(NUMBERS.remove_if(1, 3)), Ok(false));
+    assert_eq!(cluster.call(NUMBERS.remove_if(1, 4)), Ok(true));
+    assert_eq!(cluster.call(NUMBERS.without_events().delete_all([2, 2, 7])), Ok(vec![2]));
+    assert_eq!(cluster.call(NUMBERS.read_len()), Ok(1));
+    assert_eq!(cluster.call(NUMBERS.clear()), Ok(1));
+    assert_eq!(cluster.call(NUMBERS.remove(3)), Ok(None));
+}
+
+#[test]
+fn an_abandoned_call_can_run_again_and_overwrite_a_later_change() {
+    let (mut group, leader, _) = with_pending_calls(1);
+    let store = MemoryStore::default();
+    let inserted = group.submit(leader, USERS.insert(text("a"), text("1")));
+    let (_, abandoned) = group.only_call();
+    perform(&store, &abandoned);
+    group.answer(leader, &abandoned, RemoteResult::Unanswered);
+
+    let removed = group.submit(leader, USERS.remove(text("a")));
+    let other = group.submit(leader, set("b", "2"));
+    for _ in 0..3 {
+        group.run_until(|group| !group.calls.is_empty());
+        let (_, call) = group.only_call();
+        group.answer(leader, &call, perform(&store, &call));
+    }
+    assert_eq!(group.redeem(&inserted), Some(Ok(Some(text("1")))), "it has found its own value");
+    assert_eq!(group.redeem(&removed), Some(Ok(Some(text("1")))));
+    assert_eq!(group.redeem(&other), Some(Ok(None)));
+
+    perform(&store, &abandoned);
+    let read = group.submit(leader, USERS.read_all([text("a"), text("b")]));
+    let (_, call) = group.only_call();
+    group.answer(leader, &call, perform(&store, &call));
+    assert_eq!(group.redeem(&read), Some(Ok(vec![(text("a"), text("1")), (text("b"), text("2"))])));
+}
