@@ -35,6 +35,10 @@ write('hamok.d.mts', `export * from './types/index.js';`);
 write('node.d.mts', `export * from './types/node/index.js';`);
 write('client.d.mts', `export * from './types/client/index.js';`);
 write('react.d.mts', `export * from './types/react/index.js';`);
+// The original library has the type of its stores at `hamok/lib/collections/RemoteMap`. The value lets that import
+// run where types are only stripped.
+write('remote-map.d.cts', `export type { PlainRemoteMap as RemoteMap } from './types/index.js';`);
+write('remote-map.cjs', 'exports.RemoteMap = undefined;');
 fs.rmSync('dist/types', { recursive: true, force: true });
 run(process.execPath, ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json']);
 removeUnusedTypes();

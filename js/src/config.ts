@@ -194,6 +194,7 @@ export function settingsOf(given: HamokConfig<unknown>, server?: Value): DriverS
     ...['bootstrap', ['join', [`${nobody}`], !config.onlyFollower]],
     // So listeners also see the changes that only arrive in a snapshot.
     ...['report_differences', true],
+    ...['store_executes_batches', true],
     // The option replaces it.
     ...['state_limit', MAX_STATE_BYTES],
     // For the calls that the engine repeats by itself.

@@ -9,7 +9,7 @@ import { HamokMap, type HamokMapConfig } from './collections/map.js';
 import { HamokQueue, type HamokQueueConfig } from './collections/queue.js';
 import type { HamokRecordConfig, HamokRecordObject } from './collections/record.js';
 import { HamokRecord } from './collections/record.js';
-import { HamokRemoteMap, type HamokRemoteMapBuilderConfig } from './collections/remote-map.js';
+import { HamokRemoteMap, type HamokRemoteMapBuilderConfig, type PlainConfig, type RemoteConfig } from './collections/remote-map.js';
 import { HamokSchedule, type HamokScheduleConfig } from './collections/schedule.js';
 import { type HamokConfig, completed, requireId, settingsOf } from './config.js';
 import { asyncDispose } from './disposal.js';
@@ -346,8 +346,11 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
     return this.#registry.create(HamokEmitter<T, M>, config);
   }
 
+  /** Returns the map with this id, whose entries are in a store with weaker guarantees. */
+  createRemoteMap<K, V>(config: PlainConfig<K, V>): HamokRemoteMap<K, V>;
   /** Returns the map with this id, whose entries are in an external store. */
-  createRemoteMap<K, V>(config: HamokRemoteMapBuilderConfig<K, V>): HamokRemoteMap<K, V> {
+  createRemoteMap<K, V>(config: HamokRemoteMapBuilderConfig<K, V>): HamokRemoteMap<K, V>;
+  createRemoteMap<K, V>(config: RemoteConfig<K, V>): HamokRemoteMap<K, V> {
     return this.#registry.create(HamokRemoteMap<K, V>, config);
   }
 
@@ -398,10 +401,13 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   }
 
   /** Like {@link getOrCreateMap}, with {@link createRemoteMap}. */
+  getOrCreateRemoteMap<K, V>(config: PlainConfig<K, V>, callback?: OnExists): HamokRemoteMap<K, V>;
+  /** Like {@link getOrCreateMap}, with {@link createRemoteMap}. */
   getOrCreateRemoteMap<K, V>(
     config: HamokRemoteMapBuilderConfig<K, V>,
     callback?: OnExists,
-  ): HamokRemoteMap<K, V> {
+  ): HamokRemoteMap<K, V>;
+  getOrCreateRemoteMap<K, V>(config: RemoteConfig<K, V>, callback?: OnExists): HamokRemoteMap<K, V> {
     return this.#registry.getOrCreate(HamokRemoteMap<K, V>, config, 'mapId', callback);
   }
 

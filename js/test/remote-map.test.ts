@@ -206,3 +206,65 @@ test('a result that is too large for the log has `missed` in place of its events
   await group.until(() => events.every((seen) => seen.length > 0));
   assert.deepEqual([events, store.entries.size], [maps.map(() => [['missed']]), 0]);
 });
+
+test('concurrent changes share a commit, and each has its own result', async (t) => {
+  const { group, store, maps } = await setUp(t);
+  const [, map] = maps;
+  await group.run(map.set('warm', 0));
+  const { commit } = store;
+  const commits: RemoteChange<string, number>[] = [];
+  // Each response is lost once.
+  store.commit = async (change) => {
+    const isRepeated = change.set.length + change.remove.length === 0 && !change.clear;
+    if (!isRepeated) commits.push(change);
+    const isDone = await commit(change);
+    if (!isRepeated) throw new Error('connection reset');
+    return isDone;
+  };
+
+  const round = (key: string) => [
+    map.insert(key, 1),
+    map.set(key, 2),
+    map.updateIf(key, 3, 2),
+    map.updateIf(key, 4, 2),
+    map.remove(key),
+    map.insert(key, 5),
+  ];
+  const calls = [...'aabc'].flatMap(round);
+  const fresh = [undefined, 1, true, false, true, undefined];
+  const all = Promise.all([...calls, map.clear(), map.set('z', 1)]);
+  assert.deepEqual((await group.run(all)).slice(0, calls.length), [
+    ...[...fresh, 5, 5, true, false, true, undefined],
+    ...[...fresh, ...fresh],
+  ]);
+
+  assert(commits.length <= 5, `${commits.length} commits`);
+  for (const { clear, set, remove } of commits) {
+    const keys = [...set.map(([key]) => key), ...remove];
+    assert.equal(new Set(keys).size, keys.length);
+    assert(!clear || keys.length === 0);
+  }
+  assert.deepEqual([...store.entries], [['z', 1]]);
+});
+
+test('a full store and a bad value fail only their own changes of a batch', async (t) => {
+  const group = await Group.of(t, 1);
+  const store = Object.assign(new Store(), { isFull: () => true });
+  const map = group.leader.createRemoteMap({ mapId: 'm', remoteMap: store, valueCodec: cbor.u8 });
+  await group.run(map.setAll([...'abc'].map((key) => [key, 1] as [string, number])));
+  store.entries.set('bad', 300);
+  const { commit } = store;
+  store.commit = (change) =>
+    change.set.length > 0 ? Promise.reject(new Error('full')) : commit(change);
+
+  const calls = [
+    ...[map.insert('a', 2), map.remove('a'), map.set('a', 2)],
+    ...[map.set('bad', 2), map.remove('b'), map.insert('c', 2)],
+  ];
+  const results = await group.run(Promise.allSettled(calls));
+  assert.deepEqual(
+    results.map((result) => (result.status === 'fulfilled' ? result.value : 'failed')),
+    [1, true, 'failed', 'failed', true, 1],
+  );
+  assert.deepEqual([...store.entries.keys()], ['c', 'bad']);
+});

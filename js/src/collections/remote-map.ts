@@ -3,18 +3,27 @@ import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { failureOf, HamokError, invalid } from '../error.js';
 import { traceMethods } from '../traces.js';
-import { type Several, optionalFlag, requireFunction } from './arguments.js';
+import { type Several, optionalFlag, requireFunction, warnOnce } from './arguments.js';
 import { nothing, same } from './collection.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
+import { type PlainRemoteMap, isPlain } from './plain-store.js';
 import { type RemoteMap, RemoteStore } from './remote-store.js';
 
 /** The options of {@link Hamok.createRemoteMap}. */
-export interface HamokRemoteMapBuilderConfig<K, V> extends KeyedConfig<K, V> {
-  /** The store that has the entries. */
-  remoteMap: RemoteMap<K, V>;
+export interface HamokRemoteMapBuilderConfig<K, V, S = RemoteMap<K, V>> extends KeyedConfig<K, V> {
+  /** The store that has the entries: a {@link RemoteMap}, or a {@link PlainRemoteMap}. */
+  remoteMap: S;
   /** Changes that this object makes cause no events, so their previous values stay out of the log. */
   noEvents?: boolean | undefined;
 }
+
+type AnyStore<K, V> = RemoteMap<K, V> | PlainRemoteMap<K, V>;
+
+/** The options with a plain store. */
+export type PlainConfig<K, V> = HamokRemoteMapBuilderConfig<K, V, PlainRemoteMap<K, V>>;
+
+/** The options with any store. */
+export type RemoteConfig<K, V> = HamokRemoteMapBuilderConfig<K, V, AnyStore<K, V>>;
 
 /**
  * A map whose entries are in an external store. The group orders the changes, and the leader executes
@@ -27,18 +36,13 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
     traceMethods(this, ['size', 'isEmpty', 'get', 'getAll', 'sync', 'adopt']);
   }
 
-  readonly #store: RemoteMap<K, V>;
+  readonly #store: AnyStore<K, V>;
   readonly #noEvents: boolean;
 
   /** @internal */
-  constructor(driver: Host, config: HamokRemoteMapBuilderConfig<K, V>) {
+  constructor(driver: Host, config: RemoteConfig<K, V>) {
     super(driver, 'remoteMap', config);
-    const methods = ['getAll', 'size', 'iterator', 'token', 'commit'] as const;
-    const missing = methods.filter((name) => typeof config.remoteMap?.[name] !== 'function');
-    if (missing.length > 0) {
-      const message = `remoteMap lacks ${missing.join(', ')}; see the interface RemoteMap`;
-      throw new HamokError('InvalidArgument', message);
-    }
+    checkStore(config.remoteMap);
     this.#store = config.remoteMap;
     this.#noEvents = optionalFlag('noEvents', config.noEvents);
     const store = new RemoteStore(driver, config.remoteMap, this.key, this.value);
@@ -110,5 +114,21 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
     if (options != null)
       throw invalid('options', 'undefined, since entries of a store do not expire', options);
     return [this.#noEvents];
+  }
+}
+
+function checkStore<K, V>(store: AnyStore<K, V> | undefined): void {
+  if (isPlain<K, V>(store)) {
+    return warnOnce(
+      'this plain store has no token and no commit: after a change of the leader or a lost response, ' +
+        'a change may run twice, and a late write may overwrite an acknowledged one',
+    );
+  }
+
+  const methods = ['getAll', 'size', 'iterator', 'token', 'commit'] as const;
+  const missing = methods.filter((name) => typeof store?.[name] !== 'function');
+  if (missing.length > 0) {
+    const message = `remoteMap lacks ${missing.join(', ')}; see the interface RemoteMap`;
+    throw new HamokError('InvalidArgument', message);
   }
 }

@@ -1,10 +1,10 @@
 // Performs the calls of the engine on the store of the application. `engine/src/remote.rs` has the tokens.
 
-import { compareBytes } from '../bytes.js';
 import type { Coder } from '../codec.js';
 import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { messageOf } from '../error.js';
+import { type PlainRemoteMap, isPlain } from './plain-store.js';
+import { type Evaluation, type Operation, StagedEntries } from './staged-entries.js';
 
 /**
  * The store of a {@link HamokRemoteMap}, such as a hash in Redis. All nodes must reach the same one.
@@ -27,14 +27,17 @@ export interface RemoteMap<K, V> {
    */
   commit(change: RemoteChange<K, V>): Promise<boolean>;
   /**
-   * Returns whether `commit` has thrown this error because the store is full. A call that sets entries
-   * then fails, once a `commit` of only a token has succeeded. After any other error it is repeated,
+   * Returns whether `commit` has thrown this error because the store is full. Calls that set entries
+   * then fail, once a `commit` without them has succeeded. After any other error they are repeated,
    * and later changes wait.
    */
   isFull?(error: unknown): boolean;
 }
 
-/** What {@link RemoteMap.commit} stores. No key appears twice. */
+/**
+ * What {@link RemoteMap.commit} stores, for one call or for several. No key appears twice, and `clear`
+ * comes alone.
+ */
 export interface RemoteChange<K, V> {
   expectedToken: string | undefined;
   token: string;
@@ -44,17 +47,24 @@ export interface RemoteChange<K, V> {
   remove: K[];
 }
 
-type Action = [kind: string, keys?: Uint8Array[], values?: Uint8Array[]];
-type Changes<K, V> = Pick<RemoteChange<K, V>, 'clear' | 'set' | 'remove'>;
+type Action = [kind: 'change' | 'read', operations: Operation[], budget: number];
+
+/** Returns what the first operations do in a store that is full, or is not. */
+type Evaluate<K, V> = (isFull: boolean) => Evaluation<K, V>;
 
 /** @internal */
 export class RemoteStore<K, V> {
   readonly #driver: Host;
-  readonly #store: RemoteMap<K, V>;
+  readonly #store: RemoteMap<K, V> | PlainRemoteMap<K, V>;
   readonly #key: Coder<K>;
   readonly #value: Coder<V>;
 
-  constructor(driver: Host, store: RemoteMap<K, V>, key: Coder<K>, value: Coder<V>) {
+  constructor(
+    driver: Host,
+    store: RemoteMap<K, V> | PlainRemoteMap<K, V>,
+    key: Coder<K>,
+    value: Coder<V>,
+  ) {
     this.#driver = driver;
     this.#store = store;
     this.#key = key;
@@ -64,107 +74,74 @@ export class RemoteStore<K, V> {
   /** If this fails, the call counts as unanswered, and the engine repeats it. */
   async perform(id: number, action: Value[]): Promise<void> {
     try {
-      // The token is read first, so the entries are at least as recent.
-      const token = (await this.#store.token()) ?? undefined;
-      const isRead = action[0] === 'get' || action[0] === 'size';
-      const result = isRead
-        ? [token, (await this.#evaluate(action as Action))[0]]
-        : [await this.#execute(id, token, action as Action)];
-      this.#driver.command(['remote', id, true, ...result]);
+      const result = isPlain<K, V>(this.#store)
+        ? ['plain', await this.#performPlainly(this.#store, action as Action)]
+        : ['token', ...(await this.#performWithToken(this.#store, id, action as Action))];
+      this.#driver.command(['remote', id, ...result]);
     } catch (error) {
-      this.#driver.command(['remote', id, false]);
+      this.#driver.command(['remote', id]);
       throw error;
     }
   }
 
-  /** Returns the token that the store contains afterwards. */
-  async #execute(id: number, expectedToken: string | undefined, action: Action) {
-    let token = this.#driver.ask('nextToken', id, expectedToken);
-    let changes: Changes<K, V> = { clear: false, set: [], remove: [] };
-    if (token === true) {
-      let answer;
-      [answer, changes] = await this.#evaluate(action);
-      token = this.#driver.ask('nextToken', id, expectedToken, answer);
+  /** Executes only the first operation, so that at most one can run twice. Returns its answer. */
+  async #performPlainly(store: PlainRemoteMap<K, V>, [, operations]: Action): Promise<Value> {
+    const evaluate = await this.#read(operations.slice(0, 1), 0);
+    const { answers, changes } = evaluate(false);
+
+    if (changes.clear) await store.clear();
+    if (changes.set.length > 0) await store.setAll(new Map(changes.set));
+    if (changes.remove.length > 0) await store.removeAll(changes.remove.values());
+    return answers[0];
+  }
+
+  /** Returns the token that the store contains afterwards, and the answer to a read. */
+  async #performWithToken(store: RemoteMap<K, V>, id: number, action: Action): Promise<Value[]> {
+    const [kind, operations, budget] = action;
+    // The token is read first, so the entries are at least as recent.
+    const expectedToken = (await store.token()) ?? undefined;
+    if (kind === 'read') {
+      const evaluate = await this.#read(operations, budget);
+      return [expectedToken, evaluate(false).answers[0]];
     }
+
     // Every change replaces the token. So if it is still the same, so are the entries that were read.
-    const commit = async (token: Value, changes: Changes<K, V>) =>
-      typeof token === 'string' && (await this.#store.commit({ expectedToken, token, ...changes }))
-        ? token
-        : expectedToken;
-    return commit(token, changes).catch((error: unknown) => {
-      if (changes.set.length === 0 || !this.#store.isFull?.(error)) throw error;
+    const commit = async (token: Value, changes: Evaluation<K, V>['changes']) =>
+      typeof token === 'string' && (await store.commit({ expectedToken, token, ...changes }))
+        ? [token]
+        : [expectedToken];
+    const commitAnswers = ({ answers, changes }: Evaluation<K, V>) =>
+      commit(this.#driver.ask('nextToken', id, expectedToken, answers), changes);
+
+    const token = this.#driver.ask('nextToken', id, expectedToken);
+    if (token !== true) return commit(token, { clear: false, set: [], remove: [] });
+
+    const evaluate = await this.#read(operations, budget);
+    const evaluation = evaluate(false);
+    try {
+      return await commitAnswers(evaluation);
+    } catch (error) {
+      if (evaluation.changes.set.length === 0 || !store.isFull?.(error)) throw error;
       // The new token keeps a late copy of the change from taking effect.
-      const failed = this.#driver.ask('nextToken', id, expectedToken, ['failed', FULL]);
-      return commit(failed, { clear: false, set: [], remove: [] });
-    });
+      return commitAnswers(evaluate(true));
+    }
   }
 
-  /** Returns the answer to a call, and its changes. */
-  async #evaluate([kind, keys = [], values = []]: Action): Promise<[Value, Changes<K, V>]> {
-    const changes: Changes<K, V> = { clear: kind === 'clear', set: [], remove: [] };
-    if (kind === 'adopt') return [['nothing'], changes];
-    if (kind === 'clear' || kind === 'size') return [['count', await this.#store.size()], changes];
-    let decoded;
-    try {
-      if (kind === 'unsupported') throw new Error('this node does not know the operation');
-      decoded = keys.map(this.#key.decode);
-      values.forEach(this.#value.decode);
-    } catch (error) {
-      return [failure(error), changes];
+  /** Reads what the operations need from the store. */
+  async #read(operations: Operation[], budget: number): Promise<Evaluate<K, V>> {
+    const store = this.#store;
+    const [kind] = operations[0]!;
+    if (kind === 'adopt' || kind === 'clear' || kind === 'size') {
+      const answer = kind === 'adopt' ? ['nothing'] : ['count', await store.size()];
+      const changes = { clear: kind === 'clear', set: [], remove: [] };
+      return () => ({ answers: [answer], changes });
     }
-    const entries = [...(await this.#store.getAll(decoded))];
-    const found = new Map<string, Stored>();
-    try {
-      for (const [key, value] of entries) {
-        // So a value that the codec rejects can still be deleted.
-        const encoded = kind === 'delete' ? new Uint8Array() : this.#value.encode(value);
-        found.set(this.#key.encode(key).join(), encoded);
-      }
-    } catch (error) {
-      return [failure(error), changes];
+
+    const staged = new StagedEntries(this.#key, this.#value, operations);
+    const keys = staged.keys();
+    if (keys.length > 0) {
+      staged.load(await (isPlain<K, V>(store) ? store.getAll(keys.values()) : store.getAll(keys)));
     }
-    const written = new Map<string, [K, Uint8Array | undefined]>();
-    const answers = decoded.map((key, i) => {
-      const name = this.#key.encode(key).join();
-      const current = written.has(name) ? written.get(name)![1] : found.get(name);
-      const [answer, next] = apply(kind, current, values[i], values.at(-1));
-      if (next !== current) written.set(name, [key, next]);
-      return answer;
-    });
-    for (const [key, value] of written.values()) {
-      if (value) changes.set.push([key, this.#value.decode(value)]);
-      else changes.remove.push(key);
-    }
-    return [[FLAGS.includes(kind) ? 'flags' : 'values', answers], changes];
-  }
-}
-
-/** The answer to a call that would fail each time. All later changes would wait for its repetitions. */
-const failure = (error: unknown): Value => ['failed', messageOf(error)];
-
-const FULL = 'the store is full; remove entries, or give it more space';
-
-const FLAGS = ['updateIf', 'removeIf', 'delete'];
-
-type Stored = Uint8Array | undefined;
-
-/** Returns the answer for one key, and its next value. */
-function apply(kind: string, current: Stored, value: Stored, expected: Stored): [Value, Stored] {
-  const matches = !!current && !!expected && compareBytes(current, expected) === 0;
-  switch (kind) {
-    case 'set':
-      return [current, value];
-    case 'insert':
-      return [current, current ?? value];
-    case 'updateIf':
-      return [matches, matches ? value : current];
-    case 'removeIf':
-      return [matches, matches ? undefined : current];
-    case 'remove':
-      return [current, undefined];
-    case 'delete':
-      return [!!current, undefined];
-    default:
-      return [current, current];
+    return (isFull) => staged.evaluate(budget, isFull);
   }
 }

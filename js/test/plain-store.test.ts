@@ -1,0 +1,74 @@
+// Stores with the methods of the original library.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { RemoteMap } from 'hamok/lib/collections/RemoteMap';
+import { Group, record } from './support/group.js';
+
+function plainStore(entries: Map<string, number>, calls: string[]): RemoteMap<string, number> {
+  const take = (keys: Iterable<string>) => {
+    const wanted = [...keys];
+    assert(wanted.length > 0, 'Redis refuses a command without keys');
+    return new Map([...entries].filter(([key]) => wanted.includes(key)));
+  };
+  return {
+    get: async (key) => entries.get(key),
+    getAll: async (keys) => take(keys),
+    set: () => assert.fail('it is not needed'),
+    async setAll(written, callback) {
+      calls.push(`set ${[...written]}`);
+      for (const [key, value] of written) entries.set(key, value);
+      callback?.({ inserted: [], updated: [] });
+    },
+    remove: () => assert.fail('it is not needed'),
+    async removeAll(keys) {
+      const removed = take(keys);
+      calls.push(`remove ${[...removed.keys()]}`);
+      for (const key of removed.keys()) entries.delete(key);
+      return removed;
+    },
+    clear: async () => entries.clear(),
+    size: async () => entries.size,
+    keys: async () => entries.keys(),
+    async *iterator() {
+      yield* entries;
+    },
+  };
+}
+
+test('a plain store gets one change at a time, and causes one warning', async (t) => {
+  const warn = t.mock.method(console, 'warn', () => {});
+  const [entries, calls] = [new Map<string, number>(), [] as string[]];
+  const group = await Group.of(t, 3);
+  const remoteMap = plainStore(entries, calls);
+  const [, map, other] = group.each((node) => node.createRemoteMap({ mapId: 'm', remoteMap }));
+  const events = record(other, 'insert', 'update', 'remove', 'clear');
+  await group.run(map.set('warm', 0));
+
+  const changes = [
+    ...[map.set('x', 1), map.insert('x', 2), map.updateIf('x', 3, 1)],
+    ...[map.remove('y'), map.remove('x')],
+  ];
+  assert.deepEqual(await group.run(Promise.all(changes)), [undefined, 1, true, false, true]);
+  assert.deepEqual(calls, ['set warm,0', 'set x,1', 'set x,3', 'remove x']);
+  assert.deepEqual(await group.run(Promise.all([other.get('warm'), other.size()])), [0, 1]);
+
+  await group.run(other.clear());
+  assert.equal(entries.size, 0);
+  assert.deepEqual(
+    events.map((event) => event.join(' ')),
+    ['insert warm 0', 'insert x 1', 'update x 1 3', 'remove x 3', 'clear'],
+  );
+  assert.equal(warn.mock.calls.filter((call) => /may run twice/.test(call.arguments[0])).length, 1);
+});
+
+test('only a store with all methods, and without token and commit, is plain', async (t) => {
+  const { leader } = await Group.of(t, 1);
+  const store = plainStore(new Map(), []);
+  const create = (remoteMap: object) => () =>
+    leader.createRemoteMap({ mapId: 'm', remoteMap: remoteMap as never });
+
+  assert.throws(create({ ...store, keys: undefined }), /lacks token, commit/);
+  assert.throws(create({ ...store, token: async () => undefined }), /lacks commit/);
+  assert.throws(create({ ...store, commit: async () => true }), /lacks token/);
+});
