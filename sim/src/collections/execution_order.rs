@@ -12,6 +12,7 @@ use hamok::{
 };
 
 use super::rule::CollectionRule;
+use crate::world::PLAIN;
 
 /// The executed operations of each remote map.
 #[derive(Debug, Default)]
@@ -47,13 +48,22 @@ impl CollectionRule for ExecutionOrder {
     }
 
     fn on_call(&mut self, call: &RemoteCall, result: &RemoteResult) -> Result<(), String> {
-        let (RemoteAction::Execute { fence, .. }, RemoteResult::Completed(outcome)) =
-            (call.action(), result)
-        else {
-            return Ok(());
+        let RemoteResult::Completed(outcome) = result else { return Ok(()) };
+        let (fence, operations) = match call.action() {
+            RemoteAction::Execute { fence, .. } => (fence, vec![fence.index]),
+            RemoteAction::ExecuteBatch { fence, batch } => {
+                (fence, batch.operations().iter().map(|(index, _)| *index).collect())
+            }
+            RemoteAction::Read(_) | _ => return Ok(()),
         };
+
         let map = self.maps.entry(call.map().to_owned()).or_default();
-        map.execute(fence, outcome).map_err(|text| format!("{text}: {call}"))
+        // A plain store has its own rule, in `world/plain_store.rs`.
+        if call.map() == PLAIN {
+            map.outcomes.insert(fence.index, outcome.clone());
+            return Ok(());
+        }
+        map.execute(fence, &operations, outcome).map_err(|text| format!("{text}: {call}"))
     }
 
     fn reset(&mut self) {
@@ -62,8 +72,13 @@ impl CollectionRule for ExecutionOrder {
 }
 
 impl ExecutedOperations {
-    /// The store accepted a call: it executed the operation or returned the stored outcome.
-    fn execute(&mut self, fence: &RemoteFence, outcome: &RemoteOutcome) -> Result<(), String> {
+    /// The store accepted a call: it executed the first of its operations, or returned stored outcomes.
+    fn execute(
+        &mut self,
+        fence: &RemoteFence,
+        operations: &[Index],
+        outcome: &RemoteOutcome,
+    ) -> Result<(), String> {
         if self.group != Some(fence.group) {
             *self = Self { group: Some(fence.group), ..Self::default() };
         }
@@ -71,12 +86,23 @@ impl ExecutedOperations {
             return Err(format!("a leader of {} called before", self.highest_term));
         }
         self.highest_term = fence.term;
-        if let Some(first) = self.outcomes.get(&fence.index) {
-            return match first == outcome {
-                true => Ok(()),
-                false => Err(format!("the outcome was {first} before and is {outcome} now")),
-            };
+
+        let outcomes = outcome.to_batch().unwrap_or_else(|| vec![(fence.index, outcome.clone())]);
+        if self.outcomes.contains_key(&fence.index) {
+            if !outcomes.iter().any(|(index, _)| *index == fence.index) {
+                return Err("the stored outcomes lack the first operation".to_owned());
+            }
+            for (index, outcome) in &outcomes {
+                let first = self.outcomes.get(index);
+                if first != Some(outcome) {
+                    return Err(format!(
+                        "the outcome of {index} was {first:?} and is {outcome} now"
+                    ));
+                }
+            }
+            return Ok(());
         }
+
         let last = self.outcomes.last_key_value().map_or(Index::ZERO, |(index, _)| *index);
         if fence.index <= last {
             return Err(format!("the later operation {last} was executed before"));
@@ -86,7 +112,14 @@ impl ExecutedOperations {
         if fence.previous != last && !begins_anew {
             return Err(format!("the last executed operation is {last}"));
         }
-        self.outcomes.insert(fence.index, outcome.clone());
+        let executed: Vec<Index> = outcomes.iter().map(|(index, _)| *index).collect();
+        if executed.first() != Some(&fence.index) || !operations.starts_with(&executed) {
+            return Err(format!("the store has executed {executed:?}"));
+        }
+        if !operations.is_sorted_by(|earlier, later| earlier < later) {
+            return Err(format!("the batch is not in log order: {operations:?}"));
+        }
+        self.outcomes.extend(outcomes);
         Ok(())
     }
 }
@@ -177,9 +210,9 @@ mod tests {
             panic!("it is a write");
         };
         let mut map = ExecutedOperations::default();
-        map.execute(&fence, &outcome).expect("the first");
+        map.execute(&fence, &[fence.index], &outcome).expect("the first");
         map.highest_term = Term::new(fence.term.get() + 1);
-        let text = map.execute(&fence, &outcome).expect_err("it was deposed");
+        let text = map.execute(&fence, &[fence.index], &outcome).expect_err("it was deposed");
         assert!(text.contains("a leader of"), "{text}");
     }
 

@@ -62,6 +62,12 @@ pub struct Options {
     pub backlogs: bool,
     /// The external store also returns outdated reads, long errors, and results of the wrong kind.
     pub odd_store: bool,
+    /// The external store executes [batches](hamok::RemoteBatch).
+    pub batches: bool,
+    /// A node whose store executes no batches in half of its starts.
+    pub older_store: Option<NodeId>,
+    /// A task uses a remote map in a [plain store](hamok::PlainStore).
+    pub plain_store: bool,
 }
 
 impl Options {
@@ -97,7 +103,17 @@ impl Options {
             bundles: rng.chance(100_000),
             backlogs: rng.chance(200_000),
             odd_store: rng.chance(500_000),
+            batches: rng.chance(800_000),
+            older_store: rng.chance(300_000).then(|| NodeId::new(rng.between(1, 2))),
+            plain_store: rng.chance(250_000),
         }
+    }
+
+    /// Returns whether the store of a node executes batches in its `start`-th start.
+    pub(crate) fn has_batches(&self, id: NodeId, start: u64) -> bool {
+        // Node 1 begins with the older store, and node 2 gets it later.
+        let is_older = self.older_store == Some(id) && (start / 2 + id.get()) % 2 == 1;
+        self.batches && !is_older
     }
 
     /// Changes the configuration of a node for its `start`-th start.
@@ -110,6 +126,7 @@ impl Options {
         (config.max_keys, config.max_values) = (self.max_keys, self.max_values);
         config.newest_version = self.older_format.unwrap_or(config.newest_version);
         config.state_limit = self.state_limit;
+        config.store_executes_batches = self.has_batches(config.id, start);
         config.min_voters = self.min_voters.unwrap_or(config.min_voters);
         if self.short_remote_queues {
             (config.remote_queue.operations, config.remote_queue.bytes) = (3, 2_000);

@@ -160,6 +160,7 @@ pub enum Stream {
     LostRights = 202,
     Operator = 203,
     OperatorDrill = 204,
+    PlainStore = 210,
 }
 
 impl Draws {

@@ -187,6 +187,11 @@ impl<'a> Context<'a> {
         self.world.tail_victim()
     }
 
+    /// Returns whether an operation on this key of the plain store has run more than once.
+    pub(crate) fn is_disturbed_in_plain_store(&self, key: &[u8]) -> bool {
+        self.world.external_store.plain.is_disturbed(key)
+    }
+
     pub(crate) fn is_healed(&self) -> bool {
         self.world.healed
     }

@@ -26,6 +26,7 @@ mod mistakes;
 mod model;
 mod order;
 mod pending_call;
+mod plain_store;
 mod rounds;
 mod scripts;
 mod servers;

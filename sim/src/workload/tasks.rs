@@ -13,6 +13,7 @@ use super::locks::{self, Locks};
 use super::mistakes::{self, Mistakes};
 use super::model::{self, Model};
 use super::order::{self, Order};
+use super::plain_store::{self, PlainCalls};
 use super::rounds::{PAUSE_ENDS, Rounds, Task};
 use super::scripts::{self, Scripts};
 use crate::history::Tally;
@@ -35,6 +36,7 @@ fn list(plan: &Plan) -> Vec<Option<Entry>> {
         entry::<Model>(model::ROUNDS, plan.options.model),
         entry::<Scripts>(scripts::ROUNDS, plan.options.scripts),
         entry::<Order>(order::ROUNDS, plan.options.order),
+        entry::<PlainCalls>(plain_store::ROUNDS, plan.options.plain_store && !plan.options.model),
         entry::<Mistakes>(
             mistakes::ROUNDS,
             !plan.options.model && plan.options != Default::default(),

@@ -1,8 +1,8 @@
 //! Follows the requests with which a workload administers the group, like those of the simulator's administrator.
 
 use hamok::{
-    AdminRequest, Index, MemberChange, NodeId, Outcome, Peer, Refusal, RemoteAction, RemoteCall,
-    RemoteRefusal, RemoteResult, Reply, Request, RequestId,
+    AdminRequest, Index, MemberChange, NodeId, Outcome, Peer, Refusal, RemoteCall, RemoteRefusal,
+    RemoteResult, Reply, Request, RequestId,
 };
 
 use super::state::World;
@@ -40,7 +40,7 @@ impl World {
 
     /// Detects a remote map that waits for `adopt`: it begins anew, but the store has operations from before its drop.
     pub(super) fn on_remote_result(&mut self, call: &RemoteCall, result: &RemoteResult) {
-        let RemoteAction::Execute { fence, .. } = call.action() else { return };
+        let Some(fence) = super::external_store::fence_of(call) else { return };
         let is_out_of_order =
             matches!(result, RemoteResult::Refused(RemoteRefusal::OutOfOrder { .. }));
 

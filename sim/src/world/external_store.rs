@@ -3,16 +3,17 @@
 //! The store is correct: it follows [`RemoteFence::judge`](hamok::RemoteFence::judge). Faults affect
 //! the calls. A call or its answer can be lost or slow, and the store can reject a call permanently.
 //! A replica of the store can lag behind, and a faulty adapter can return the wrong kind of result.
-//! A call continues when its node crashes or loses the leadership.
+//! A call continues when its node crashes or loses the leadership. The store may execute only the beginning of a batch.
 
 use std::collections::BTreeMap;
 
 use hamok::{
-    Bytes, GroupId, Index, NodeId, RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation,
-    RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, RemoteRow, RemoteVerdict, StoreError,
-    Term,
+    Bytes, GroupId, Index, NodeId, RemoteAction, RemoteAnswer, RemoteBatch, RemoteCall,
+    RemoteFence, RemoteOperation, RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult,
+    RemoteRow, RemoteVerdict, StoreError, Term,
 };
 
+use super::plain_store::{PLAIN, PlainTable};
 use crate::observation::{Invariant, Violation};
 use crate::setup::{Draws, Fault, Plan, Stream};
 
@@ -25,6 +26,7 @@ pub(crate) struct ExternalStore {
     tables: BTreeMap<String, Table>,
     /// Earlier states of the tables.
     replica: BTreeMap<String, Table>,
+    pub(crate) plain: PlainTable,
     calls: u64,
 }
 
@@ -80,6 +82,10 @@ impl ExternalStore {
         fails: bool,
         oddity: Option<u64>,
     ) -> RemoteResult {
+        if call.map() == PLAIN {
+            return self.plain.perform(call, fails);
+        }
+
         let mut table = self.tables.entry(call.map().to_owned()).or_default();
         if call.map() == FOREIGN && table.row.is_none() {
             let (group, term, last) = (GroupId::new(0), Term::new(1_000), Index::new(5));
@@ -99,25 +105,17 @@ impl ExternalStore {
             StoreError::new(&format!("{text}{}", "€".repeat(oddity.unwrap_or(0) as usize % 500)))
         };
         match call.action() {
-            RemoteAction::Execute { fence, operation } => match fence.judge(table.row.as_ref()) {
-                RemoteVerdict::Execute => {
-                    let outcome = match fails {
-                        true => RemoteOutcome::Failed(error("the disk is full")),
-                        false => RemoteOutcome::Done(table.run(operation)),
-                    };
-                    // An adapter stores the outcome as bytes.
-                    let stored = RemoteOutcome::decode(&outcome.encode()).expect("it is intact");
-                    table.row = Some(fence.row(stored));
-                    RemoteResult::Completed(outcome)
-                }
-                RemoteVerdict::Repeat(outcome) => {
-                    if let Some(row) = &mut table.row {
-                        row.term = fence.term;
-                    }
-                    RemoteResult::Completed(outcome)
-                }
-                RemoteVerdict::Refuse(reason) => RemoteResult::Refused(reason),
-            },
+            RemoteAction::Execute { fence, operation } => {
+                table.change(fence, |table| match fails {
+                    true => RemoteOutcome::Failed(error("the disk is full")),
+                    false => RemoteOutcome::Done(table.run(operation)),
+                })
+            }
+            RemoteAction::ExecuteBatch { fence, batch } => table.change(fence, |table| {
+                let count =
+                    oddity.map_or(usize::MAX, |it| 1 + it as usize % batch.operations().len());
+                table.run_batch(batch, count, fails.then(|| error("the disk is full")))
+            }),
             RemoteAction::Read(query) => {
                 let row = table.row.as_ref().map(|row| (row.group, row.last));
                 let outcome = match fails {
@@ -145,10 +143,20 @@ impl CallDelivery {
     }
 }
 
+/// Returns the fence of a call that changes entries.
+pub(super) fn fence_of(call: &RemoteCall) -> Option<&RemoteFence> {
+    match call.action() {
+        RemoteAction::Execute { fence, .. } | RemoteAction::ExecuteBatch { fence, .. } => {
+            Some(fence)
+        }
+        RemoteAction::Read(_) | _ => None,
+    }
+}
+
 /// Checks the verdicts on a call for the rows that a store has after a failover, or from another group.
 pub(super) fn check_verdicts(node: NodeId, call: &RemoteCall) -> Result<(), Violation> {
     use RemoteVerdict::{Execute, Refuse, Repeat};
-    let RemoteAction::Execute { fence, .. } = call.action() else { return Ok(()) };
+    let Some(fence) = fence_of(call) else { return Ok(()) };
     let own = fence.row(RemoteOutcome::Done(RemoteAnswer::Count(7)));
     let (later, other) = (Term::new(fence.term.get() + 1), GroupId::new(!fence.group.get()));
     let row = |group, term, last| Some(RemoteRow { group, term, last, ..own.clone() });
@@ -156,7 +164,13 @@ pub(super) fn check_verdicts(node: NodeId, call: &RemoteCall) -> Result<(), Viol
     let unless_adopted = |verdict| if fence.adopt { Execute } else { verdict };
     let behind = |last| if last == fence.previous { Execute } else { unless_adopted(gap(last)) };
     let stale = Refuse(RemoteRefusal::StaleTerm { highest: later });
+    let indexes = [fence.previous, fence.index, fence.index.next()];
+    let batch = RemoteOutcome::of_batch(indexes.map(|index| (index, &own.outcome)));
     let cases = [
+        (
+            Some(RemoteRow { last: indexes[2], outcome: batch.clone(), ..own.clone() }),
+            Repeat(batch),
+        ),
         (None, behind(Index::ZERO)),
         (row(own.group, Term::new(1), Index::new(1)), behind(Index::new(1))),
         (row(own.group, own.term, own.last.next()), gap(own.last.next())),
@@ -173,6 +187,8 @@ pub(super) fn check_verdicts(node: NodeId, call: &RemoteCall) -> Result<(), Viol
     text.map_or(Ok(()), |it| Err(VERDICTS.violated(Some(node), it)))
 }
 
+pub(super) const BATCHES: Invariant =
+    Invariant::new("RM", "a map uses batches only while the stores of all members execute them");
 const VERDICTS: Invariant =
     Invariant::new("RM", "a fence permits only the next operation of the current leader");
 /// The maximum delay of a slow call or answer. It exceeds an election, but does not delay the
@@ -180,6 +196,52 @@ const VERDICTS: Invariant =
 const LONGEST_DELAY: u64 = 6_000_000;
 
 impl Table {
+    /// Executes a change if its fence permits that, and updates the row.
+    fn change(
+        &mut self,
+        fence: &RemoteFence,
+        execute: impl FnOnce(&mut Self) -> RemoteOutcome,
+    ) -> RemoteResult {
+        let outcome = match fence.judge(self.row.as_ref()) {
+            RemoteVerdict::Execute => execute(self),
+            RemoteVerdict::Repeat(outcome) => outcome,
+            RemoteVerdict::Refuse(reason) => return RemoteResult::Refused(reason),
+        };
+        // An adapter stores the outcome as bytes.
+        let stored = RemoteOutcome::decode(&outcome.encode()).expect("it is intact");
+        self.row = Some(fence.row(stored));
+        RemoteResult::Completed(outcome)
+    }
+
+    /// Executes at most `count` operations. A full store fails all but the removals with its error.
+    fn run_batch(
+        &mut self,
+        batch: &RemoteBatch,
+        count: usize,
+        full: Option<StoreError>,
+    ) -> RemoteOutcome {
+        use RemoteOperation::{Delete, Remove, RemoveIf};
+
+        let (mut outcomes, mut bytes) = (Vec::new(), 0);
+        for (index, operation) in batch.operations().iter().take(count) {
+            let outcome = match &full {
+                Some(error) if !matches!(operation, Remove(_) | RemoveIf { .. } | Delete(_)) => {
+                    RemoteOutcome::Failed(error.clone())
+                }
+                _ => {
+                    let answer = self.run(operation);
+                    bytes += answer.size();
+                    RemoteOutcome::Done(answer)
+                }
+            };
+            outcomes.push((*index, outcome));
+            if bytes >= batch.budget() {
+                break;
+            }
+        }
+        RemoteOutcome::of_batch(outcomes.iter().map(|(index, outcome)| (*index, outcome)))
+    }
+
     fn run(&mut self, operation: &RemoteOperation) -> RemoteAnswer {
         let entries = &mut self.entries;
         match operation {

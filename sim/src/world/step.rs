@@ -10,9 +10,10 @@ use hamok::{
 
 use super::backups::{BACKUP, Backup};
 use super::events::SimEvent;
-use super::external_store::{CallDelivery, check_verdicts};
+use super::external_store::{BATCHES, CallDelivery, check_verdicts};
 use super::members::is_configuration_committed;
 use super::panics::catch_panic;
+use super::plain_store::PLAIN_RUNS;
 use super::state::{StopReason, World};
 use crate::observation::{Cluster, Invariant, NodeState, Step, Violation};
 use crate::recording::Place;
@@ -104,6 +105,24 @@ impl World {
         }
     }
 
+    /// Checks that neither the caller of a batch nor any other member is known to have an older store.
+    pub(super) fn check_batch(&mut self, id: NodeId) {
+        let options = self.plan.options;
+        let has_had_batches = |member: NodeId| {
+            let starts = self.machines.get(member).map_or(0, |machine| machine.starts);
+            (0..=starts).any(|start| options.has_batches(member, start))
+        };
+        let caller = &self.nodes[&id];
+        let members = caller.status.iter().flat_map(|status| status.configuration.peers());
+        let older = members.map(|member| member.id).find(|member| !has_had_batches(*member));
+
+        if let Some(older) = older.or((!caller.config.store_executes_batches).then_some(id))
+            && self.plan.checks("RM")
+        {
+            self.report(Err(BATCHES.violated(Some(id), format!("the store of {older} is older"))));
+        }
+    }
+
     /// Executes a call on the external store, unless it is lost. Its node may be down by now.
     pub(crate) fn remote_call(
         &mut self,
@@ -128,11 +147,14 @@ impl World {
             self.report(
                 checked.and_then(|()| if is_judged { check_verdicts(id, call) } else { Ok(()) }),
             );
-            if fault == Some(Fault::RemoteAnswerLost) {
-                delivery.in_place_of(result)
-            } else {
-                result
+
+            let is_answered = fault != Some(Fault::RemoteAnswerLost);
+            if let Err(text) = self.external_store.plain.check(call, is_answered)
+                && is_judged
+            {
+                self.report(Err(PLAIN_RUNS.violated(Some(id), text)));
             }
+            if is_answered { result } else { delivery.in_place_of(result) }
         };
         let event =
             SimEvent::RemoteResult { node: id, start, call: call.id(), result: Box::new(result) };
