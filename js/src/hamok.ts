@@ -9,7 +9,12 @@ import { HamokMap, type HamokMapConfig } from './collections/map.js';
 import { HamokQueue, type HamokQueueConfig } from './collections/queue.js';
 import type { HamokRecordConfig, HamokRecordObject } from './collections/record.js';
 import { HamokRecord } from './collections/record.js';
-import { HamokRemoteMap, type HamokRemoteMapBuilderConfig, type PlainConfig, type RemoteConfig } from './collections/remote-map.js';
+import {
+  HamokRemoteMap,
+  type HamokRemoteMapBuilderConfig,
+  type PlainConfig,
+  type RemoteConfig,
+} from './collections/remote-map.js';
 import { HamokSchedule, type HamokScheduleConfig } from './collections/schedule.js';
 import { type HamokConfig, completed, requireId, settingsOf } from './config.js';
 import { asyncDispose } from './disposal.js';
@@ -407,7 +412,10 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
     config: HamokRemoteMapBuilderConfig<K, V>,
     callback?: OnExists,
   ): HamokRemoteMap<K, V>;
-  getOrCreateRemoteMap<K, V>(config: RemoteConfig<K, V>, callback?: OnExists): HamokRemoteMap<K, V> {
+  getOrCreateRemoteMap<K, V>(
+    config: RemoteConfig<K, V>,
+    callback?: OnExists,
+  ): HamokRemoteMap<K, V> {
     return this.#registry.getOrCreate(HamokRemoteMap<K, V>, config, 'mapId', callback);
   }
 

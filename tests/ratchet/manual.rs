@@ -11,8 +11,8 @@ const CHAPTERS_WITH_HISTORY: &[&str] = &["upgrades", "protocol", "client_protoco
 const INSTALLATIONS: &[&str] = &["cargo add", "cargo install", "npm install", "npm pack"];
 /// The folders whose README is the front page of a package.
 const PACKAGES: &[&str] = &["", "app", "cli", "js", "server", "sim", "tokio"];
-/// The files in `docs/` that are no chapters: the index, and pages that only point to their successors.
-const NO_CHAPTERS: &[&str] = &["README", "introduction", "platforms"];
+/// The index in `docs/`, which is no chapter.
+const INDEX: &str = "README";
 
 #[test]
 fn only_the_page_on_upgrades_and_the_protocols_name_releases_and_format_versions() {
@@ -201,7 +201,7 @@ fn prose_of(text: &str) -> String {
 fn chapters() -> Vec<PathBuf> {
     let mut files = Vec::new();
     collect(&root().join("docs"), &mut files);
-    files.retain(|file| !NO_CHAPTERS.contains(&name_of(file)));
+    files.retain(|file| name_of(file) != INDEX);
     assert!(files.len() > 20, "the chapters were not found: {}", files.len());
     files
 }
