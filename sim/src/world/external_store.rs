@@ -130,6 +130,19 @@ impl ExternalStore {
 }
 
 impl CallDelivery {
+    /// Perhaps returns only the first new outcome of a batch. The leader commits that one, and gets the others from the
+    /// row, as after a change of the leader in the middle of the batch.
+    pub(super) fn shortened(self, call: &RemoteCall, result: RemoteResult) -> RemoteResult {
+        let (RemoteResult::Completed(outcome), Some(fence)) = (&result, fence_of(call)) else {
+            return result;
+        };
+        let Some(outcomes) = outcome.to_batch().filter(|_| self.returns.is_multiple_of(4)) else {
+            return result;
+        };
+        let first = outcomes.iter().filter(|(index, _)| *index <= fence.index);
+        RemoteResult::Completed(RemoteOutcome::of_batch(first.map(|(index, it)| (*index, it))))
+    }
+
     /// Returns what the node gets if this result is lost: nothing, or a result that no such call can have.
     pub(super) fn in_place_of(self, result: RemoteResult) -> RemoteResult {
         let wrong = [RemoteAnswer::Values(vec![None; 99]), RemoteAnswer::Flags(vec![true; 99])];

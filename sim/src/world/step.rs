@@ -154,7 +154,11 @@ impl World {
             {
                 self.report(Err(PLAIN_RUNS.violated(Some(id), text)));
             }
-            if is_answered { result } else { delivery.in_place_of(result) }
+            if is_answered {
+                delivery.shortened(call, result)
+            } else {
+                delivery.in_place_of(result)
+            }
         };
         let event =
             SimEvent::RemoteResult { node: id, start, call: call.id(), result: Box::new(result) };
