@@ -64,7 +64,7 @@ pub struct Options {
     pub odd_store: bool,
     /// The external store executes [batches](hamok::RemoteBatch).
     pub batches: bool,
-    /// A node whose store executes no batches in half of its starts.
+    /// A node whose store executes no batches: node 1 in all of its starts, and any other in every second one.
     pub older_store: Option<NodeId>,
     /// A task uses a remote map in a [plain store](hamok::PlainStore).
     pub plain_store: bool,
@@ -111,8 +111,7 @@ impl Options {
 
     /// Returns whether the store of a node executes batches in its `start`-th start.
     pub(crate) fn has_batches(&self, id: NodeId, start: u64) -> bool {
-        // Node 1 begins with the older store, and node 2 gets it later.
-        let is_older = self.older_store == Some(id) && (start / 2 + id.get()) % 2 == 1;
+        let is_older = self.older_store == Some(id) && (id.get() == 1 || start.is_multiple_of(2));
         self.batches && !is_older
     }
 

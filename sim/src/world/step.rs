@@ -108,13 +108,12 @@ impl World {
     /// Checks that neither the caller of a batch nor any other member is known to have an older store.
     pub(super) fn check_batch(&mut self, id: NodeId) {
         let options = self.plan.options;
-        let has_had_batches = |member: NodeId| {
-            let starts = self.machines.get(member).map_or(0, |machine| machine.starts);
-            (0..=starts).any(|start| options.has_batches(member, start))
-        };
+        // Otherwise the leader may not have learned of the change yet.
+        let is_always_older =
+            |member: &NodeId| !(0..2).any(|start| options.has_batches(*member, start));
         let caller = &self.nodes[&id];
         let members = caller.status.iter().flat_map(|status| status.configuration.peers());
-        let older = members.map(|member| member.id).find(|member| !has_had_batches(*member));
+        let older = members.map(|member| member.id).find(is_always_older);
 
         if let Some(older) = older.or((!caller.config.store_executes_batches).then_some(id))
             && self.plan.checks("RM")
