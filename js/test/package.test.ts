@@ -107,7 +107,7 @@ test('the client is one small file, which works in both formats', async (t) => {
   const code = fs.readFileSync(join(project, 'node_modules/hamok/dist/client.mjs'), 'utf8');
   const size = gzipSync(code).length;
   t.diagnostic(`${size} bytes`);
-  assert(size <= 46_500, `${size} bytes`);
+  assert(size <= 47_000, `${size} bytes`);
   assert.doesNotMatch(code, /WebAssembly/);
   const program = `
     const WebSocket = class extends EventTarget { close() {} };

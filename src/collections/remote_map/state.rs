@@ -128,13 +128,13 @@ pub(crate) fn enqueue(
 /// Returns whether the first operation should report its changes, but this outcome lacks their values.
 pub(crate) fn lacks_events(map: CollectionRef<'_>, outcome: &RemoteOutcome) -> bool {
     if let RemoteOutcome::Done(RemoteAnswer::TooLarge { .. }) = outcome {
-        first(map).is_some_and(|(_, queued)| queued.events)
+        queue(map).next().is_some_and(|(_, queued)| queued.events)
     } else if let RemoteOutcome::Done(RemoteAnswer::Flags(flags)) = outcome {
         // No handle asks for the events of a `Delete`, but the protocol of clients allows it.
         let deletes =
             |queued: &QueuedOperation| matches!(queued.operation, RemoteOperation::Delete(_));
         flags.contains(&true)
-            && first(map).is_some_and(|(_, queued)| queued.events && deletes(&queued))
+            && queue(map).next().is_some_and(|(_, queued)| queued.events && deletes(&queued))
     } else {
         false
     }
