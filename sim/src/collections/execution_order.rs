@@ -11,8 +11,8 @@ use hamok::{
     Term,
 };
 
+use super::remote_map::PLAIN;
 use super::rule::CollectionRule;
-use crate::world::PLAIN;
 
 /// The executed operations of each remote map.
 #[derive(Debug, Default)]

@@ -35,6 +35,7 @@ pub use map::MapOperation;
 pub use queue::QueueOperation;
 pub(crate) use queue_order::QUEUE_ORDER;
 pub use record::RecordOperation;
+pub(crate) use remote_map::PLAIN;
 pub use result::CallResult;
 pub(crate) use rule::CollectionRule;
 pub(crate) use state::{Change, Report, State};

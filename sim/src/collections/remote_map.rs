@@ -14,6 +14,9 @@ type TextRemoteMap = RemoteMap<String, String>;
 pub(super) const NAMES: map::Names =
     ["far-keys", "far-bulk1", "far-bulk2", "far-bulk3", "far-bulk4"];
 
+/// The name of the remote map in a plain store.
+pub(crate) const PLAIN: &str = "plain";
+
 /// Draws an operation on a remote map.
 pub(super) fn draw(generator: &mut Generator<'_>, reads: bool) -> Drawn<MapOperation> {
     let (name, operation) = map::operation(generator, &NAMES, reads);

@@ -9,9 +9,10 @@ use hamok::{Call, Codec, NodeId, Postcard, RemoteMap, Reply, Ticket};
 
 use super::context::Context;
 use super::rounds::{Rounds, Task};
+use crate::collections::PLAIN;
 use crate::history::Tally;
 use crate::setup::Stream;
-use crate::world::{PLAIN, PLAIN_RUNS};
+use crate::world::PLAIN_RUNS;
 
 pub(super) const ROUNDS: Rounds = Rounds::new(Stream::PlainStore);
 

@@ -13,7 +13,8 @@ use hamok::{
     RemoteRow, RemoteVerdict, StoreError, Term,
 };
 
-use super::plain_store::{PLAIN, PlainTable};
+use super::plain_store::PlainTable;
+use crate::collections::PLAIN;
 use crate::observation::{Invariant, Violation};
 use crate::setup::{Draws, Fault, Plan, Stream};
 

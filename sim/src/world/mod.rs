@@ -56,7 +56,7 @@ pub(crate) use external_store::FOREIGN;
 pub(crate) use fault::{FaultEffect, GroupRequest, PauseKind, ScheduledFault};
 pub(crate) use link::{Endpoint, Link};
 pub(crate) use panics::{catch_panic, collect_panics, report_abort, take_caught_panics};
-pub(crate) use plain_store::{PLAIN, PLAIN_RUNS};
+pub(crate) use plain_store::PLAIN_RUNS;
 pub(crate) use promises::PROMISE;
 pub(crate) use quorum::FEWEST_VOTERS;
 pub(crate) use recorder::Recorder;

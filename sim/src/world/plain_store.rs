@@ -13,10 +13,8 @@ use hamok::{
     RemoteOutcome, RemoteResult, StoreError, Term,
 };
 
+use crate::collections::PLAIN;
 use crate::observation::Invariant;
-
-/// The name of the map.
-pub(crate) const PLAIN: &str = "plain";
 
 pub(crate) const PLAIN_RUNS: Invariant =
     Invariant::new("RM", "only the abandoned calls of a plain store repeat or overwrite a change");
@@ -39,7 +37,9 @@ impl PlainTable {
         let store = self.store.lock().expect("a run has one thread");
         match pin!(call.perform_on(&*store)).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(Ok(result)) => result,
-            other => panic!("a store in memory responds at once, and not with {other:?}"),
+            other @ (Poll::Ready(Err(_)) | Poll::Pending) => {
+                panic!("a store in memory responds at once, and not with {other:?}")
+            }
         }
     }
 
