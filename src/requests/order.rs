@@ -49,6 +49,22 @@ impl Requests {
         }
     }
 
+    /// Proposes the first command again if the numbers just below it have ended without running.
+    ///
+    /// The leader may keep its proposal until one arrives whose `answered_below` closes that gap. Without this, each gap
+    /// would cost an election timeout.
+    #[cold]
+    pub(super) fn close_gap(&mut self) {
+        let OwnSession::Open { unanswered, .. } = &self.session else { return };
+        let Some(&key) = unanswered.first_key().and_then(|first| unanswered.get(&first)) else {
+            return;
+        };
+        if self.proposals_mut(key).is_some_and(|it| matches!(it.last, Some(Proposed::Sent { .. })))
+        {
+            self.due.push(key);
+        }
+    }
+
     /// Forwards a command again after a tick, and holds the later ones.
     #[cold]
     pub(super) fn postpone(&mut self, key: RequestKey, now: u64) {

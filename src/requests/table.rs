@@ -290,6 +290,9 @@ impl Requests {
         if in_own_session {
             if let OwnSession::Open { unanswered, .. } = &mut self.session {
                 unanswered.remove(&command.sequence);
+                if unanswered.first_key().is_some_and(|first| first > command.sequence.next()) {
+                    self.close_gap();
+                }
             }
             return;
         }

@@ -125,6 +125,31 @@ fn a_leader_that_sorts_proposals_appends_none_that_are_skipped() {
 }
 
 #[test]
+fn calls_between_cancelled_ones_do_not_each_wait_for_an_election_timeout() {
+    let mut group = three(|_| {});
+    // From the first skipped call on, the leader sorts the proposals of the follower.
+    group.delay_proposal(None);
+    group.begin(MOVES.push(0));
+    group.begin(MOVES.push(0));
+    group.run(30);
+
+    group.set_link(|it| (it.kind() != "Propose").then_some(1));
+    let calls: Vec<_> = (1..=7).map(|step| group.begin(MOVES.push(step))).collect();
+    for call in calls.iter().skip(1).step_by(2) {
+        group.begin(cancel(call.id));
+    }
+    group.set_link(|_| Some(1));
+
+    // The repetitions arrive together, and the leader keeps those behind a gap.
+    group.run_until(|group| group.moves().len() == 3);
+    group.run(1);
+    assert_eq!(group.moves(), [0, 0, 1]);
+    // Each of the others needs two round trips.
+    group.run(3 * 4);
+    assert_eq!(group.moves(), [0, 0, 1, 3, 5, 7]);
+}
+
+#[test]
 fn the_first_loss_on_a_slow_link_lets_no_call_time_out() {
     let mut group = three(|_| {});
     let mut proposals = 0;
