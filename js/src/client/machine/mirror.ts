@@ -134,6 +134,8 @@ export class Mirror {
         }
 
         ended.delete(held.index);
+        // The requests of a collection keep the order of the gateway's list.
+        this.ownRequests.delete(held.index);
         this.ownRequests.set(held.index, { ...held, name, afterPong });
         this.changedRequests.add(held.index);
       }
