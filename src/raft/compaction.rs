@@ -71,7 +71,7 @@ impl Core {
     }
 
     /// Discards log entries that a snapshot covers, a bounded number per step.
-    #[inline]
+    #[inline(always)]
     pub(super) fn compact(&mut self, leader: Option<&Leader>) {
         if !self.snapshots.discarded.is_empty() {
             let left = self.snapshots.discarded.len().saturating_sub(MAX_DISCARDED_PER_STEP);

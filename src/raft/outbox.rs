@@ -110,6 +110,7 @@ impl Outbox {
     }
 
     /// Adds the entries after `previous` up to `last`, which are the last ones of the log.
+    #[inline(always)]
     pub(super) fn append(&mut self, previous: Index, last: Index, bytes: u64) {
         self.unconfirmed_bytes += bytes;
         if self.draft.written.is_some()
@@ -197,6 +198,7 @@ impl Outbox {
 
     /// Records that a write and all writes before it are durable. Returns false if no such write
     /// was requested, or if one has failed.
+    #[inline(always)]
     pub(super) fn confirm(&mut self, id: WriteId) -> bool {
         if self.failed || id.life != self.life || id.number > self.issued {
             return false;

@@ -49,7 +49,7 @@ pub(crate) enum Effect {
 
 impl Applied {
     /// Removes the result of the previous entry.
-    #[inline]
+    #[inline(always)]
     pub(super) fn clear(&mut self) {
         let Self { only_session: _, effect, changes, message, expired, unreadable, indexed } = self;
         *effect = None;

@@ -192,7 +192,7 @@ impl StateMachine {
     }
 
     /// Frees some of the memory that cleared or replaced state occupied.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn free_discarded(&mut self) {
         self.has_discarded = self.state.free_discarded(FREED_PER_STEP);
     }
@@ -375,7 +375,7 @@ impl StateMachine {
     }
 
     /// Begins a snapshot that was requested, or one that frees the memory and the disk space of removed data.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn begin_early_snapshot(&mut self) {
         if self.taking.is_some() || self.loading.is_some() {
             return;

@@ -52,6 +52,7 @@ impl HashIndex {
     }
 
     /// Adds a key, which must be new.
+    #[inline(always)]
     pub(super) fn insert(&mut self, key: &[u8], place: Place) {
         if self.len == self.tables.len() * KEYS_PER_TABLE {
             self.split();
