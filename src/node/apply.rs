@@ -133,14 +133,13 @@ impl Engine {
         }
 
         let cost = size + CHANGE_COST * (applied.changes.len() as u64 + applied.indexed);
-        let marks = machine.state().marks.at(index);
         if let Some(history) = history {
             let changes = if self.emits_changes {
                 Changes::Borrowed(&applied.changes)
             } else {
                 Changes::Owned(&mut applied.changes)
             };
-            (history.record)(history, index, changes, marks);
+            (history.record)(history, index, changes, machine.state().marks.at(index));
         }
         let mut emit = |event| raft.output(Output::Event(event));
         if applied.unreadable {
@@ -153,8 +152,10 @@ impl Engine {
         while let Some(change) = applied.changes.pop() {
             emit(Event::Changed(change));
         }
-        for mark in marks {
-            report_mark(mark, index, requests, &mut emit);
+        for mark in machine.state().marks.at(index) {
+            if let Some(event) = event_of(mark, index, requests) {
+                emit(event);
+            }
         }
         if let Some(payload) = applied.message.take() {
             emit(Event::Message { index, payload });
@@ -188,12 +189,10 @@ impl Engine {
 }
 
 #[cold]
-fn report_mark(mark: &Mark, index: Index, requests: &Requests, emit: &mut dyn FnMut(Event)) {
-    if let Mark::Replaced(name) = mark
-        && !requests.is_closed(name)
-    {
-        emit(Event::Unreported { index, collection: name.as_str().to_owned() });
-    }
+fn event_of(mark: &Mark, index: Index, requests: &Requests) -> Option<Event> {
+    let Mark::Replaced(name) = mark else { return None };
+    let collection = name.as_str().to_owned();
+    (!requests.is_closed(name)).then_some(Event::Unreported { index, collection })
 }
 
 /// The cost of a change, besides the bytes of the entry that makes it.

@@ -59,7 +59,7 @@ impl CollectionMut<'_> {
     }
 
     /// Writes entries. Returns the replaced ones.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn set_entries(&mut self, entries: &[KeyValue], expiry: Expiry) -> List<KeyValue> {
         if let [entry] = entries {
             let old = self.write_and_report(entry, expiry);

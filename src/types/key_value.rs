@@ -34,6 +34,7 @@ impl KeyValue {
     }
 
     /// Creates an entry from functions that add the key and the value to a buffer.
+    #[inline(always)]
     pub(crate) fn encode<E>(
         key: impl FnOnce(&mut Vec<u8>) -> Result<(), E>,
         value: impl FnOnce(&mut Vec<u8>) -> Result<(), E>,

@@ -25,7 +25,7 @@ pub(crate) fn query(map: Option<CollectionRef<'_>>, query: &MapQuery) -> Answer 
 
 /// Executes a command. Without `expiry`, new values never expire, and updates do not change when
 /// their entry does.
-#[inline]
+#[inline(always)]
 pub(crate) fn apply(
     map: &mut CollectionMut<'_>,
     command: &MapCommand,
