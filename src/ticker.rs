@@ -6,6 +6,16 @@
 //!   voter would end the locks of its learners, whose messages also wait.
 //! - No ticks would stop the time of a node whose steps are always late, as in a hidden tab. And to omit a
 //!   tick needs [`Input::Resumed`], which ends the guards of the process.
+//!
+//! So the first row that applies decides:
+//!
+//! | the node | receives |
+//! |---|---|
+//! | is the only voter, and is at most a quarter of `lock_timeout` late | all ticks |
+//! | is the only voter | `Resumed`, and a quarter of `lock_timeout` |
+//! | is a learner, has or waits for a lock or a job, and is at most a quarter of `lock_timeout` late | all ticks |
+//! | has a lock or a job, and `locks_confirmed_for` exceeds the ticks | all ticks |
+//! | any other | `Resumed`, and the ticks that it had planned to wait, at most half an election timeout |
 
 use alloc::vec::Vec;
 use core::ops::Deref;

@@ -18,6 +18,11 @@ use crate::interface::{ExpectedTypes, NotExecuted, Outcome, Problem, Reply, Requ
 use crate::types::{Bytes, HandleTypes, Sequence, SessionId, Shape, Ticks};
 
 /// A request to the group with a result of type `R`.
+///
+/// A call without any entries, keys or values, such as `set_all([])` or `pop_many(0)`, returns its empty result at
+/// once, even without a leader. It writes no log entry. So it neither creates the collection nor checks its kind, and
+/// does not use up a sequence number of a session. If the collection is closed, or the node is stopped or halted, it
+/// fails like other calls.
 #[derive(Debug)]
 #[must_use = "nothing is asked until the request is given to a node"]
 pub struct Call<R> {
@@ -216,7 +221,28 @@ impl<R> Ticket<R> {
     /// Decodes the reply to a bulk call, which may have been executed in part.
     ///
     /// A bulk call is split if it exceeds [`Config::max_keys`](crate::Config) or
-    /// [`Config::max_values`](crate::Config).
+    /// [`Config::max_values`](crate::Config). `update_instance_if`, `create` and `import` are never split.
+    /// [`redeem`](Ticket::redeem) returns [`Failure::Partial`] without the results of the executed part.
+    ///
+    /// ```
+    /// use hamok::{BulkResult, Cluster, Map};
+    ///
+    /// const SCORES: Map<String, u64> = Map::new("scores");
+    ///
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let mut cluster = Cluster::with_config(3, |config| config.max_keys = 100)?;
+    ///
+    /// let entries = (0..1000).map(|player| (format!("player {player}"), 0));
+    /// let (request, ticket) = SCORES.set_all(entries).into_parts()?;
+    /// match ticket.redeem_partial(cluster.request(1, request))? {
+    ///     BulkResult::Done(previous) => assert!(previous.is_empty()),
+    ///     BulkResult::Partial { next, reason, .. } => {
+    ///         println!("{reason}; continue with entry {next}");
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// Like [`redeem`](Ticket::redeem). Returns [`Failure::Partial`] only if the results of the

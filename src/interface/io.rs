@@ -25,7 +25,7 @@ pub enum Input {
     /// Pass this first, instead of the ticks of that time. The node then does not report its
     /// [locks](crate::Lock) as held until the group has confirmed them again.
     Resumed,
-    /// The process of this node has probably ended, for example because its host refuses connections.
+    /// The process of this node has probably ended, for example because its machine refuses connections.
     ///
     /// Optional. If it led the group, the others elect a new leader sooner. A mistake only causes an
     /// unnecessary election.

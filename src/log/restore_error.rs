@@ -59,7 +59,7 @@ pub enum RestoreError {
     Config(crate::config::ConfigError),
     /// This incarnation has already started 2³² times.
     TooManyLives,
-    /// The host has appended a write that [must replace the file](crate::Write::starts_file).
+    /// The embedder has appended a write that [must replace the file](crate::Write::starts_file).
     AppendedImage {
         /// The offset of that write in the file.
         offset: u64,

@@ -17,7 +17,8 @@ use crate::types::{List, WriteId};
 ///
 /// Then confirm the write with [`Input::Persisted`](crate::Input::Persisted).
 ///
-/// An image can be large. [`to_append`](Write::to_append) lets later writes continue meanwhile.
+/// An image can be large. [`into_frames`](Write::into_frames) encodes it in small parts, and
+/// [`to_append`](Write::to_append) lets later writes continue meanwhile.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Write {
     pub(crate) id: WriteId,

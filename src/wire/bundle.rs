@@ -11,7 +11,7 @@ use crate::types::{Malformed, Reader, Writer};
 /// share one header and one checksum.
 ///
 /// Optional for transports. [`Envelope::decode`] rejects a bundle of several envelopes, so send one
-/// only to a program that calls [`Bundle::decode`].
+/// only to a program that calls [`Bundle::decode`]. [`Bundle::with_buffer`] reuses your buffer.
 #[derive(Debug)]
 pub struct Bundle {
     header: Header,

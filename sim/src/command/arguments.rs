@@ -36,14 +36,44 @@ pub(super) enum Command {
     )]
     Run(RunArguments),
     /// Run many seeds
+    ///
+    /// Seeds start in ascending order. Without a profile or other settings, some seeds also run whole
+    /// servers: one in 3 deployments, one in 12 clients, one in 24 rights, and one in 24 evenings. The
+    /// last two kinds, and a third of the first, leave out the run of bare nodes. --profile swarm runs
+    /// only bare nodes.
+    ///
+    /// Failures go to standard error, and their schedules are saved at once. At its end, the swarm adds
+    /// the histories of the first ten failures, and shrinks the first one. Progress is a bar on a
+    /// terminal, and at least one line per minute in a log. Ctrl-C or SIGTERM ends the swarm at once.
+    /// In JSON, "idle" counts the seeds without useful work.
+    ///
+    /// The summary begins with "passed" (exit code 0, or 3 if more than one seed in 1,000 has an unknown
+    /// verdict), "empty" (0: no seed ran), "FAILED" (1 after a violation, also if interrupted; 4 if a run
+    /// could not be repeated) or "interrupted" (130). A closed pipe does not change the exit code.
     #[command(
         after_help = "Example: hamok-sim swarm --seeds 1000 --profile storm\n\n--help lists the options for fault rates."
     )]
     Swarm(SwarmArguments),
     /// Run a saved schedule again
+    ///
+    /// It prints "VIOLATION" (exit code 1), "passed" (0) if the run equals the saved one, or "differs" (0)
+    /// if it has no violation but another trace or result. In JSON, "verdict" describes only the new run,
+    /// and "differs" is null or describes the difference.
+    ///
+    /// The exit code is 2 for an edited plan that cannot be run. It is also 2 for a file that the test of
+    /// an application has saved, and the error then has the cargo command that replays it.
     #[command(after_help = "Example: hamok-sim replay hamok-sim-failures/seed-42.json")]
     Replay(ReplayArguments),
     /// Find a smaller run with the same failure
+    ///
+    /// The search removes faults, operations and nodes, and also tries other seeds. For whole servers, it
+    /// omits faults and actions of the operator, which the report counts as operations. It also tries
+    /// fewer servers, a list of seed addresses, and faster links.
+    ///
+    /// The search is limited by steps and not by time, so it has the same result on every machine. If it
+    /// stops at its limit, the line "continue" of the report has the command that continues it.
+    ///
+    /// It first repeats the saved run, with the outputs and exit codes of replay.
     #[command(after_help = "Example: hamok-sim shrink hamok-sim-failures/seed-42.json")]
     Shrink(ShrinkArguments),
     /// Try all orders of a few events, such as timeouts, arriving messages and crashes

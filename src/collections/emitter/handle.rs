@@ -42,6 +42,11 @@ use crate::types::{Bytes, NodeId};
 /// [`sync`](crate::sync) first if a recent subscription matters. After a restart, a node sends no
 /// events until it has caught up with the group.
 ///
+/// A **client** is not listed as a subscriber. It does not count in [`has_subscribers`](Emitter::has_subscribers), or in
+/// the results of `publish` and `notify`. Its subscriptions do not depend on those of its member's program. The member
+/// receives all events of the emitter on its behalf, until a minute after its last client has unsubscribed or left.
+/// `publish` waits for that member as for a subscriber.
+///
 /// Each method returns a [`Call`], which a node executes as an [`Input::Request`](crate::Input). An
 /// [`EmitterView`](crate::EmitterView), which [`Node::emitter`](crate::Node::emitter) returns,
 /// lists the subscriptions. Statistics are in [`Counters`](crate::Counters) and
@@ -189,8 +194,8 @@ impl<E, M, C: Codec<M>> Emitter<E, M, C> {
     ///
     /// If the node was already subscribed, the call sets its metadata. All nodes can read the
     /// metadata. Any event name is accepted, within the size of a command
-    /// ([`Config::max_entry_bytes`](crate::Config)). Only members may subscribe
-    /// ([`Refusal::NotAMember`](crate::Refusal)).
+    /// ([`Config::max_entry_bytes`](crate::Config)). A node that is not a member gets
+    /// [`Refusal::NotAMember`](crate::Refusal).
     ///
     /// Emits one [`EmitterEvent::Subscribed`] for a new subscription, which is added at the end, or
     /// one [`EmitterEvent::MetadataUpdated`]. O(log n).
@@ -276,6 +281,9 @@ impl<E, M, C: Codec<E>> Emitter<E, M, C> {
     /// notification of this node. Notifications are not ordered relative to
     /// [published](Emitter::publish) events. The limits are the same. O(m log n), and one message
     /// per subscriber.
+    ///
+    /// An event is missing only if the network has lost or reordered messages, or if the subscriber was down or has
+    /// restarted within the last round trip. That also holds for the first event between two members.
     pub fn notify(&self, event: &str, payload: impl EncodeAs<E, C>) -> Call<u64> {
         self.send(event, encode::<E, C>(payload), false, count)
             .shown_as(ShownTypes::Contents(C::shape))

@@ -19,8 +19,20 @@ use crate::types::Ticks;
 /// A queue of jobs of the type `T`, whose pushers await results of the type `R`.
 ///
 /// On servers and clients, `ask` and `answer` of the node make these calls for you. The
-/// [manual](crate::manual::jobs#ask-for-a-result) shows them, and has the limits. The commands need
+/// [manual](crate::manual::jobs#ask-for-a-result) shows them. The commands need
 /// [format version 5](crate::NotExecuted::GroupTooOld).
+///
+/// - **Storage.** One command completes the job and stores its result. If a transaction of the job contains
+///   [`complete`](Service::complete), the worker's own completion does nothing. Only members and trusted clients store
+///   results. The group does not compare the type of results.
+/// - **Time.** A result is kept for 12,000 ticks. Reading does not remove it.
+/// - **Size.** Each queue keeps 4 MiB of results for a limited user, 64 MiB for a trusted one, and 64 MiB for all members.
+///   A result counts 1 KiB more than its size. A new result removes the oldest ones of its user.
+/// - **A full state.** Results are still stored while the state is up to a tenth above [its limit](crate::set_state_limit).
+/// - **Privacy.** A limited client reads only the results and reasons of the jobs that its user has asked. The events of an
+///   asked job have its value, but an empty reason.
+/// - **Cost.** An answered job costs two commits after its push. A client awaits 256 results on its server, and polls for
+///   further ones.
 ///
 /// ```
 /// use hamok::{Cluster, JobResult, Jobs, Service, Ticks};

@@ -17,15 +17,16 @@ use crate::types::{Lease, Ticks};
 /// Leases: they end if they are not renewed, with everything that belongs to them.
 ///
 /// A lease represents somebody who is not a member of the group, such as a player or a browser. The
-/// server to which the client is connected opens the lease, and [renews](Leases::renew) it while the
-/// client is connected. After a reconnection, another server can continue. When nobody renews the
+/// server to which the player is connected opens the lease, and [renews](Leases::renew) it while the
+/// player is connected. After a reconnection, another server can continue. When nobody renews the
 /// lease in time, the group ends it:
 ///
 /// 1. It removes all [map entries that belong to the lease](crate::Map::owned_by).
 /// 2. It executes the transactions that were [scheduled](crate::Schedule::when_lease_ends) for this.
 /// 3. It removes the lease, and emits [`LeaseEvent::Ended`].
 ///
-/// Renewals are not logged, so they cost little. Each lease has a value, which all nodes can read.
+/// Renewals are not logged, so they cost little. Concurrent ones share a round of heartbeats. A new leader restarts
+/// the time of every lease, and without a majority, no lease ends. Each lease has a value, which all nodes can read.
 ///
 /// For entries that end with a member of the group, use [`Map::owned`](crate::Map::owned). It needs
 /// no renewals.

@@ -29,7 +29,8 @@ use crate::types::{Identity, Index};
 ///
 /// The group detects a process that does not respond, and removes its requests after
 /// [`Config::lock_timeout`](crate::Config::lock_timeout). After a restart from the same storage, it
-/// removes those of the former run at once.
+/// removes those of the former run within an election timeout. So two processes must never use one
+/// storage at the same time.
 ///
 /// A process that is cut off loses its locks without a message. Therefore its node no longer reports
 /// a lock as held once the group may have given it to another process, and emits

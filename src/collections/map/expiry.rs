@@ -47,8 +47,16 @@ impl<K, V, C> Map<K, V, C> {
     ///
     /// The group removes them when that process has not responded for
     /// [`Config::lock_timeout`](crate::Config::lock_timeout), or when it has restarted, and emits
-    /// [`MapEvent::Expired`](crate::MapEvent::Expired) for each. They need no renewal. The process
-    /// must be a member of the group.
+    /// [`MapEvent::Expired`](crate::MapEvent::Expired) for each. They need no renewal. The entries
+    /// of a client end with [its lease](crate::manual::clients#what-a-client-owns) instead.
+    ///
+    /// Before a process exits, [`remove_owned_entries`](crate::remove_owned_entries) removes its entries without
+    /// that delay. [`end_process`](crate::end_process) also releases its locks and jobs.
+    ///
+    /// If a process owns very many entries, the group removes them in several steps. Deadlines, locks and jobs do
+    /// not wait for these steps. So the next holder of a lock may still see entries of the previous holder.
+    ///
+    /// Exports do not contain owned entries.
     ///
     /// ```
     /// use hamok::{Cluster, Map, Ticks};

@@ -232,6 +232,25 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// has no value in `view`, which may lag behind the group; call [`sync`](crate::sync) first to
     /// avoid that. Otherwise like [`update_if`](Map::update_if).
     ///
+    /// Setting the entry to an equal value creates a new version.
+    ///
+    /// ```
+    /// use hamok::{Cluster, Map};
+    ///
+    /// const HIGH_SCORES: Map<String, u64> = Map::new("high scores");
+    ///
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let mut cluster = Cluster::new(3)?;
+    /// cluster.call(HIGH_SCORES.set("alice", 7))?;
+    ///
+    /// let view = cluster.node(1).map(&HIGH_SCORES);
+    /// if let Some(call) = HIGH_SCORES.update_if_by(view, "alice", 9, |old| *old < 9)? {
+    ///     assert!(cluster.call(call)?);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// If the key or the value cannot be encoded, the value in `view` cannot be decoded, or the
     /// name belongs to a collection of another kind.

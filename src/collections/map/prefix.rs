@@ -54,7 +54,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     ///
     /// Each call adds up to 1,024 existing keys, so one is enough for a new map. Later calls change nothing,
     /// so every server may make them when it starts. The index remains until the map is dropped, and is not
-    /// part of an export. It contains a copy of each key.
+    /// part of an export. It contains a copy of each key. `clear` and `import` keep the index.
     ///
     /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
     pub fn build_index(&self) -> Call<bool> {

@@ -34,6 +34,22 @@ use crate::interface::{Follow, NodeRequest, RequestKind};
 /// The costs are for a map of *n* entries, of which a call returns *m*. The
 /// [manual](crate::manual::maps#keep-a-leaderboard) has a leaderboard.
 ///
+/// | to read | linearizable: a call of the range | local: `view.range(&range)?` |
+/// |---|---|---|
+/// | the first entries | `read(limit)` | `iter().take(limit)` |
+/// | the entries from a rank on | `read_from(rank, limit)` | `iter().skip(rank)`, without a scan |
+/// | the next page | `read_after(last_key, limit)` | `iter_after(last_key)` |
+/// | a key and its neighbours | `read_around(key, distance)` | `around(key, distance)` |
+/// | the rank of a key | `read_rank(key)` | `rank(key)` |
+/// | the number of entries | `read_len()` | `len()` |
+///
+/// A bound includes or excludes all keys with that number. Among these keys, further `Ascending` and `Descending`
+/// elements keep their order. Strings of up to 255 bytes are ordered by length, then by their bytes: `"eve"` precedes
+/// `"carol"`. The order of other types is the same on all nodes, but do not rely on it otherwise.
+///
+/// A range contains the same entries as every other read. So an entry whose deadline has passed, or whose owner has
+/// ended, keeps its rank until the group removes it.
+///
 /// ```
 /// use hamok::{Ascending, Cluster, Map};
 ///

@@ -22,6 +22,14 @@ use crate::types::{Bytes, KeyValue};
 /// field, which the struct does not see. A node reports the first write to it with
 /// [`Event::FieldOutsideStruct`](crate::Event::FieldOutsideStruct), unless the field is
 /// [`named`](Field::named).
+///
+/// A field of the struct must have the struct's type and the default codec, since the struct reads it with that codec.
+/// Other writes are refused with [`EncodeError::UnreadableField`]. Your own codec is accepted if it passes its bytes to
+/// [`Postcard`]. It must then also leave the value unchanged. A field that is not part of the struct can have any codec.
+///
+/// These checks need a struct that implements `Deserialize`. In generic code, require `T: DeserializeOwned`.
+///
+/// Use one name per field. If a record contains a field under its name and under an `alias`, `instance` fails.
 pub struct Field<V, C = Postcard> {
     pub(super) name: Cow<'static, str>,
     types: Types<V, V, C>,

@@ -23,6 +23,13 @@ use crate::types::{Lease, Owner, Ticks};
 /// time, [regularly](Schedule::every), or when its [process](Schedule::when_process_ends) or a
 /// [lease](Schedule::when_lease_ends) ends. So no process has to watch others or to clean up after them.
 ///
+/// - A scheduled transaction can schedule further transactions. Those run only after the time of the group has advanced
+///   again.
+/// - Entries that expire at the same time as a transaction is due may be removed before or after it.
+/// - A scheduled transaction runs without your types, so it cannot decode a value in an
+///   [older form](crate::manual::changing_types). Its condition `has` accepts two encodings: the new form, and the form
+///   that was stored when you scheduled the transaction. Its calls only compare encodings.
+///
 /// ```
 /// use hamok::{Cluster, Map, Schedule, Ticks, Transaction};
 ///

@@ -102,7 +102,7 @@ impl Transaction {
     /// Adds a call. Its timeout and its session are ignored.
     ///
     /// Reads and calls on emitters, remote maps and locks cannot be part of a transaction, nor can
-    /// claims of jobs, and calls that open a lease, or create, import or drop a whole collection.
+    /// claims of jobs, and calls that open a lease, or create, import, index or drop a whole collection.
     /// [`drop_if_empty`](crate::Collection::drop_if_empty) can.
     pub fn add<R>(&mut self, call: Call<R>) -> Part<R> {
         let (request, ticket) = call.into_request();

@@ -19,8 +19,18 @@ use crate::types::{HandleTypes, KeyValue};
 
 /// What a [`Transaction`](crate::Transaction) requires of a collection.
 ///
-/// Methods of handles return conditions, such as [`Map::has`], [`Map::has_key`] and [`Record::exists`]. The
-/// [manual](crate::manual::transactions) lists all.
+/// Methods of handles return conditions:
+///
+/// | condition | holds if |
+/// |---|---|
+/// | [`Map::has`], [`Record::has`] | the key or field has this value |
+/// | [`Map::has_key`], [`Record::has_field`] | the key or field has any value |
+/// | [`Map::lacks`], [`Record::lacks`] | the key or field has no value |
+/// | [`exists`](Map::exists), [`is_missing`](Map::is_missing) of a map, queue or record | the collection exists, even if it is empty; or it does not |
+/// | [`has_contents`](Map::has_contents) of a map, queue or record | the collection exists and is not empty |
+/// | [`Map::is_within`] | the number of the key is within the limits |
+/// | [`Lock::is_held_by`] | the request still holds the lock; `LockGuard::request` returns it |
+/// | [`Jobs::is_valid`] | the attempt at a job has not ended; `Job::receipt` identifies it |
 #[derive(Clone, Debug, PartialEq)]
 pub struct Condition {
     pub(super) required: Result<NamedCondition, EncodeError>,

@@ -1,4 +1,4 @@
-//! Detects that the host confirms no writes. Only ticks observe that, so a write has no further cost.
+//! Detects that the embedder confirms no writes. Only ticks observe that, so a write has no further cost.
 
 use crate::interface::{Membership, Problem};
 use crate::raft::state::{Core, Raft};

@@ -80,6 +80,8 @@ impl Connect {
     ///
     /// Its future runs in the tokio runtime that connects the client. If it fails, or takes more than two seconds,
     /// the client tries again. So cache a token until ten seconds before it expires.
+    ///
+    /// While that runtime is blocked, the client can neither reconnect nor renew its rights, so it may lose its locks.
     pub fn token_from<F>(mut self, get: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = io::Result<String>> + Send + 'static,

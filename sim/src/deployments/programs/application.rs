@@ -18,6 +18,19 @@ use super::script::Script;
 /// application runs on until its [final check](Application::finally) holds. Any panic fails the run.
 /// [The manual](hamok::manual::testing) has a whole service.
 ///
+/// [`check_with`](crate::check_with) chooses among these [faults](crate::Fault). A [profile](crate::Profile) selects none
+/// (`Calm`), all (`Storm`), or all at three times their rate (`Radioactive`). A rate counts the faults in a million seconds,
+/// and is 10,000 to 50,000 in a storm.
+///
+/// | `Fault` | effect |
+/// |---|---|
+/// | `Crash`, `CrashMidway`, `CrashLeader` | A process is killed or loses power: at any time, while it works, or as the leader. |
+/// | `CrashAll` | All servers lose power. Or one machine is cut off while the other servers take a snapshot and crash, so that its streams get a gap. |
+/// | `Stop`, `Pause` | A process shuts down and restarts, or is suspended. |
+/// | `Partition`, `OneWay`, `IsolateLeader` | Machines are cut off, in both directions or in one. |
+/// | `Flap`, `SlowDisk` | The connections of a process are reset, or its disk hangs. |
+/// | `IsolateHolder` | A process with one of your guards or jobs is paused, cut off or killed, until the group has passed that on. |
+///
 /// ```
 /// use hamok::Map;
 /// use hamok_sim::{Application, check};
