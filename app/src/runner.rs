@@ -23,7 +23,7 @@ use crate::watch::locked;
 /// 2. Call [`step`](Runner::step), and carry out the outputs.
 /// 3. Wait for the waker, another input, or the time of the [next step](Runner::next_step).
 ///
-/// A step that is more than half an election timeout late is a [pause](hamok::manual::ticks#pauses). The
+/// A step that is more than half an election timeout late is a [pause](hamok::manual::bare_core#pauses). The
 /// node then receives only the ticks that are safe for its group.
 pub struct Runner {
     host: Arc<RunnerHost>,

@@ -67,8 +67,11 @@ class Scripts(unittest.TestCase):
     def test_the_files_and_the_manual_have_the_targets_of_the_manifest(self) -> None:
         self.assertCountEqual([file.stem for file in ROOT.glob("fuzz/fuzz_targets/*.rs")], TARGETS)
 
-        manual = (ROOT / "docs/fuzzing.md").read_text()
-        self.assertCountEqual(re.findall(r"^\| `(\w+)` \|", manual, re.MULTILINE), TARGETS)
+        def section_on_targets(file: str) -> str:
+            return (ROOT / file).read_text().split("\n## Targets\n")[1].split("\n## ")[0]
+
+        self.assertCountEqual(re.findall(r"`(\w+)`", section_on_targets("docs/fuzzing.md")), TARGETS)
+        self.assertCountEqual(re.findall(r"^\| `(\w+)` \|", section_on_targets("fuzz/README.md"), re.MULTILINE), TARGETS)
 
     def test_a_campaign_runs_all_targets_and_ends_with_a_table(self) -> None:
         output = self.finish(self.start([*CAMPAIGN, "--for", "10m", "--seed", "7"]), 0)

@@ -67,7 +67,7 @@
 //!   as [`Opened`](Input::Opened).
 //! - **Step often enough:** after the time that [`Server::step`] returns, when an input arrives, and when the
 //!   waker is woken. One step per frame also works. A step that is half an election timeout late is a
-//!   [pause](hamok::manual::ticks#pauses).
+//!   [pause](hamok::manual::bare_core#pauses).
 //! - **Read before you step**, and pass everything that has arrived to one step. It then shares one write to
 //!   the disk.
 //! - **Carry out the outputs in order, and never wait for one.** Their results are inputs of a later step:
@@ -115,7 +115,7 @@
 //! - It neither encrypts nor authenticates. Everyone whose connection is `Opened` as a member can read and
 //!   change all data.
 //! - It does not make an unreliable transport reliable, or punch holes through routers. Only the players of a
-//!   [lobby](hamok::manual::lobbies) relay for each other.
+//!   [lobby](hamok::manual::lobbies) pass messages on for each other.
 //! - It does not serve the requests of operators, export metrics, or connect to external stores. `hamok-tokio`
 //!   does.
 //! - It needs `std`. Devices without it use the core.

@@ -39,10 +39,6 @@ pub mod remote_maps {}
 pub mod locks {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("../../docs/leases.md")]
-pub mod leases {}
-
-#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/clients.md")]
 pub mod clients {}
 
@@ -57,10 +53,6 @@ pub mod security {}
 #[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/transactions.md")]
 pub mod transactions {}
-
-#[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("../../docs/collections.md")]
-pub mod collections {}
 
 #[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/changing_types.md")]
@@ -123,18 +115,6 @@ pub mod lobbies {}
 pub mod bare_core {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("../../docs/persistence.md")]
-pub mod persistence {}
-
-#[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("../../docs/ticks.md")]
-pub mod ticks {}
-
-#[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("../../docs/transport.md")]
-pub mod transport {}
-
-#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/guarantees.md")]
 pub mod guarantees {}
 
@@ -166,10 +146,6 @@ pub mod typescript_clients {}
 #[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/react.md")]
 pub mod react {}
-
-#[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("../../docs/typescript_servers.md")]
-pub mod typescript_servers {}
 
 #[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/coming_from_typescript.md")]
@@ -212,3 +188,22 @@ pub mod platforms {}
 
 /// See [Clients](crate::manual::clients#large-results).
 pub mod client_results {}
+
+/// See [Locks and leases](crate::manual::locks#detect-that-a-player-is-gone).
+pub mod leases {}
+
+/// See [Maps](crate::manual::maps#create-copy-and-remove), [Split calls](crate::manual::failures#split-calls) and
+/// [Choose a codec](crate::manual::changing_types#choose-a-codec).
+pub mod collections {}
+
+/// See [The bare core](crate::manual::bare_core#persistence).
+pub mod persistence {}
+
+/// See [The bare core](crate::manual::bare_core#ticks).
+pub mod ticks {}
+
+/// See [The bare core](crate::manual::bare_core#transport).
+pub mod transport {}
+
+/// See [TypeScript](crate::manual::typescript#run-a-server-in-nodejs).
+pub mod typescript_servers {}

@@ -64,7 +64,7 @@ impl Machine {
     /// Returns the time at which the machine needs a step, with [`Input::Wakeup`] if nothing has arrived. It may
     /// have passed already.
     ///
-    /// A step that is half an election timeout late is a [pause](hamok::manual::ticks#pauses).
+    /// A step that is half an election timeout late is a [pause](hamok::manual::bare_core#pauses).
     #[must_use]
     pub fn next_step(&self) -> Duration {
         self.next_step

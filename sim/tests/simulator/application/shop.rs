@@ -12,13 +12,13 @@ use hamok_sim::{Application, Process, check, ensure};
 
 use super::support::{assert_fails, first_failure};
 
-/// The number of tickets in each order.
+/// The number of books in each order.
 const ORDERS: Map<u64, u64> = Map::new("orders");
 /// The orders that must be paid.
 const PAYMENTS: Jobs<u64> = Jobs::new("payments");
 
-async fn buy(node: &AppNode, order: u64, tickets: u64) -> Result<(), Failure> {
-    node.retry(ORDERS.set(order, tickets)).await?;
+async fn buy(node: &AppNode, order: u64, books: u64) -> Result<(), Failure> {
+    node.retry(ORDERS.set(order, books)).await?;
     node.retry(PAYMENTS.push(order)).await?;
     Ok(())
 }
