@@ -79,6 +79,11 @@ export class Gateway {
     await turn();
   }
 
+  async close(): Promise<void> {
+    this.#socket.dispatchEvent(new Event('close'));
+    await turn();
+  }
+
   async connect(group = 1): Promise<void> {
     await this.runTimer(this.reasons.length > 0 ? 30_000 : 0);
     await this.open();

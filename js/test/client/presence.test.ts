@@ -163,3 +163,20 @@ scenario('a presence does not write its key as another user', [], async (world) 
   presence.set(['bob', 'hall'], 'here');
   await becomes(() => [notes.get(['bob', 'hall']), presence.getSnapshot()], ['here', undefined]);
 });
+
+test('an offline page with a presence backs off once the TTL of its lease has passed', async (t) => {
+  t.mock.method(Math, 'random', () => 0.9999);
+  const gateway = new Gateway(t);
+  gateway.client.presence(gateway.client.createMap({ mapId: 'online' })).set('ada', 'here');
+  await gateway.openLease();
+  await gateway.answer(['Entries', []]);
+
+  const pauses: number[] = [];
+  while (gateway.now < 25_000) {
+    const [attempts, closedAt] = [gateway.urls.length, gateway.now];
+    await gateway.close();
+    while (gateway.urls.length === attempts) await gateway.runTimer(250);
+    pauses.push(gateway.now - closedAt);
+  }
+  assert.deepEqual(pauses, [250, 500, ...new Array(15).fill(1000), 5000, 5000]);
+});

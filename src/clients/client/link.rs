@@ -1,7 +1,7 @@
 //! When a client connects, and how long an attempt may take.
 //!
 //! Before each further attempt it waits for a random time, so that the clients of a failed member do not arrive
-//! together. The longest wait depends on its [`Need`].
+//! together. The longest wait is short while its lease runs out, and otherwise depends on its [`Need`].
 //!
 //! Behind a load balancer, any attempt may reach the same frozen server again. So a client whose lease is running out
 //! is in a *hurry* once a server was silent: most attempts get little more time than the successful ones have needed.
@@ -47,7 +47,6 @@ pub(super) enum Stage {
 /// The most urgent thing for which a client needs a connection.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Need {
-    Lease,
     Calls,
     Follows,
     Nothing,
@@ -97,7 +96,10 @@ impl Link {
     /// Ends the stage `Waiting` if its pause has passed. A new call shortens a pause that has begun.
     pub(super) fn connect_if_due(&mut self, now: Duration, need: Need) -> Option<ClientOutput> {
         debug_assert_eq!(self.stage, Stage::Waiting, "one attempt runs at a time");
-        let limit = self.wait.limit.min(need.longest_wait());
+        let may_have_lease = self.progress < self.outage.lease_until;
+        let longest_wait =
+            if may_have_lease { LONGEST_WAIT_FOR_LEASE } else { need.longest_wait() };
+        let limit = self.wait.limit.min(longest_wait);
         self.deadline = self.progress + limit / 1000 * self.wait.thousandths;
         if now < self.deadline {
             return None;
@@ -200,7 +202,6 @@ impl Link {
 impl Need {
     fn longest_wait(self) -> Duration {
         Duration::from_secs(match self {
-            Self::Lease => 1,
             Self::Calls => 2,
             Self::Follows => 5,
             Self::Nothing => 30,
@@ -221,3 +222,4 @@ const HURRIED_ATTEMPTS: u32 = 10;
 const PATIENT_ATTEMPT: u32 = 3;
 
 const FIRST_WAIT: Duration = Duration::from_millis(250);
+const LONGEST_WAIT_FOR_LEASE: Duration = Duration::from_secs(1);

@@ -256,11 +256,10 @@ impl Client {
     }
 
     fn need(&self) -> Need {
-        if self.moment.lease.is_some() {
-            Need::Lease
-        } else if self.calls.has_requests() || self.refusals.is_undecided() || !self.was_ready {
+        if self.calls.has_requests() || self.refusals.is_undecided() || !self.was_ready {
             Need::Calls
-        } else if self.mirror.follows_something() {
+        } else if self.mirror.follows_something() || self.moment.lease.is_some() {
+            // A client follows what its lease owns. The lease can outlast its TTL while the group has no leader.
             Need::Follows
         } else {
             Need::Nothing

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hamok::Lock;
-use hamok::clients::{Client, ClientInput, ClientOutput, GatewayInput};
+use hamok::clients::{Client, ClientInput, ClientOutput, GatewayInput, GatewaySettings};
 
 use super::World;
 
@@ -37,6 +37,26 @@ fn attempts(world: &mut World, client: usize, count: usize) -> Vec<Attempt> {
     attempts
 }
 
+/// Returns when the next attempts of a client begin, from the loss of its connection on. Each fails at once.
+fn refused_attempts(world: &mut World, client: usize, count: usize) -> Vec<Duration> {
+    let client = &mut world.clients[client].client;
+    let mut attempts = Vec::new();
+    let mut now = world.now;
+    let mut input = Some(ClientInput::Closed(1, "reset".into()));
+
+    while attempts.len() < count {
+        let mut outputs = Vec::new();
+        let next_step = client.step(now, input.take(), &mut outputs);
+        if let Some(&ClientOutput::Connect { connection, .. }) = outputs.last() {
+            attempts.push(now - world.now);
+            input = Some(ClientInput::Closed(connection, "refused".into()));
+        } else {
+            now = next_step;
+        }
+    }
+    attempts
+}
+
 #[test]
 fn a_client_hurries_past_silent_servers_only_while_its_lease_runs_out() {
     let mut world = World::new();
@@ -49,6 +69,24 @@ fn a_client_hurries_past_silent_servers_only_while_its_lease_runs_out() {
     assert!(hurried[3].after - hurried[2].after > Duration::from_secs(3), "for a slower network");
     assert!(hurried[19].after - hurried[18].after > Duration::from_secs(8));
     assert!(attempts(&mut world, idle, 3)[2].after > Duration::from_secs(9));
+}
+
+#[test]
+fn a_client_backs_off_once_the_ttl_of_its_lease_has_passed() {
+    let mut world = World::new();
+    let owner = world.client(1);
+    world.call(owner, SEAT.acquire(1)).unwrap();
+
+    let ttl = GatewaySettings::default().lease_time;
+    let mut longest_within_ttl = Duration::ZERO;
+    let mut longest_later = Duration::ZERO;
+    for pair in refused_attempts(&mut world, owner, 100).windows(2) {
+        let longest = if pair[0] < ttl { &mut longest_within_ttl } else { &mut longest_later };
+        *longest = (pair[1] - pair[0]).max(*longest);
+    }
+
+    assert!((500..=1_000).contains(&longest_within_ttl.as_millis()), "{longest_within_ttl:?}");
+    assert!((4_000..=5_000).contains(&longest_later.as_millis()), "{longest_later:?}");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 // When a client connects, and how long an attempt may take.
 //
 // Before each further attempt it waits for a random time, so that the clients of a failed member do not arrive
-// together. The longest wait depends on its need.
+// together. The longest wait is short while its lease runs out, and otherwise depends on its need.
 //
 // Behind a load balancer, any attempt may reach the same frozen server again. So a client whose lease is running
 // out is in a *hurry* once a server was silent: most attempts get little more time than successful ones have needed.
@@ -15,7 +15,7 @@ import type { ClientOutput } from './io.js';
 export type Stage = 'Waiting' | 'Connecting' | 'Greeting' | 'Resuming' | 'Open';
 
 /** The most urgent thing for which a client needs a connection. */
-export type Need = 'Lease' | 'Calls' | 'Follows' | 'Nothing';
+export type Need = 'Calls' | 'Follows' | 'Nothing';
 
 /** What has happened since the client was last ready. */
 class Outage {
@@ -58,7 +58,9 @@ export class Link {
   /** Ends the stage `Waiting` if its pause has passed. A new call shortens a pause that has begun. */
   connectIfDue(now: number, need: Need): ClientOutput | undefined {
     assert(this.stage === 'Waiting', 'one attempt runs at a time');
-    const limit = Math.min(this.#wait.limit, LONGEST_WAIT[need]);
+    const mayHaveLease = this.progress < this.#outage.leaseUntil;
+    const longestWait = mayHaveLease ? LONGEST_WAIT_FOR_LEASE : LONGEST_WAIT[need];
+    const limit = Math.min(this.#wait.limit, longestWait);
     this.deadline = this.progress + (limit / 1000) * this.#wait.thousandths;
     if (now < this.deadline) return undefined;
 
@@ -155,8 +157,8 @@ const HURRIED_ATTEMPTS = 10;
 const PATIENT_ATTEMPT = 3;
 
 const FIRST_WAIT = 250;
+const LONGEST_WAIT_FOR_LEASE = 1000;
 const LONGEST_WAIT: Record<Need, number> = {
-  Lease: 1000,
   Calls: 2000,
   Follows: 5000,
   Nothing: 30_000,

@@ -178,9 +178,11 @@ export class Machine {
   }
 
   #need(): Need {
-    if (this.moment.lease !== undefined) return 'Lease';
     if (this.calls.hasRequests() || this.#refusals.isUndecided() || !this.#wasReady) return 'Calls';
-    return this.mirror.tables.size > 0 ? 'Follows' : 'Nothing';
+
+    // A client follows what its lease owns. The lease can outlast its TTL while the group has no leader.
+    const follows = this.mirror.tables.size > 0 || this.moment.lease !== undefined;
+    return follows ? 'Follows' : 'Nothing';
   }
 
   #onOpened(now: number, token: string): void {
