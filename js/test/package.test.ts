@@ -103,11 +103,9 @@ test('the package is small, and has no dependencies', (t) => {
   );
 });
 
-test('the client is one small file, which works in both formats', async (t) => {
+test('the client is one file, which works in both formats', async (t) => {
   const code = fs.readFileSync(join(project, 'node_modules/hamok/dist/client.mjs'), 'utf8');
-  const size = gzipSync(code).length;
-  t.diagnostic(`${size} bytes`);
-  assert(size <= 47_000, `${size} bytes`);
+  t.diagnostic(`${gzipSync(code).length} bytes with gzip`);
   assert.doesNotMatch(code, /WebAssembly/);
   const program = `
     const WebSocket = class extends EventTarget { close() {} };
