@@ -87,6 +87,20 @@ test('installing the folder builds it, as a link and as a copy', async (t) => {
   }
 });
 
+test('after the commands of the README, `npm ci` works and the package remains a copy', async (t) => {
+  const sandbox = new Sandbox(t);
+  const readme = fs.readFileSync(new URL('../README.md', import.meta.url), 'utf8');
+  const firstScript = /```sh\n(.*?)```/s.exec(readme)![1]!;
+  for (const [, command] of firstScript.matchAll(/^npm (.*?) *(#.*)?$/gm)) {
+    await sandbox.npm('project', command!.replace('/path/to/hamok', '..'));
+  }
+
+  // Through a link, the hooks would import the React of the clone.
+  await sandbox.npm('project', 'ci');
+  assert(fs.lstatSync(join(sandbox.root, 'project/node_modules/hamok')).isDirectory());
+  assert.equal(sandbox.read('project/node_modules/hamok/dist/NOTICES'), 'built');
+});
+
 test('installing the tools builds nothing', async (t) => {
   const sandbox = new Sandbox(t);
   await sandbox.npm('.', 'ci --prefix js');
