@@ -179,6 +179,19 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
     return this.#driver.connection.isReady;
   }
 
+  /**
+   * A store whose snapshot is `true` while a change waits for its outcome. A reload of the page can lose such a change.
+   *
+   * A change is a call that writes to a collection, or a transaction. It counts until it succeeds or fails, so handle
+   * its error, too. A job counts until it is pushed. Locks, published events, presences and initial contents do not count.
+   *
+   * @example
+   * addEventListener('beforeunload', (event) => client.unsaved.getSnapshot() && event.preventDefault());
+   */
+  get unsaved(): Store<boolean> {
+    return this.#driver.unsaved.store;
+  }
+
   /** Whether {@link close} was called. */
   get closed(): boolean {
     return this.#closing !== undefined;

@@ -42,15 +42,15 @@ export class Connection {
   refusal: HamokError | undefined;
   readonly #transport: Transport;
   readonly #onReport: (report: Report) => void;
-  readonly #clock = new Clock((now) => this.#accept({ type: 'Resumed' }, now));
   readonly #watchers: Watchers;
   /** Those that only run after a change of their keys, or of the admission of the client. */
   readonly #keyWatchers = new SpanIndex<Watcher>();
   /** Those of them that run after the next step. */
   readonly #woken = new Set<Watcher>();
+  /** Exists from the start on. It reads the date, which Next.js can forbid while a server renders a page. */
+  #clock: Clock | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isStepQueued = false;
-  #isStarted = false;
   #isClosed = false;
 
   constructor(endpoints: Endpoints, onReport: (report: Report) => void) {
@@ -63,12 +63,12 @@ export class Connection {
 
   /** Until this call, the connection has no socket and no timer. */
   start(): void {
-    this.#isStarted = true;
+    this.#clock ??= new Clock((now) => this.#accept({ type: 'Resumed' }, now));
     this.stepSoon();
   }
 
   get isStarted(): boolean {
-    return this.#isStarted;
+    return this.#clock !== undefined;
   }
 
   /** Whether the client is connected, and has caught up. */
@@ -85,7 +85,7 @@ export class Connection {
 
   /** Returns the monotonic time. If it detects that the machine has slept, it ends the certainty. */
   now(): number {
-    return this.#clock.now();
+    return this.#clock?.now() ?? performance.now();
   }
 
   requireOpen(): void {
@@ -227,7 +227,7 @@ export class Connection {
   }
 
   #step(): void {
-    if (!this.#isStarted && !this.#isClosed) {
+    if (!this.isStarted && !this.#isClosed) {
       // An aborted or a replaced call ends even before the start.
       for (const output of this.machine.outbox.take()) this.#carryOut(output);
       return;

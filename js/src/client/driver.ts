@@ -14,7 +14,7 @@ import { Holding, type JobResult } from './holdings/holding.js';
 import { Keeper } from './holdings/keeper.js';
 import { type LockOptions, runLock } from './holdings/lock.js';
 import { runWorker } from './holdings/worker.js';
-import type { Timeout } from './machine/request.js';
+import { type Timeout, classOf } from './machine/request.js';
 import type { PresenceState } from './presence.js';
 import { keyOf } from './protocol/keys.js';
 import type { WireVariant } from './protocol/wire.js';
@@ -24,8 +24,15 @@ import { Arguments, type CollectionCall, collectionCall } from './requests/call.
 import { Comparisons } from './requests/comparisons.js';
 import { requestOf } from './requests/requests.js';
 import type { Endpoints } from './transport.js';
+import { UnsavedChanges } from './unsaved.js';
 
-/** Makes a call that was checked before. */
+/** A call that was checked, and may have to wait for earlier ones. */
+interface Prepared {
+  readonly start: Start;
+  /** Whether it changes data for the application. */
+  readonly isChange: boolean;
+}
+
 type Start = () => Promise<Value | void>;
 
 export class ClientDriver implements Host, Recipients {
@@ -38,6 +45,7 @@ export class ClientDriver implements Host, Recipients {
   readonly receivers = new Map<string, Receiver>();
   readonly connection: Connection;
   readonly follows: Follows;
+  readonly unsaved: UnsavedChanges;
   readonly presences = new Set<PresenceState>();
   nextTask = 1;
   readonly #keeper: Keeper;
@@ -52,6 +60,7 @@ export class ClientDriver implements Host, Recipients {
     this.listener = listener;
     this.connection = new Connection(endpoints, (report) => this.#onReport(report));
     this.follows = new Follows(this.connection);
+    this.unsaved = new UnsavedChanges(this.connection);
     this.#keeper = new Keeper(this.connection);
   }
 
@@ -192,14 +201,16 @@ export class ClientDriver implements Host, Recipients {
     deliver(report, this);
   }
 
-  #beginCall(args: Arguments, task: Task): void {
+  #beginCall(args: Arguments, caller: Task): void {
     const timeout = timeoutOf(args.optional());
-    const start = this.#prepare(collectionCall(args.list()), timeout, task);
+    const { start, isChange } = this.#prepare(collectionCall(args.list()), timeout, caller);
+
+    const { signal } = caller;
+    if (signal?.aborted) throw aborted(signal, 'not-executed');
+    const task = isChange ? this.unsaved.track(caller) : caller;
 
     // Once the call has started, the connection handles its signal.
-    const { signal } = task;
     const onAbort = (): void => task.failed(aborted(signal, 'not-executed'));
-    if (signal?.aborted) throw aborted(signal, 'not-executed');
     signal?.addEventListener('abort', onAbort);
 
     const run = (): void => {
@@ -232,18 +243,23 @@ export class ClientDriver implements Host, Recipients {
   }
 
   /** Throws at once if the call is invalid, even if it has to wait for earlier ones. */
-  #prepare(call: CollectionCall, timeout: Timeout, { signal, overtakes }: Task): Start {
+  #prepare(call: CollectionCall, timeout: Timeout, task: Task): Prepared {
     if (call.kind === 'emitter' && SUBSCRIPTION_METHODS.includes(call.method)) {
-      return this.#prepareSubscription(call);
+      return { start: this.#prepareSubscription(call), isChange: false };
     }
 
     const request = requestOf(call, this.connection.toTicks);
     const comparisons = this.#comparisons.findIn(request.method);
     const requireSameUser = this.connection.bindToUser();
-    return async () => {
+    const { signal, overtakes, isOfPresence } = task;
+    const start: Start = async () => {
       requireSameUser();
       return await this.connection.call({ ...request, comparisons, signal, overtakes }, timeout);
     };
+
+    // A reload of the page repeats the writes of a presence and of initial contents, so it cannot lose them.
+    const isAutomatic = isOfPresence || call.method === 'create';
+    return { start, isChange: classOf(request) === 'Command' && !isAutomatic };
   }
 
   /** A client has no subscriptions in the group. It follows the events, and its member receives them for it. */

@@ -6,7 +6,7 @@
 // - `connection.ts` runs the state machine with a clock, `transport.ts` and `tokens.ts`.
 // - `machine/` is that state machine. Each rule that the Rust client has, too, belongs there.
 // - `protocol/` reads the messages of a gateway.
-// - `reports.ts`, `store.ts` and `latest.ts` inform the application, and `presence.ts` keeps an owned entry for it.
+// - `reports.ts`, `store.ts`, `latest.ts` and `unsaved.ts` inform the application, and `presence.ts` keeps an owned entry for it.
 
 export * as cbor from '../cbor/types.js';
 export {

@@ -241,7 +241,8 @@ export class PresenceState {
 
   /** It has no timeout. Otherwise a short outage could lose a removal, while the lease continues. */
   #call({ request, prepare }: Call<unknown>, options?: TaskOptions): Promise<void> {
-    return run(this.#host, undefined, () => new Call(request, nothing, prepare), options);
+    const call = new Call(request, nothing, prepare);
+    return run(this.#host, undefined, () => call, { ...options, isOfPresence: true });
   }
 
   readonly #onPageEvent = ({ type }: Event): void => {

@@ -19,4 +19,6 @@ export interface TaskOptions {
   signal?: AbortSignal | undefined;
   /** On a client: whether the call precedes the commands that wait to be sent. */
   overtakes?: boolean;
+  /** On a client: whether a presence makes the call, so that it is no unsaved change. */
+  isOfPresence?: boolean;
 }

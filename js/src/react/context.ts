@@ -2,13 +2,13 @@ import { type ReactElement, createContext, createElement } from 'react';
 import { useContext, useEffect, useMemo, useState, useSyncExternalStore } from 'react';
 import { HamokError } from '../client/index.js';
 import type { Followable, HamokClient, HamokMap, MapRange } from '../client/index.js';
-import type { Latest, SnapshotOf, Watched } from '../client/index.js';
+import type { Latest, SnapshotOf, Store, Watched } from '../client/index.js';
 import { CONNECTING, useProvided } from './provider.js';
 import type { ConnectionState, HamokProviderProps, Provided } from './provider.js';
 
 /** A provider, and the hooks for the components inside it. */
 export interface HamokContext<Collections> {
-  /** Has one client while it is mounted. Give it the user as its `key`. On a server, it does not connect. */
+  /** Has one client while it is mounted. Give it the user as its `key`. {@link HamokProviderProps} has the rules. */
   readonly HamokProvider: (props: HamokProviderProps) => ReactElement;
   /** Returns the collections. They are the same objects in each render. */
   readonly useCollections: () => Collections;
@@ -16,11 +16,27 @@ export interface HamokContext<Collections> {
   readonly useClient: () => HamokClient;
   /** Returns the status of the connection. */
   readonly useConnection: () => ConnectionState;
-  /** Follows a target with {@link HamokClient.watch}. A key, a prefix or a range needs no `useMemo`. */
-  readonly useWatch: <T extends Followable>(target: T) => Watched<SnapshotOf<T>>;
-  /** Follows the end of a prefix or a range with {@link HamokClient.watchLatest}. */
-  readonly useLatest: <K, V>(range: MapRange<K, V>, count: number) => Latest<K, V>;
-  /** Keeps an entry with {@link HamokClient.presence}. Returns the error of its encoding or of the last write. */
+  /** Returns whether a change of this page waits for its outcome. {@link HamokClient.unsaved} defines what counts. */
+  readonly useUnsaved: () => boolean;
+  /**
+   * Follows a target with {@link HamokClient.watch}. A key, a prefix or a range needs no `useMemo`.
+   *
+   * For `undefined` or `null`, it follows nothing and returns the status `loading`.
+   *
+   * An unchanged item remains the same object. Do not modify `data`, since all components share its items.
+   */
+  readonly useWatch: <T extends Followable>(target: T | undefined | null) => Watched<SnapshotOf<T>>;
+  /** Like {@link useWatch}, for the end of a prefix or a range. It uses {@link HamokClient.watchLatest}. */
+  readonly useLatest: <K, V>(
+    range: MapRange<K, V> | undefined | null,
+    count: number,
+  ) => Latest<K, V>;
+  /**
+   * Keeps an entry with {@link HamokClient.presence}. Returns the error of its encoding or of the last write.
+   *
+   * The entry moves when its key changes, and ends when the component unmounts. If the codecs cannot encode the key
+   * or the value, the last valid entry remains.
+   */
   readonly usePresence: <K, V>(map: HamokMap<K, V>, key: K, value: V) => HamokError | undefined;
 }
 
@@ -61,6 +77,7 @@ export function createHamokContext<Collections>(
     useCollections: () => useNearest().collections,
     useClient: () => useNearest().client,
     useConnection: () => useConnection(useNearest()),
+    useUnsaved: () => useUnsaved(useNearest().client),
     useWatch: (target) => useWatch(useNearest().client, target),
     useLatest: (range, count) => useLatest(useNearest().client, range, count),
     usePresence: (map, key, value) => usePresence(useNearest(), map, key, value),
@@ -74,16 +91,40 @@ function useConnection(provided: Provided<unknown>): ConnectionState {
   return useSyncExternalStore(provided.subscribe, getSnapshot, () => CONNECTING);
 }
 
-function useWatch<T extends Followable>(client: HamokClient, target: T): Watched<SnapshotOf<T>> {
-  const stable = useStable(client, target);
-  const store = useMemo(() => client.watch(stable), [client, stable]);
+function useUnsaved({ unsaved }: HamokClient): boolean {
+  return useSyncExternalStore(unsaved.subscribe, unsaved.getSnapshot, () => false);
+}
+
+function useWatch<T extends Followable>(
+  client: HamokClient,
+  target: T | undefined | null,
+): Watched<SnapshotOf<T>> {
+  const stable = useStable(client, target ?? undefined);
+  const store = useMemo(
+    () => (stable === undefined ? constantStore(LOADING) : client.watch(stable)),
+    [client, stable],
+  );
   return useSyncExternalStore(store.subscribe, store.getSnapshot, () => LOADING);
 }
 
-function useLatest<K, V>(client: HamokClient, range: MapRange<K, V>, count: number): Latest<K, V> {
-  const stable = useStable(client, range);
-  const store = useMemo(() => client.watchLatest(stable, count), [client, stable, count]);
+function useLatest<K, V>(
+  client: HamokClient,
+  range: MapRange<K, V> | undefined | null,
+  count: number,
+): Latest<K, V> {
+  const stable = useStable(client, range ?? undefined);
+  const store = useMemo(
+    () =>
+      stable === undefined
+        ? constantStore<Latest<K, V>>(LOADING_LATEST)
+        : client.watchLatest(stable, count),
+    [client, stable, count],
+  );
   return useSyncExternalStore(store.subscribe, store.getSnapshot, () => LOADING_LATEST);
+}
+
+function constantStore<T>(snapshot: T): Store<T> {
+  return { subscribe: () => () => {}, getSnapshot: () => snapshot };
 }
 
 /** Returns the same object while the target selects the same data of the same client. */

@@ -11,7 +11,9 @@ interface Draft<T> {
  * Returns the value for an input that shows stored data, a function that changes it, and the error of `save`.
  *
  * The value is the user's latest change until that is saved, and otherwise `stored`. If `save` fails, the change
- * remains visible. `key` identifies the entry, and is compared as JSON. A change is never shown for another key.
+ * remains visible, and the error is set until the next change.
+ *
+ * `key` identifies the entry, and is compared as JSON. A change is never shown for another key.
  *
  * @example
  * const [text, setText, error] = useDraft(id, stored, (text) => notes.set(id, text));

@@ -1,9 +1,23 @@
 // The client of a provider. Rendering only creates it, since React may discard a render, or run it on a server.
 
+import * as React from 'react';
 import { type ReactNode, useEffect, useInsertionEffect, useMemo } from 'react';
 import { HamokClient, type HamokClientConfig, HamokError } from '../client/index.js';
 
-/** The options of the client. A change of any option but `token` and `WebSocket` replaces the client. */
+/**
+ * The options of the client. Calls that precede the first connection run as the user of that connection.
+ *
+ * | event | effect |
+ * |---|---|
+ * | a server renders the page | The client opens no socket, starts no timer, and reads neither the date nor a random number. The hooks return `loading` and `connecting`, also during hydration. |
+ * | React mounts the provider | The client connects. |
+ * | StrictMode repeats the effects, or `Suspense` hides the provider | The client and its connection remain. |
+ * | an `Activity` is hidden | The client remains. The hooks inside end their follows and their presence. |
+ * | `token` is another string | The client reconnects with it. Another function is used for the next token. |
+ * | the provider unmounts | The client closes. Pending calls get five seconds on the open connection, and then fail with `Closed`. |
+ * | `key`, or an option other than `token` and `WebSocket`, changes; a hot reload replaces the context | The client closes in the same way, and a new one connects. |
+ * | the browser is online again, or restores the page | The client reconnects at once. |
+ */
 export interface HamokProviderProps extends Omit<HamokClientConfig, 'autoStart'> {
   children?: ReactNode;
 }
@@ -19,6 +33,9 @@ export interface ConnectionState {
 /** @internal */
 export const CONNECTING: ConnectionState = { status: 'connecting' };
 
+/** React has it from version 19.2 on. */
+const HAS_ACTIVITY = 'Activity' in React;
+
 /** @internal */
 export function useProvided<Collections>(
   config: HamokClientConfig,
@@ -32,8 +49,9 @@ export function useProvided<Collections>(
     [urls, allowUnencrypted, requestTimeoutInMs, collectionsOf],
   );
 
-  // StrictMode and a hidden `Activity` end the other effects and run them again, but not this kind.
-  useInsertionEffect(() => provided.retain(), [provided]);
+  // A hidden `Activity` ends the other effects, but not this kind. A React without `Activity` must not use it: if
+  // `Suspense` has hidden a component, that React unmounts it without ending its insertion effects.
+  useInsertionEffect(() => (HAS_ACTIVITY ? provided.retain() : undefined), [provided]);
   // This one ends together with the effects of the children, which may still make calls.
   useEffect(() => provided.retain(), [provided]);
 
@@ -79,7 +97,7 @@ export class Provided<Collections> {
     return () => this.#listeners.delete(listener);
   };
 
-  /** Keeps the client open until the returned function is called. */
+  /** Keeps the client open until the returned function is called. StrictMode retains it again before the microtask. */
   retain(): () => void {
     this.#retainers += 1;
 

@@ -2,7 +2,7 @@
 
 import { cbor } from 'hamok/client';
 import { createHamokContext, useDraft } from 'hamok/react';
-import { memo, useEffect } from 'react';
+import { memo, useEffect, useState } from 'react';
 
 export interface AppProps {
   url: string;
@@ -21,14 +21,21 @@ const Row = memo(function Row({ entry }: { entry: [unknown, string] }) {
 
 /** Stands for a module, which a hot reload evaluates again. */
 export function evaluate(version: number) {
-  const { HamokProvider, useCollections, useConnection, usePresence, useWatch } =
-    createHamokContext((client) => ({
-      notes: client.createMap({
-        mapId: 'notes',
-        keyCodec: cbor.tuple(cbor.string, cbor.string),
-        valueCodec: cbor.string,
-      }),
-    }));
+  const {
+    HamokProvider,
+    useCollections,
+    useConnection,
+    useLatest,
+    usePresence,
+    useUnsaved,
+    useWatch,
+  } = createHamokContext((client) => ({
+    notes: client.createMap({
+      mapId: 'notes',
+      keyCodec: cbor.tuple(cbor.string, cbor.string),
+      valueCodec: cbor.string,
+    }),
+  }));
 
   function Notes({ user }: { user: string }) {
     const { notes } = useCollections();
@@ -57,10 +64,27 @@ export function evaluate(version: number) {
     );
   }
 
+  /** Has a key only while it is open. */
+  function Preview({ user }: { user: string }) {
+    const { notes } = useCollections();
+    const [isOpen, setOpen] = useState(false);
+    const draft = useWatch(isOpen ? notes.only([user, 'draft']) : undefined);
+    const latest = useLatest(isOpen ? notes.prefix(user) : null, 1);
+
+    return (
+      <>
+        <output>{useUnsaved() ? 'unsaved' : 'saved'}</output>
+        <output>{`${draft.data ?? draft.status} ${latest.status}`}</output>
+        <button onClick={() => setOpen(!isOpen)} />
+      </>
+    );
+  }
+
   function App({ url, user, token }: AppProps) {
     return (
-      <HamokProvider urls={[url]} token={token ?? user}>
+      <HamokProvider urls={[url]} token={token ?? user} requestTimeoutInMs={Infinity}>
         <Notes user={user} />
+        <Preview user={user} />
       </HamokProvider>
     );
   }

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
+import { type HamokServer, Rights } from 'hamok/node';
 import { Activity, createElement } from 'react';
 import { renderToString } from 'react-dom/server';
 import { type RealTab, startBrowser } from '../browser/devtools.js';
@@ -17,17 +18,19 @@ import { serve } from '../support/chromium.js';
 import { evaluate } from './app.js';
 
 const INPUT = `document.querySelector('input')`;
-/** The initial contents make a call while the server renders. */
+/** The initial contents make a call while the server renders. Next.js can refuse a page that reads the date or a random number. */
 const RENDERING = `({ createHamokContext }) => {
   const { createElement } = require('react');
+  const { renderToString } = require('react-dom/server');
+  Date.now = Math.random = () => console.trace('the page is not static');
   const { HamokProvider, useCollections, useWatch } = createHamokContext(
     (client) => client.createMap({ mapId: 'map', baseMap: [[1, 1]] }));
   const Child = () => useWatch(useCollections()).status;
   const page = createElement(HamokProvider, { urls: ['/hamok'], token: '' }, createElement(Child));
-  console.log(require('react-dom/server').renderToString(page));
+  console.log(renderToString(page));
 }`;
 
-test('a server renders a page and exits, in both formats', async () => {
+test('a server renders a static page and exits, in both formats', async () => {
   const sockets = { require: 'undefined', import: 'function () { process.exit(1) }' };
 
   for (const [load, socket] of Object.entries(sockets)) {
@@ -113,6 +116,62 @@ scenario('a provider has one client, whatever React does', ['chromium'], async (
   assert.equal(notes.prefix('bob').size, 0);
   assert.deepEqual(await tab.run('page.problems'), []);
 });
+
+scenario('a user who signs out to a lazy page releases its lock', ['chromium'], async (world) => {
+  const open = startBrowser(world);
+  const [address, listen] = await world.addresses();
+  const clients = { listen, authorize: Rights.trusted, leaseTimeInMs: 2 * PATIENCE };
+  const { hamok } = await world.local({ address, clients });
+  const lock = hamok.createLock({ lockId: 'editing' });
+  const folder = world.folder();
+  const { url, close } = await serve(folder);
+  world.defer(close);
+
+  const aliases = { 18: { react: 'react-18', 'react-dom': 'react-dom-18' }, 19: {} };
+  for (const [version, alias] of Object.entries(aliases)) {
+    const entryPoints = [join(PACKAGE, 'test/react/sign-out.tsx')];
+    await build({ entryPoints, outfile: join(folder, `${version}.js`), alias, bundle: true });
+    const html = `<main></main><script src="${version}.js"></script>`;
+    writeFileSync(join(folder, `${version}.html`), html);
+
+    const tab = await open(`${url}${version}.html#ws://${listen}`);
+    await becomes(() => lock.holders.length, 1);
+    await tab.run('signOut()');
+    const page = () => tab.run(`document.body.textContent.split('.')[0]`);
+    await becomes(page, `sign in with React ${version}`);
+    await becomes(
+      () => [lock.holders.length, (hamok as HamokServer).clientStatus?.connections],
+      [0, 0],
+    );
+  }
+});
+
+scenario(
+  'a page shows unsaved changes, and watches a key once it has one',
+  ['chromium'],
+  async (world) => {
+    const { notes, access, openTab } = await startSite(world);
+    const tab = await openTab();
+    const texts = () => tab.run(`[...document.querySelectorAll('output')].map((it) => it.value)`);
+    await shows(tab, 'ada 0');
+    assert.deepEqual(await texts(), ['saved', 'loading loading']);
+
+    access.isAvailable = false;
+    await tab.run(`dispatchEvent(new Event('online'))`);
+    await type(tab, 'offline');
+    await becomes(texts, ['unsaved', 'loading loading']);
+
+    access.isAvailable = true;
+    await becomes(texts, ['saved', 'loading loading']);
+    assert.equal(notes.get(['ada', 'draft']), 'offline');
+
+    await tab.run(`document.querySelector('button').click()`);
+    await becomes(texts, ['saved', 'offline ready']);
+    await tab.run(`document.querySelector('button').click()`);
+    await becomes(texts, ['saved', 'loading loading']);
+    assert.deepEqual(await tab.run('page.problems'), []);
+  },
+);
 
 scenario(
   'presence follows tabs, reloads and the back-forward cache',
