@@ -1,4 +1,4 @@
-//! Callers that each wait for their last call, and the rows of the table.
+//! Callers that each wait for their last call. `benches/hiqlite` uses this file, too.
 
 use std::error::Error;
 use std::time::{Duration, Instant};
@@ -56,18 +56,4 @@ where
         total += task.await??;
     }
     Ok(total as f64 / begun.elapsed().as_secs_f64())
-}
-
-/// Prints a row of a Markdown table. `peer` is the name and the rates of the row to compare it with.
-pub(crate) fn print_row(name: &str, rates: Rates, peer: Option<(&str, Rates)>) {
-    let [one, some, many] = rates;
-    let against = peer.map_or_else(String::new, |(name, theirs)| {
-        format!(
-            "{:.2}, {:.2} and {:.2} × {name}",
-            one / theirs[0],
-            some / theirs[1],
-            many / theirs[2]
-        )
-    });
-    println!("| {name} | {one:.0} | {some:.0} | {many:.0} | {against} |");
 }

@@ -1,11 +1,14 @@
 //! Measures the five collections on three members in this process, next to Redis and PostgreSQL without hamok.
 //!
 //! ```text
-//! cargo bench -p hamok-tokio --features redis,postgres --bench collections
+//! cargo bench --profile release -p hamok-tokio --features redis,postgres --bench collections -- --hiqlite
 //! ```
+//!
+//! With `--hiqlite`, it builds `benches/hiqlite`, and compares the map with the cache of hiqlite.
 //!
 //! The members use TCP, and sync their folders. The callers are spread over them. Redis has `appendfsync always`.
 
+mod hiqlite;
 mod load;
 #[path = "../../tests/support/ports.rs"]
 mod ports;
@@ -24,7 +27,8 @@ use hamok_tokio::{Builder, Map, Node, PostgresStore, Queue, RedisStore, RemoteMa
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
-use self::load::{Rates, Result, VALUE_BYTES, measure, print_row};
+use self::hiqlite::Hiqlite;
+use self::load::{Rates, Result, VALUE_BYTES, measure};
 use self::servers::Server;
 
 #[derive(Serialize, Deserialize)]
@@ -50,6 +54,9 @@ struct Group {
 }
 
 fn main() -> Result<()> {
+    let has_hiqlite = std::env::args().any(|argument| argument == "--hiqlite");
+    let hiqlite = has_hiqlite.then(Hiqlite::measure).transpose()?;
+
     let mut redis = Server::redis().ok_or("Redis is missing")?;
     let mut postgres = Server::postgres().ok_or("PostgreSQL is missing")?;
     redis.start();
@@ -57,9 +64,24 @@ fn main() -> Result<()> {
 
     println!("| operations per second | 1 caller | 50 | 500 | against |\n|---|---|---|---|---|");
     let runtime = tokio::runtime::Runtime::new()?;
-    runtime.block_on(in_memory(&redis.url()))?;
+    runtime.block_on(map(hiqlite))?;
+    runtime.block_on(others_in_memory(&redis.url()))?;
     runtime.block_on(on_redis(&redis.url()))?;
     runtime.block_on(on_postgres(&postgres.url()))
+}
+
+/// Prints a row of a Markdown table. `peer` is the name and the rates of the row to compare it with.
+pub(crate) fn print_row(name: &str, rates: Rates, peer: Option<(&str, Rates)>) {
+    let [one, some, many] = rates;
+    let against = peer.map_or_else(String::new, |(name, theirs)| {
+        format!(
+            "{:.2}, {:.2} and {:.2} × {name}",
+            one / theirs[0],
+            some / theirs[1],
+            many / theirs[2]
+        )
+    });
+    println!("| {name} | {one:.0} | {some:.0} | {many:.0} | {against} |");
 }
 
 fn value() -> String {
@@ -71,12 +93,27 @@ async fn make<R>(node: Node, call: Call<R>) -> Result<()> {
     Ok(())
 }
 
-async fn in_memory(redis: &str) -> Result<()> {
+async fn map(hiqlite: Option<Hiqlite>) -> Result<()> {
     let group = Group::start(Ok).await?;
-    print_row("map: `set`", group.measure(|key, _| MAP.set(key, value())).await?, None);
+    let spread = group.measure(|key, _| MAP.set(key, value())).await?;
     let leader = Group { nodes: Arc::new(vec![group.nodes[0].clone()]), ..group.clone() };
     let on_leader = leader.measure(|key, _| MAP.set(key, value())).await?;
-    print_row("map: `set`, all callers on the leader", on_leader, None);
+
+    let rows = [
+        ("map: `set`", spread, hiqlite.map(|it| it.spread)),
+        ("map: `set`, all callers on the leader", on_leader, hiqlite.map(|it| it.on_leader)),
+    ];
+    for (name, rates, theirs) in rows {
+        print_row(name, rates, theirs.map(|it| ("hiqlite, syncing each write", it.syncing)));
+        if let Some(theirs) = theirs {
+            print_row("the same", rates, Some(("hiqlite in its default", theirs.default)));
+        }
+    }
+    group.stop().await
+}
+
+async fn others_in_memory(redis: &str) -> Result<()> {
+    let group = Group::start(Ok).await?;
     print_row("record: `set`", group.measure(|_, _| RECORD.set(&TEXT, value())).await?, None);
 
     let list = measure_redis(redis, |_, count| match count % 2 {
