@@ -260,21 +260,25 @@ macro_rules! structs {
 }
 
 /// Implements [`Wire`] for enums. The fields after a semicolon are not sent, and neither are the variants after
-/// `except`. They arrive as a variant that does not exist.
+/// `except`. They arrive as a variant that does not exist. A field with `?` is as in `structs`.
 macro_rules! enums {
     ($($type:ident {$(
         $variant:ident
         $(($($item:ident $(as $item_via:ty)?),*))?
-        $({$($field:ident $(as $via:ty)?),* $(; $local:ident)?})?
+        $({$($field:ident $(as $via:ty)?),* $(, ?$added:ident)? $(; $local:ident)?})?
     ),* $(; except $unsent:pat)?})*) => {$(
         impl Wire for $type {
             fn put(&self, out: &mut Vec<u8>) {
                 match self {
-                    $(Self::$variant $(($($item),*))? $({$($field,)* $($local: _)?})? => {
+                    $(Self::$variant $(($($item),*))? $({$($field,)* $($added,)? $($local: _)?})? => {
                         let names: &[&str] = &[$($(stringify!($item)),*)? $($(stringify!($field)),*)?];
-                        begin_variant(stringify!($variant), names.len(), out);
+                        let count = names.len() $($(+ usize::from($added.is_some()))?)?;
+                        begin_variant(stringify!($variant), count, out);
                         $($(<via!($($item_via)?) as Via<_>>::put($item, out);)*)?
                         $($(<via!($($via)?) as Via<_>>::put($field, out);)*)?
+                        $($(if let Some(value) = $added {
+                            value.put(out);
+                        })?)?
                     })*
                     $($unsent => begin_variant("", 0, out),)?
                 }
@@ -288,6 +292,7 @@ macro_rules! enums {
                         $(($(take_field!(items, fields, $item $(, $item_via)?)),*))?
                         $({
                             $($field: take_field!(items, fields, $field $(, $via)?),)*
+                            $($added: items.added_field(&mut fields)?,)?
                             $($local: Default::default())?
                         })?,)*
                     _ => return Err(Malformed),

@@ -27,7 +27,7 @@ pub(crate) const VERSIONS: [u64; 2] = [FIRST_VERSION, VERSION];
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ToGateway {
     Hello { versions: Vec<u64>, token: String },
-    Resume { index: Index, follows: Vec<Follow>, lease: Option<Index> },
+    Resume { index: Index, follows: Vec<Follow>, lease: Option<Index>, takes_parts: Option<bool> },
     Call(Call),
     Ping(u64),
     // From version 2 on.
@@ -70,7 +70,7 @@ pub(crate) enum ToClient {
     Item(Index, ChangeKind),
     Unfollowed(Follow),
     Emitted(Emission),
-    Holdings(Name, Option<Held>),
+    Holdings { name: Name, held: Option<Held>, ended: Option<Vec<Index>> },
     Reply(u64, Lenient<Outcome>),
     Pong(u64, Option<(Index, Ticks)>),
     End(Moment),
@@ -122,7 +122,7 @@ structs! {
 
 enums! {
     ToGateway {
-        Hello { versions, token }, Resume { index, follows, lease }, Call(call), Ping(number),
+        Hello { versions, token }, Resume { index, follows, lease, ?takes_parts }, Call(call), Ping(number),
         Piece(bytes, is_last), Ack(pieces), Renew(token)
     }
     Method {
@@ -132,8 +132,8 @@ enums! {
     }
     ToClient {
         Welcome(terms), Change(change), Renewed(index, name, key), Contents(follow, shape), Item(version, change),
-        Unfollowed(follow), Emitted(emission), Holdings(name, held), Reply(id, outcome), Pong(number, lease),
-        End(moment), Bye(reason), Piece(bytes, is_last), Ack(pieces), EarlyPong(number, lease),
+        Unfollowed(follow), Emitted(emission), Holdings { name, held, ?ended }, Reply(id, outcome),
+        Pong(number, lease), End(moment), Bye(reason), Piece(bytes, is_last), Ack(pieces), EarlyPong(number, lease),
         Admitted(user, valid_for), Addresses(addresses), Explanation { id, collection, reason, advice },
         Detail(name, detail)
     }

@@ -46,6 +46,7 @@ trait Measured {
     fn measure(&mut self);
 }
 
+const SIDES: [Side; 2] = [Side::Member, Side::Client];
 const ACTIONS: [&str; 3] = ["create", "call", "drop"];
 /// The median of these omits the rare call that enlarges a table or meets a tick.
 const SAMPLES: usize = 3;
@@ -67,7 +68,7 @@ impl Selection {
         println!("{:<30} {:>9} {:>9} {:>6}", "beside", self.count, 10 * self.count, "ratio");
 
         for kind in &self.kinds {
-            for &side in kind.sides() {
+            for side in SIDES {
                 let few = populations.next().ok_or("a count is missing")?;
                 let many = populations.next().ok_or("a count is missing")?;
                 is_exceeded |= report(&format!("{kind:?} {side:?}"), few, many);
@@ -85,7 +86,7 @@ impl Selection {
     fn measure(&self) -> Result<(), Box<dyn Error>> {
         let mut populations = Vec::new();
         for kind in &self.kinds {
-            for &side in kind.sides() {
+            for side in SIDES {
                 populations.push(kind.populate(side, self.count));
                 populations.push(kind.populate(side, 10 * self.count));
             }

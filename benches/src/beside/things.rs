@@ -56,16 +56,6 @@ pub(super) trait Thing: Sized {
 }
 
 impl Kind {
-    /// The protocol sends a client all its requests for a lock, or all its claims of a queue, whenever one of them
-    /// changes. That cost grows with their number, so these kinds are only measured on a member.
-    pub(super) fn sides(self) -> &'static [Side] {
-        if matches!(self, Self::Waiters | Self::Workers | Self::Jobs) {
-            &[Side::Member]
-        } else {
-            &[Side::Member, Side::Client]
-        }
-    }
-
     pub(super) fn populate(self, side: Side, count: u64) -> Box<dyn Measured> {
         match self {
             Self::Streams => Population::<Stream>::boxed(side, count),

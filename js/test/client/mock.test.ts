@@ -138,6 +138,25 @@ test('an update checks only the guards that it concerns', async (t) => {
   assert.equal(lost(), 100);
 });
 
+test('a part of the holdings leaves the other requests for that lock alone', async (t) => {
+  const gateway = new Gateway(t);
+  const lock = gateway.client.createLock({ lockId: 'lock', permits: 3 });
+  const guards = [];
+  for (const index of [1, 2, 3]) {
+    const acquired = lock.acquire();
+    if (index === 1) await gateway.openLease();
+
+    const held = ['Requests', [[index, bytes(null), index]]];
+    await gateway.answer(['Index', index], ['Holdings', 'lock', held, []]);
+    guards.push(await acquired);
+  }
+
+  await gateway.update(['Holdings', 'lock', ['Requests', []], [2]]);
+  assert.deepEqual(guards.map((guard) => guard.held), [true, false, true]);
+  await gateway.update(['Holdings', 'lock', ['Requests', [[3, bytes(null), 3]]]]);
+  assert.deepEqual(guards.map((guard) => guard.held), [false, false, true]);
+});
+
 test('a worker extends its attempt, and stops once the group refuses that', async (t) => {
   const gateway = new Gateway(t);
   const started: Job<unknown>[] = [];

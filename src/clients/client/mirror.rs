@@ -1,30 +1,30 @@
 //! The data that a client follows, and what it owns. Both are stored in the tables of a member, so that the same
 //! views read them.
 //!
-//! Maps, records, queues and leases are changed in place. A lock is written anew from its known requests and from
-//! the holdings of the client, and so are the client's claims in a job queue.
+//! Maps, records, queues and leases are changed as their messages arrive. Locks and the client's claims have several
+//! sources, so `holdings.rs` writes them at the end of an update.
 
 mod details;
 mod follows;
+mod holdings;
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::io::ClientOutput;
+use self::holdings::{Claim, Holdings};
 use super::lease::Certainty;
 use super::outbox::Outbox;
 use crate::clients::ids::PingId;
-use crate::collections::jobs::held::{self as jobs, HeldClaim};
 use crate::collections::lease::state as lease;
-use crate::collections::lock::state::{self as lock, HeldRequest, Holder};
+use crate::collections::lock::state::Holder;
 use crate::commands::{
     Change, ChangeKind, CollectionKind, EntryChange, Expiry, LeaseChange, LeaseCommand, LockChange,
     QueueChange,
 };
 use crate::interface::{Event, Follow};
 use crate::node::Followed;
-use crate::protocol::{Held, ToClient};
+use crate::protocol::ToClient;
 use crate::tables::{CollectionMut, CollectionRef, Collections, Directory, Edit};
 use crate::types::{Bytes, Identity, Index, KeyValue, Name, Shape, SortedMap, SortedSet};
 
@@ -43,7 +43,7 @@ pub(super) struct Mirror {
     was_detailed: SortedSet<Name>,
     /// Those of the latest leases of this client.
     identities: VecDeque<Identity>,
-    holdings: SortedMap<Name, Held>,
+    holdings: SortedMap<Name, Holdings>,
     /// The claims whose jobs the program sees.
     shown: SortedSet<Claim>,
     /// The other claims that have jobs. Without the wait for this pong, a delayed update would start an attempt that
@@ -51,13 +51,9 @@ pub(super) struct Mirror {
     after_pong: SortedMap<Claim, PingId>,
     /// The locks and job queues that must be written anew.
     changed: SortedSet<Name>,
+    /// The lock requests and the claims that have changed or ended, by their collections.
+    touched: SortedMap<Name, SortedSet<Index>>,
     loading: Option<Loading>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Claim {
-    queue: Name,
-    index: Index,
 }
 
 /// The follow whose contents are arriving.
@@ -93,6 +89,7 @@ impl Mirror {
             shown: SortedSet::new(),
             after_pong: SortedMap::new(),
             changed: SortedSet::new(),
+            touched: SortedMap::new(),
             loading: None,
         }
     }
@@ -115,22 +112,6 @@ impl Mirror {
 
     pub(super) fn owns_something(&self) -> bool {
         !self.holdings.is_empty()
-    }
-
-    /// Reports the lock requests that are granted, and the claims that show their jobs.
-    pub(super) fn report_grants(&self, outbox: &mut Outbox) {
-        for held in self.holdings.values() {
-            report_granted_requests(held, outbox);
-        }
-        for claim in self.shown.iter() {
-            outbox.outputs.push(ClientOutput::Granted(claim.index));
-        }
-    }
-
-    pub(super) fn forget_holdings(&mut self) {
-        while let Some((name, _)) = self.holdings.first() {
-            self.set_holdings(name.clone(), None);
-        }
     }
 
     /// Applies a part of the update for this index.
@@ -157,11 +138,8 @@ impl Mirror {
                     outbox.event(Event::Emitted(emission));
                 }
             }
-            ToClient::Holdings(name, held) => {
-                if let Some(held) = &held {
-                    report_granted_requests(held, outbox);
-                }
-                self.set_holdings(name, held);
+            ToClient::Holdings { name, held, ended } => {
+                self.apply_holdings(name, held, ended, outbox);
             }
             ToClient::Welcome(_)
             | ToClient::Reply(..)
@@ -194,64 +172,11 @@ impl Mirror {
         self.end_contents(outbox);
         self.was_detailed.clear();
         self.update_served(safe_deadline, certainty);
-
-        self.after_pong.retain(|claim, ping| {
-            let is_shown = *ping <= certainty.renewed;
-            if is_shown {
-                self.shown.insert(claim.clone());
-                self.changed.insert(claim.queue.clone());
-                outbox.outputs.push(ClientOutput::Granted(claim.index));
-            }
-            !is_shown
-        });
-
-        let me = Identity::of_client(lease.unwrap_or(Index::ZERO));
-        while let Some(name) = self.changed.pop_first() {
-            self.write_anew(&name, me);
-        }
+        self.show_jobs(certainty, outbox);
+        self.write_holdings(Identity::of_client(lease.unwrap_or(Index::ZERO)));
 
         let mut budget = u64::MAX;
         self.collections.free_discarded(&mut budget);
-    }
-
-    /// Forgets the claims that have ended, and lets those with new jobs wait for their pong.
-    fn update_served(&mut self, safe_deadline: Option<u64>, certainty: &mut Certainty) {
-        for name in self.changed.iter() {
-            let claims = self.holdings.get(name).map_or(&[][..], claims);
-            let held: SortedSet<Index> = claims.iter().map(|held| held.claim.0).collect();
-            let has_ended = |claim: &Claim| claim.queue == *name && !held.contains(&claim.index);
-
-            self.after_pong.retain(|claim, _| !has_ended(claim));
-            let first = Claim { queue: name.clone(), index: Index::ZERO };
-            let shown = self.shown.iter_from(&first).take_while(|claim| claim.queue == *name);
-            let ended: Vec<Claim> = shown.filter(|claim| has_ended(claim)).cloned().collect();
-            for claim in ended {
-                self.shown.remove(&claim);
-            }
-
-            for HeldClaim { claim, jobs } in claims {
-                let Some(deadline) = jobs.iter().map(|job| job.deadline).min() else { continue };
-                let key = Claim { queue: name.clone(), index: claim.0 };
-                if !self.shown.contains(&key) && !self.after_pong.contains_key(&key) {
-                    let is_safe = safe_deadline.is_some_and(|safe| deadline >= safe);
-                    let ping = if is_safe { certainty.renewed } else { certainty.ping_at_once() };
-                    self.after_pong.insert(key, ping);
-                }
-            }
-        }
-    }
-
-    /// Replaces the holdings in a collection.
-    fn set_holdings(&mut self, name: Name, held: Option<Held>) {
-        let owned = &mut Arc::make_mut(&mut self.followed).owned;
-        if let Some(former) = self.holdings.remove(&name) {
-            *owned.get_mut(&kind_of(&former)).expect("holdings are counted") -= 1;
-        }
-        if let Some(held) = held {
-            *owned.get_or_insert_with(kind_of(&held), || 0) += 1;
-            self.holdings.insert(name.clone(), held);
-        }
-        self.changed.insert(name);
     }
 
     /// Gives an entry a new version. Its lifetime is a detail.
@@ -260,67 +185,6 @@ impl Mirror {
         self.edit(Target::map(name), version, |map| {
             map.write(entry, Expiry::Never);
         });
-    }
-
-    /// Replaces a lock or a job queue.
-    fn write_anew(&mut self, name: &Name, me: Identity) {
-        let kind = self.collections.get(name).map(CollectionRef::kind);
-        if kind == Some(CollectionKind::Jobs) && self.followed.detailed.contains(name) {
-            self.remove_own_claims(name);
-        } else if matches!(kind, Some(CollectionKind::Lock | CollectionKind::Jobs)) {
-            self.collections.drop_collection(name);
-        }
-
-        let held = self.holdings.get(name).cloned();
-        self.write_lock(name, me, held.as_ref().map_or(&[], requests));
-        if let Some(Held::Claims(shape, claims)) = &held {
-            self.write_claims(name, me, shape.as_ref(), claims);
-        }
-    }
-
-    /// Writes the known holders, and then the known requests that wait.
-    fn write_lock(&mut self, name: &Name, me: Identity, own: &[HeldRequest]) {
-        let mut holders = self.holders.get(name).cloned().unwrap_or_default();
-        let mut waiting = self.requests.get(name).cloned().unwrap_or_default();
-        for HeldRequest { request, value, granted_at } in own.iter().cloned() {
-            waiting.insert(request, me);
-            if let Some(granted_at) = granted_at {
-                holders.insert(request, Holder { request, owner: me, value, granted_at });
-            }
-        }
-        waiting.retain(|request, _| !holders.contains_key(request));
-
-        // With the real number of permits, a waiting request would be among the first, and so hold the lock.
-        let permits = u32::try_from(holders.len()).unwrap_or(u32::MAX);
-        let target = Target { name, kind: CollectionKind::Lock, shape: None };
-        let no_value = Bytes::default();
-        let mut append = |request, owner, value, version| {
-            self.edit(target, version, |requests| {
-                lock::append(requests, request, owner, value, permits)
-            });
-        };
-
-        for holder in holders.values() {
-            append(holder.request, holder.owner, &holder.value, holder.granted_at);
-        }
-        for (request, owner) in waiting {
-            append(request, owner, &no_value, request);
-        }
-    }
-
-    fn write_claims(
-        &mut self,
-        name: &Name,
-        me: Identity,
-        shape: Option<&Shape>,
-        claims: &[HeldClaim],
-    ) {
-        let target = Target { name, kind: CollectionKind::Jobs, shape };
-        for HeldClaim { claim, jobs } in claims {
-            let is_shown = self.shown.contains(&Claim { queue: name.clone(), index: claim.0 });
-            let shown = if is_shown { &jobs[..] } else { &[] };
-            self.edit(target, claim.0, |queue| jobs::store(queue, me, *claim, shown));
-        }
     }
 
     fn change(&mut self, change: &Change) {
@@ -357,15 +221,17 @@ impl Mirror {
 
     fn change_holders(&mut self, name: &Name, change: LockChange, index: Index) {
         let holders = self.holders.get_or_insert_with(name.clone(), SortedMap::new);
-        match change {
+        let request = match change {
             LockChange::Acquired { request, owner, value } => {
                 holders.insert(request, Holder { request, owner, value, granted_at: index });
+                request
             }
             LockChange::Released { request, .. } => {
                 holders.remove(&request);
+                request
             }
-        }
-        self.changed.insert(name.clone());
+        };
+        self.touch(name, request);
     }
 
     fn remove_collection(&mut self, name: &Name) {
@@ -445,29 +311,5 @@ fn change_queue(queue: &mut CollectionMut<'_>, change: &QueueChange) {
             queue.clear();
         }
         QueueChange::NotEmpty | QueueChange::Empty => {}
-    }
-}
-
-fn report_granted_requests(held: &Held, outbox: &mut Outbox) {
-    for request in requests(held) {
-        if request.granted_at.is_some() {
-            outbox.outputs.push(ClientOutput::Granted(request.request));
-        }
-    }
-}
-
-fn requests(held: &Held) -> &[HeldRequest] {
-    if let Held::Requests(requests) = held { requests } else { &[] }
-}
-
-fn claims(held: &Held) -> &[HeldClaim] {
-    if let Held::Claims(_, claims) = held { claims } else { &[] }
-}
-
-fn kind_of(held: &Held) -> CollectionKind {
-    match held {
-        Held::Entries(kind) => *kind,
-        Held::Requests(_) => CollectionKind::Lock,
-        Held::Claims(..) => CollectionKind::Jobs,
     }
 }

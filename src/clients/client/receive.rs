@@ -112,7 +112,8 @@ impl Client {
         self.refusals = Refusals::default();
         self.link.enter(Stage::Resuming, now);
         let Moment { index, lease, .. } = self.moment;
-        self.outbox.send(&ToGateway::Resume { index, follows: self.mirror.follows(), lease });
+        let follows = self.mirror.follows();
+        self.outbox.send(&ToGateway::Resume { index, follows, lease, takes_parts: Some(true) });
         Ok(())
     }
 

@@ -20,6 +20,7 @@ mod changes;
 mod connection;
 mod contents;
 mod details;
+mod edits;
 mod follows;
 mod gaps;
 mod handshakes;
@@ -64,7 +65,7 @@ use core::time::Duration;
 use self::arrivals::Arrivals;
 use self::batch::Batch;
 use self::connection::Connection;
-use self::holdings::{Holdings, RecentEdits};
+use self::edits::RecentEdits;
 use self::inbox::Awaited;
 pub use self::io::{GatewayInput, GatewayOutput, ReadLimit};
 pub use self::notices::Notice;
@@ -535,7 +536,7 @@ impl Gateway {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let old = core::mem::replace(&mut connection.lease, lease);
         // The client forgets them, too.
-        connection.holdings = Holdings::default();
+        connection.holdings.forget();
         self.replace_lease(id, old, lease);
     }
 

@@ -157,11 +157,12 @@ impl Gateway {
             (Stage::Anonymous, ToGateway::Hello { versions, token }) => {
                 self.on_hello(id, &versions, token)?;
             }
-            (Stage::Welcomed, ToGateway::Resume { index, follows, lease }) => {
+            (Stage::Welcomed, ToGateway::Resume { index, follows, lease, takes_parts }) => {
                 connection.stage = Stage::Confirming;
                 connection.resumes_at = index;
                 connection.reloads = follows;
                 connection.lease = lease;
+                connection.holdings.takes_parts = takes_parts == Some(true);
                 match connection.access {
                     Access::Trusted => self.replace_lease(id, None, lease),
                     // The lease of a limited client is checked with its first update.

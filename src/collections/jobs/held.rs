@@ -2,11 +2,11 @@
 
 use alloc::vec::Vec;
 
-use super::details::{JobDetail, store_claim, store_job};
-use super::slots::{Job, Key, decode, read};
+use super::details::{JobDetail, claim_in, store_claim, store_job};
+use super::slots::{Job, Key, decode, read, state_in};
 use crate::commands::{JobClaim, JobId, JobState, Origin};
 use crate::tables::{CollectionMut, CollectionRef};
-use crate::types::{Bytes, Identity, KeyValue};
+use crate::types::{Bytes, Identity, Index, KeyValue, Lifetime};
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct HeldClaim {
@@ -25,20 +25,45 @@ pub(crate) struct HeldJob {
     pub(crate) origin: Option<Origin>,
 }
 
-pub(crate) fn held_by(jobs: CollectionRef<'_>, owner: Identity) -> Vec<HeldClaim> {
+/// Returns those of these claims that belong to this owner.
+pub(crate) fn held_by(
+    jobs: CollectionRef<'_>,
+    owner: Identity,
+    claims: &[Index],
+) -> Vec<HeldClaim> {
     let job = |id| {
         let Job { value, attempts, origin, .. } = read::<Job>(jobs, &Key::Job(id))?;
         let deadline = jobs.lifetime(&Key::Job(id).encode())?.deadline()?;
         Some(HeldJob { id, value, attempts, deadline, origin })
     };
-    let held = |entry: &KeyValue| {
-        let key = Key::decode(entry.key())?;
-        let (Key::Waiting(claim) | Key::Claim(claim)) = key else { return None };
-        let ids: Vec<JobId> =
-            if key == Key::Claim(claim) { decode(entry.value())? } else { Vec::new() };
+    let held = |&index: &Index| {
+        let (claim, ids) = claim_in(own_entry(jobs, owner, index)?)?;
         Some(HeldClaim { claim, jobs: ids.into_iter().filter_map(job).collect() })
     };
-    jobs.owned_by(owner.into()).filter_map(held).collect()
+    claims.iter().filter_map(held).collect()
+}
+
+/// Returns the entry of a claim, if it belongs to this owner.
+pub(crate) fn own_entry(
+    jobs: CollectionRef<'_>,
+    owner: Identity,
+    claim: Index,
+) -> Option<&KeyValue> {
+    for key in [Key::Waiting(JobClaim(claim)), Key::Claim(JobClaim(claim))] {
+        let key = key.encode();
+        if jobs.lifetime(&key).and_then(Lifetime::process) == Some(owner) {
+            return jobs.entry(&key);
+        }
+    }
+    None
+}
+
+/// Returns the claim that an entry contains, or that has the job in it.
+pub(crate) fn claim_of(entry: &KeyValue) -> Option<Index> {
+    if let Key::Waiting(claim) | Key::Claim(claim) = Key::decode(entry.key())? {
+        return Some(claim.0);
+    }
+    if let JobState::Claimed(claim) = state_in(entry)? { Some(claim.0) } else { None }
 }
 
 /// Returns the keys of the jobs in the entry of a claim. A waiting claim has none.

@@ -258,7 +258,7 @@ fn unless_missing<'de, D: Deserializer<'de>>(rest: D) -> Result<Option<Origin>, 
 }
 
 /// Returns the state of the job in a slot, without copying its value.
-fn state_in(entry: &KeyValue) -> Option<JobState> {
+pub(super) fn state_in(entry: &KeyValue) -> Option<JobState> {
     let value = entry.key().starts_with(&[JOB]).then(|| entry.value())?;
     postcard::from_bytes::<Job<&[u8]>>(value).ok().map(|job| job.state)
 }

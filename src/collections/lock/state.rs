@@ -126,11 +126,11 @@ fn edit(lock: &mut CollectionMut<'_>, change: impl FnOnce(&mut CollectionMut<'_>
 }
 
 /// Returns the key of a request.
-pub(super) fn key(request: Index) -> [u8; 8] {
+pub(crate) fn key(request: Index) -> [u8; 8] {
     request.get().to_be_bytes()
 }
 
-/// Adds a request at the end of the queue, without an event.
+/// Adds a request at the end of the queue, or replaces it in its place, without an event.
 pub(crate) fn append(
     lock: &mut CollectionMut<'_>,
     request: Index,
@@ -152,15 +152,30 @@ pub(crate) struct HeldRequest {
     pub(crate) granted_at: Option<Index>,
 }
 
-pub(crate) fn held_by(lock: CollectionRef<'_>, owner: Identity) -> Vec<HeldRequest> {
+/// Returns the entry of a request, if it belongs to this owner.
+pub(crate) fn own_entry(
+    lock: CollectionRef<'_>,
+    owner: Identity,
+    request: Index,
+) -> Option<&KeyValue> {
+    let key = key(request);
+    lock.entry(&key).filter(|_| lock.lifetime(&key).and_then(Lifetime::process) == Some(owner))
+}
+
+/// Returns those of these requests that belong to this owner.
+pub(crate) fn held_by(
+    lock: CollectionRef<'_>,
+    owner: Identity,
+    requests: &[Index],
+) -> Vec<HeldRequest> {
     let granted: Vec<Holder> = holders(lock).filter(|it| it.owner == owner).collect();
-    let held = |entry: &KeyValue| {
-        let request = request_of(entry.key())?;
+    let held = |&request: &Index| {
+        let entry = own_entry(lock, owner, request)?;
         let Request { value, .. } = postcard::from_bytes(entry.value()).ok()?;
         let granted_at = granted.iter().find(|it| it.request == request).map(|it| it.granted_at);
         Some(HeldRequest { request, value, granted_at })
     };
-    lock.owned_by(owner.into()).filter_map(held).collect()
+    requests.iter().filter_map(held).collect()
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ mod large_pops;
 mod large_reads;
 mod last_calls;
 mod limits;
+mod many_holdings;
 mod owners;
 mod ranges;
 mod reconnecting;

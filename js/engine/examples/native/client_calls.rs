@@ -250,6 +250,8 @@ pub(crate) fn describe(view: &NodeView) -> Value {
         let job = jobs.claimed(claim).next()?;
         Some(list![job.receipt.job(), job.attempt, job.time_left, job.pusher, job.is_asked])
     };
+    let mut claims: Vec<_> = jobs.own_claims().collect();
+    claims.sort_by_key(|claim| claim.index());
     let has = |key: (u8, u8)| view.map(&MAP).contains_key(key).ok();
     list![
         view.follows(&MAP).then(|| Value::list(view.map(&MAP).iter().map(entry))),
@@ -260,7 +262,7 @@ pub(crate) fn describe(view: &NodeView) -> Value {
         view.follows(&LOCK).then(|| Value::list(holders())),
         view.follows(&LEASES).then(|| Value::list(leases())),
         Value::list(lock.own_requests().map(|it| list![it.index(), lock.fence(it)])),
-        Value::list(jobs.own_claims().map(|it| list![it.index(), claimed(it)])),
+        Value::list(claims.into_iter().map(|it| list![it.index(), claimed(it)])),
         describe_details(view),
     ]
 }

@@ -321,7 +321,8 @@ export class Machine {
     this.#link.enter('Resuming', now);
 
     const follows = this.mirror.follows().map(encodeFollow);
-    this.outbox.send(['Resume', this.moment.index, follows, this.moment.lease ?? null]);
+    const takesParts = true;
+    this.outbox.send(['Resume', this.moment.index, follows, this.moment.lease ?? null, takesParts]);
     return undefined;
   }
 

@@ -35,10 +35,10 @@ export class Mirror {
   /** Gets the keys whose items change, or whose follows begin or end. It must not read the mirror. */
   onChanged: ((name: string, keys: Span) => void) | undefined;
   readonly #outbox: Outbox;
-  /** By the names of their collections. An empty list stands for owned entries. */
-  readonly #holdings = new Map<string, Held[]>();
-  /** The former holdings of the collections whose requests must be listed anew. */
-  readonly #outdated = new Map<string, Held[]>();
+  /** By the names of their collections, and by their indexes. An empty map stands for owned entries. */
+  readonly #holdings = new Map<string, Map<Index, Held>>();
+  /** The requests that this update has changed or ended, with the names of their collections. */
+  readonly #touched = new Map<Index, string>();
   /** The claims whose jobs wait for a pong. */
   readonly #hidden = new Set<Index>();
   #loading: Loading | undefined;
@@ -73,12 +73,12 @@ export class Mirror {
   /** Reports that the owned entries have ended with the lease. Locks and jobs have their signals for that. */
   reportLostEntries(): void {
     for (const [name, held] of this.#holdings) {
-      if (held.length === 0) this.#outbox.event({ type: 'OwnershipLost', name });
+      if (held.size === 0) this.#outbox.event({ type: 'OwnershipLost', name });
     }
   }
 
   forgetHoldings(): void {
-    for (const name of this.#holdings.keys()) this.#setHoldings(name, undefined);
+    for (const name of this.#holdings.keys()) this.#removeHoldings(name);
   }
 
   /** Prepares the first update of a connection. */
@@ -106,7 +106,7 @@ export class Mirror {
         this.#deliver(message.emission);
         break;
       case 'Holdings':
-        this.#setHoldings(message.name, message.held);
+        this.#applyHoldings(message.name, message.held, message.ended);
         break;
       case 'Detail':
         this.tables.get(message.name)?.applyDetail(message.detail);
@@ -121,31 +121,25 @@ export class Mirror {
   complete(safeDeadline: Ticks | undefined, certainty: Certainty): void {
     this.#endContents();
 
-    for (const [name, former] of this.#outdated) {
-      const ended = new Set(former.map((held) => held.index));
-      for (const held of this.#holdings.get(name) ?? []) {
-        let afterPong = this.ownRequests.get(held.index)?.afterPong;
-        if (!held.job) {
-          afterPong = undefined;
-        } else if (afterPong === undefined) {
-          const isSafe = safeDeadline !== undefined && held.job.deadline >= safeDeadline;
-          afterPong = isSafe ? certainty.renewed : certainty.pingAtOnce();
-          this.#hidden.add(held.index);
-        }
-
-        ended.delete(held.index);
-        // The requests of a collection keep the order of the gateway's list.
-        this.ownRequests.delete(held.index);
-        this.ownRequests.set(held.index, { ...held, name, afterPong });
-        this.changedRequests.add(held.index);
-      }
-
-      for (const index of ended) {
+    for (const [index, name] of this.#touched) {
+      this.changedRequests.add(index);
+      const held = this.#holdings.get(name)?.get(index);
+      if (!held) {
         this.ownRequests.delete(index);
-        this.changedRequests.add(index);
+        continue;
       }
+
+      let afterPong = this.ownRequests.get(index)?.afterPong;
+      if (!held.job) {
+        afterPong = undefined;
+      } else if (afterPong === undefined) {
+        const isSafe = safeDeadline !== undefined && held.job.deadline >= safeDeadline;
+        afterPong = isSafe ? certainty.renewed : certainty.pingAtOnce();
+        this.#hidden.add(index);
+      }
+      this.ownRequests.set(index, { ...held, name, afterPong });
     }
-    this.#outdated.clear();
+    this.#touched.clear();
 
     for (const claim of this.#hidden) {
       if ((this.ownRequests.get(claim)?.afterPong ?? 0) > certainty.renewed) continue;
@@ -155,11 +149,25 @@ export class Mirror {
     this.updates += 1;
   }
 
-  #setHoldings(name: string, held: Held[] | undefined): void {
-    if (!this.#outdated.has(name)) this.#outdated.set(name, this.#holdings.get(name) ?? []);
+  /** Replaces the holdings in a collection. With `ended`, the others than those and those in `held` remain. */
+  #applyHoldings(name: string, held: Held[] | undefined, ended: Index[] | undefined): void {
+    if (!held || !ended) this.#removeHoldings(name);
+    if (!held) return;
 
-    if (held) this.#holdings.set(name, held);
-    else this.#holdings.delete(name);
+    const holdings = this.#holdings.get(name) ?? new Map<Index, Held>();
+    this.#holdings.set(name, holdings);
+    for (const index of ended ?? []) {
+      if (holdings.delete(index)) this.#touched.set(index, name);
+    }
+    for (const request of held) {
+      holdings.set(request.index, request);
+      this.#touched.set(request.index, name);
+    }
+  }
+
+  #removeHoldings(name: string): void {
+    for (const index of this.#holdings.get(name)?.keys() ?? []) this.#touched.set(index, name);
+    this.#holdings.delete(name);
   }
 
   /** Applies only the differences, so that other follows of the same keys see no change. */

@@ -11,7 +11,7 @@ import { type Key, asKey } from './keys.js';
 import { type Explanation, type Outcome, asOutcome } from './outcome.js';
 import { isForeignShape } from './shapes.js';
 import { type Index, type Ticks, type Variant, malformed } from './wire.js';
-import { asBytes, asFlag, asId, asInteger, asList, asOptional, asText, asVariant } from './wire.js';
+import { asAdded, asBytes, asFlag, asId, asInteger, asList, asOptional, asText, asVariant } from './wire.js';
 
 /** The latest version of the protocol. It only adds messages to the first one. */
 export const VERSION = 2;
@@ -44,7 +44,7 @@ export type DataMessage =
   | { type: 'Item'; change: Change }
   | { type: 'Unfollowed'; follow: Follow }
   | { type: 'Emitted'; emission: Emission }
-  | { type: 'Holdings'; name: string; held: Held[] | undefined }
+  | { type: 'Holdings'; name: string; held: Held[] | undefined; ended: Index[] | undefined }
   | { type: 'Detail'; name: string; detail: Detail }
   | { type: 'Renewed'; name: string; key: Key };
 
@@ -117,8 +117,10 @@ function asMessage(message: unknown): ToClient {
       return { type, follow: asFollow(first) };
     case 'Emitted':
       return { type, emission: asEmission(first) };
-    case 'Holdings':
-      return { type, name: asText(first), held: asOptional(second, asHeldList) };
+    case 'Holdings': {
+      const ended = asAdded(third, (list) => asList(list).map(asInteger));
+      return { type, name: asText(first), held: asOptional(second, asHeldList), ended };
+    }
     case 'Renewed':
       return { type, name: asText(second), key: asKey(third) };
     case 'Detail':

@@ -153,7 +153,7 @@ impl Mirror {
             Some(owner) => requests.insert(request, owner),
             None => requests.remove(&request),
         };
-        self.changed.insert(name.clone());
+        self.touch(name, request);
     }
 
     fn change_schedule(&mut self, name: &Name, key: &[u8], exists: bool) {
