@@ -1,50 +1,10 @@
 // A remote map in Redis. Run it with `npx tsx examples/redis.ts redis://127.0.0.1:6379`.
 
-import { Hamok, type HamokRemoteMapBuilderConfig, type RemoteMap } from 'hamok';
+import { Hamok, type HamokRemoteMapBuilderConfig } from 'hamok';
 import { Redis } from 'ioredis';
+import { createRemoteMap } from './redis-store.js';
 
 type CachedItem = { id: string; value: string };
-
-/**
- * Redis runs a script atomically. When it is full, it refuses a script whose first write can add data.
- * So the token is written last, and after `PERSIST`, a write that adds nothing.
- */
-const COMMIT = `
-  local change = cjson.decode(ARGV[1])
-  if (redis.call('GET', KEYS[2]) or '') ~= change.expectedToken then return 0 end
-  if change.clear then redis.call('DEL', KEYS[1]) end
-  for _, entry in ipairs(change.set) do redis.call('HSET', KEYS[1], entry[1], entry[2]) end
-  for _, key in ipairs(change.remove) do redis.call('HDEL', KEYS[1], key) end
-  redis.call('PERSIST', KEYS[2])
-  redis.call('SET', KEYS[2], change.token)
-  return 1`;
-
-function createRemoteMap(redis: Redis, mapId: string): RemoteMap<number, CachedItem> {
-  const [entries, token] = [`{${mapId}}:entries`, `{${mapId}}:token`];
-  return {
-    async getAll(keys) {
-      const values = await redis.hmget(entries, ...keys.map(String));
-      return keys.flatMap((key, i) => (values[i] ? [[key, JSON.parse(values[i])] as const] : []));
-    },
-    size: () => redis.hlen(entries),
-    async *iterator() {
-      for (const [key, value] of Object.entries(await redis.hgetall(entries))) {
-        yield [Number(key), JSON.parse(value)];
-      }
-    },
-    token: async () => (await redis.get(token)) ?? undefined,
-    async commit(change) {
-      const encoded = JSON.stringify({
-        ...change,
-        expectedToken: change.expectedToken ?? '',
-        set: change.set.map(([key, value]) => [String(key), JSON.stringify(value)]),
-        remove: change.remove.map(String),
-      });
-      return (await redis.eval(COMMIT, 2, entries, token, encoded)) === 1;
-    },
-    isFull: (error) => /\bOOM /.test(String(error)),
-  };
-}
 
 const redis = new Redis(process.argv[2]!);
 const hamok = new Hamok({ found: true });

@@ -152,9 +152,15 @@ test('a part of the holdings leaves the other requests for that lock alone', asy
   }
 
   await gateway.update(['Holdings', 'lock', ['Requests', []], [2]]);
-  assert.deepEqual(guards.map((guard) => guard.held), [true, false, true]);
+  assert.deepEqual(
+    guards.map((guard) => guard.held),
+    [true, false, true],
+  );
   await gateway.update(['Holdings', 'lock', ['Requests', [[3, bytes(null), 3]]]]);
-  assert.deepEqual(guards.map((guard) => guard.held), [false, false, true]);
+  assert.deepEqual(
+    guards.map((guard) => guard.held),
+    [false, false, true],
+  );
 });
 
 test('a worker extends its attempt, and stops once the group refuses that', async (t) => {

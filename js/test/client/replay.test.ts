@@ -179,7 +179,9 @@ class Replay {
     const { mirror, certainty, moment } = this.machine;
     const entry = ([key, value]: Entry) => [key[1], key[2], lengthOf(value)];
     const own = (name: string) =>
-      [...mirror.ownRequests.values()].filter((request) => request.name === name).sort((a, b) => a.index - b.index);
+      [...mirror.ownRequests.values()]
+        .filter((request) => request.name === name)
+        .sort((a, b) => a.index - b.index);
     // The view of Rust counts whole ticks.
     const isCertain = certainty.until - now >= TICK;
     const time = certainty.groupTime(now, moment, TICK);

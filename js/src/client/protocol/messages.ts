@@ -11,7 +11,17 @@ import { type Key, asKey } from './keys.js';
 import { type Explanation, type Outcome, asOutcome } from './outcome.js';
 import { isForeignShape } from './shapes.js';
 import { type Index, type Ticks, type Variant, malformed } from './wire.js';
-import { asAdded, asBytes, asFlag, asId, asInteger, asList, asOptional, asText, asVariant } from './wire.js';
+import {
+  asAdded,
+  asBytes,
+  asFlag,
+  asId,
+  asInteger,
+  asList,
+  asOptional,
+  asText,
+  asVariant,
+} from './wire.js';
 
 /** The latest version of the protocol. It only adds messages to the first one. */
 export const VERSION = 2;
