@@ -204,7 +204,9 @@ fn each_operation_takes_effect_once(mut server: Server, crashes: &Crashes) {
         } else {
             stale.extend(group.kill(leader));
             clients.iter_mut().for_each(Client::forget_requests);
-            (0..60).for_each(|_| work(&mut group, &mut clients));
+            while group.leader().is_none() {
+                work(&mut group, &mut clients);
+            }
             group.start(leader);
         }
     }
