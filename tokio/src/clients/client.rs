@@ -72,9 +72,9 @@ impl Client {
     /// The default port is 443 for `wss`, and 80 for `ws`.
     ///
     /// After a lost connection, the client tries another address, after a random back-off of up to 250 ms. While
-    /// all addresses fail, that limit doubles: up to 1 s if the client owns something, 2 s while a call waits, 5 s
-    /// if it follows something, and otherwise 30 s. The client also moves if its member has not answered a ping for
-    /// a fifth of the lease's TTL.
+    /// all addresses fail, that limit doubles: up to 1 s until the TTL of the client's lease has passed, 2 s while a
+    /// call waits, 5 s if it follows or has owned something, and otherwise 30 s. The client also moves if its member
+    /// has not answered a ping for a fifth of the lease's TTL.
     ///
     /// It leaves a frozen server after up to 6 s, and then makes short attempts until it reaches another one. With
     /// the default TTL, that leaves 9 s to keep its lease. If a balancer completes the WebSocket handshake itself,

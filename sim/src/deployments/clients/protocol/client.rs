@@ -482,7 +482,7 @@ impl ClientModel {
     fn close(&mut self, reason: &str) {
         // A waiting call shortens the wait, too. The journeys check that.
         let longest_wait = match self.moment.lease {
-            Some(_) => 1,
+            Some(_) => 5,
             None if !self.reports.was_ready => 2,
             None if !self.follows.is_empty() => 5,
             None => 30,

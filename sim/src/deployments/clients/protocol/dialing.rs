@@ -113,7 +113,7 @@ impl Dialing {
         Ok(fraction)
     }
 
-    /// `ttl` is zero without a lease. `longest_wait` depends on what the client has to do or to lose.
+    /// `ttl` is zero without a lease. `longest_wait` depends on what the client has to do.
     pub(super) fn on_closed(
         &mut self,
         now: Duration,
@@ -130,6 +130,8 @@ impl Dialing {
         self.enter(Stage::Waiting, now);
 
         let doublings = if was_silent && self.hurries() { 0 } else { self.rounds().min(10) };
+        let is_within_ttl = now < self.outage.lease_until;
+        let longest_wait = if is_within_ttl { Duration::from_secs(1) } else { longest_wait };
         self.back_off = Duration::from_millis(250 << doublings).min(longest_wait);
         self.outage.failures += 1;
     }
