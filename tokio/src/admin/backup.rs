@@ -3,6 +3,8 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Take, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use hamok::backup::{FileReader, Image, Outline};
@@ -28,8 +30,21 @@ pub struct Backup {
 pub(super) enum Source {
     Image(Box<Image>),
     Log(PathBuf, Take<File>),
-    Server(mpsc::Receiver<Result<Vec<u8>, AdminError>>),
+    Server {
+        pieces: mpsc::Receiver<Result<Vec<u8>, AdminError>>,
+        /// Is set by each write. The connection resets it, and reports it to the server.
+        has_progressed: Arc<AtomicBool>,
+    },
 }
+
+/// Writes small parts, and calls a function with the size of each.
+struct Observed<W, F> {
+    output: W,
+    on_write: F,
+}
+
+/// A write to a pipe only returns once the reader has made room for all of it.
+const PART_BYTES: usize = 8 << 10;
 
 /// The description of a complete backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +80,18 @@ impl Backup {
     /// If the source is damaged or fails, if the file cannot be written, or if the name belongs to something
     /// other than a backup.
     pub fn save(self, path: impl AsRef<Path>) -> Result<Saved, AdminError> {
+        self.save_with_progress(path, |_| {})
+    }
+
+    /// Like [`save`](Self::save), and calls `report` with the number of bytes that it has written so far.
+    ///
+    /// # Errors
+    /// As for [`save`](Self::save).
+    pub fn save_with_progress(
+        self,
+        path: impl AsRef<Path>,
+        report: impl FnMut(u64),
+    ) -> Result<Saved, AdminError> {
         let path = path.as_ref();
         if !is_replaceable(path).map_err(io_at(path))? {
             return Err(AdminError::WouldOverwrite(path.to_owned()));
@@ -73,7 +100,7 @@ impl Backup {
         let file =
             tempfile::Builder::new().prefix("hamok-").suffix(".partial").tempfile_in(&folder);
         let file = file.map_err(io_at(path))?;
-        let saved = self.write(file.as_file(), io_at(path))?;
+        let saved = self.write(file.as_file(), report, io_at(path))?;
         let publish = || {
             inherit(file.as_file(), path);
             sync_file(file.as_file())?;
@@ -93,19 +120,33 @@ impl Backup {
     /// # Errors
     /// If the source is damaged or fails, or the stream does. A restore refuses the bytes written so far.
     pub fn write_to(self, output: impl Write) -> Result<Saved, AdminError> {
-        self.write(output, |error| FileFault::Io(error).into())
+        self.write(output, |_| {}, |error| FileFault::Io(error).into())
     }
 
     fn write(
         self,
         output: impl Write,
+        mut report: impl FnMut(u64),
         failed: impl Fn(io::Error) -> AdminError,
     ) -> Result<Saved, AdminError> {
         let unix_time = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
         let taken = Taken { origin: self.origin, unix_time };
         let path = if let Source::Log(path, _) = &self.source { Some(path.clone()) } else { None };
         let invalid = |fault| AdminError::File { path: path.clone(), fault };
-        let mut writer = archive::Writer::new(output, taken).map_err(&failed)?;
+
+        let has_progressed = match &self.source {
+            Source::Server { has_progressed, .. } => Arc::clone(has_progressed),
+            Source::Image(_) | Source::Log(..) => Arc::default(),
+        };
+        let mut total = 0;
+        let on_write = |bytes: usize| {
+            has_progressed.store(true, Ordering::Relaxed);
+            total += bytes as u64;
+            report(total);
+        };
+
+        let mut writer =
+            archive::Writer::new(Observed { output, on_write }, taken).map_err(&failed)?;
         let mut scan = Scan(FileReader::without_data());
         self.source.for_each(|bytes| {
             scan.push(&bytes).map_err(invalid)?;
@@ -132,11 +173,23 @@ impl Source {
                 write(bytes)?;
             },
             // Unlike `blocking_recv`, this also works within a task of tokio.
-            Self::Server(mut pieces) => {
+            Self::Server { mut pieces, .. } => {
                 std::iter::from_fn(|| pollster::block_on(unconstrained(pieces.recv())))
                     .try_for_each(|piece| write(piece?))
             }
         }
+    }
+}
+
+impl<W: Write, F: FnMut(usize)> Write for Observed<W, F> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.output.write(&bytes[..bytes.len().min(PART_BYTES)])?;
+        (self.on_write)(written);
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.output.flush()
     }
 }
 

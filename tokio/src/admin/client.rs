@@ -2,6 +2,7 @@
 
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use hamok::{Index, NodeId};
@@ -10,7 +11,7 @@ use rustls::AlertDescription::{DecryptError, UnknownCA};
 use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
-use tokio::time::timeout;
+use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::archive::Origin;
@@ -18,7 +19,7 @@ use super::backup::{Backup, Source};
 use super::connection::Connection;
 use super::error::{AdminError, Rejection};
 use super::local::MemberAction;
-use super::protocol::{Request, Task, decode, decode_padded, encode};
+use super::protocol::{Request, Task, WANTS_SIGNS, decode, decode_padded, encode};
 use crate::health::group::{CollectionSize, GroupStatus};
 use crate::threads::NodeThread;
 use crate::tls::{Tls, explain};
@@ -40,6 +41,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 const TASK_TIMEOUT: Duration = Duration::from_secs(30);
 /// A server reads all data once before it sends the first piece of a backup, or completes a snapshot.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(300);
+const SIGN_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Client {
     /// Starts a thread for the connections to a server.
@@ -67,7 +69,7 @@ impl Client {
         Ok(self.ask(Task::Status).await?.0)
     }
 
-    /// Begins a backup at one committed index. The server ends it if it is not read for ten seconds.
+    /// Begins a backup at one committed index. The server ends it if its output takes less than 8 KiB in ten seconds.
     pub async fn backup(&self) -> Result<Backup, AdminError> {
         self.download(Origin::Group).await
     }
@@ -117,38 +119,75 @@ impl Client {
     }
 
     async fn download(&self, origin: Origin) -> Result<Backup, AdminError> {
-        let ((), mut connection) =
-            self.ask(Task::Backup { is_local: origin == Origin::Server }).await?;
+        let task = Task::Backup { is_local: origin == Origin::Server };
+        let (frame, mut connection) = self.first_frame(task).await?;
+        self.result_in::<()>(&frame, decode)?;
+        let wants_signs = matches!(self.result_in(&frame, decode), Ok(WANTS_SIGNS));
         connection.allow_large_frames();
-        let ((sender, pieces), client) = (mpsc::channel(8), self.clone());
-        self.thread.runtime.spawn(async move {
-            loop {
-                match within(PIECE_TIMEOUT, connection.receive()).await {
-                    Ok(piece) if piece.is_empty() => return Ok(()),
-                    Ok(piece) => sender.send(Ok(piece)).await?,
-                    Err(error) => {
-                        let error = client.interrupted(&error, "during the backup");
-                        return sender.send(Err(error)).await;
+
+        let (sender, pieces) = mpsc::channel(8);
+        let has_progressed = Arc::new(AtomicBool::new(false));
+        let signs = wants_signs.then(|| Arc::clone(&has_progressed));
+        self.thread.runtime.spawn(self.clone().pass_pieces(connection, sender, signs));
+        Ok(Backup { origin, source: Source::Server { pieces, has_progressed } })
+    }
+
+    /// Ends with the backup, or when its receiver is dropped.
+    async fn pass_pieces(
+        self,
+        mut connection: Connection,
+        sender: mpsc::Sender<Result<Vec<u8>, AdminError>>,
+        has_progressed: Option<Arc<AtomicBool>>,
+    ) {
+        let mut ticks = interval(SIGN_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let place = tokio::select! {
+                biased;
+                _ = ticks.tick() => {
+                    if has_progressed.as_ref().is_some_and(|it| it.swap(false, Ordering::Relaxed)) {
+                        connection.send_sign().await;
                     }
+                    continue;
+                }
+                place = sender.reserve() => place,
+            };
+            let Ok(place) = place else { return };
+
+            match within(PIECE_TIMEOUT, connection.receive()).await {
+                Ok(piece) if piece.is_empty() => return,
+                Ok(piece) => place.send(Ok(piece)),
+                Err(error) => {
+                    return place.send(Err(self.interrupted(&error, "during the backup")));
                 }
             }
-        });
-        Ok(Backup { origin, source: Source::Server(pieces) })
+        }
     }
 
     async fn ask<T: DeserializeOwned>(&self, task: Task) -> Result<(T, Connection), AdminError> {
+        let decode = if task == Task::Status { decode_padded } else { decode };
+        let (frame, connection) = self.first_frame(task).await?;
+        Ok((self.result_in(&frame, decode)?, connection))
+    }
+
+    async fn first_frame(&self, task: Task) -> Result<(Vec<u8>, Connection), AdminError> {
         let is_status = task == Task::Status;
-        let (frame, connection) = match self.exchange(task).await {
-            Ok(reply) => reply,
+        match self.exchange(task).await {
+            Ok(reply) => Ok(reply),
             Err(error) if !is_status && is_closed(&error) && self.was_server().await => {
-                return Err(self.interrupted(&error, "before its reply"));
+                Err(self.interrupted(&error, "before its reply"))
             }
-            Err(error) => return Err(self.failed(error)),
-        };
-        let reply: Option<Result<T, Rejection>> =
-            if is_status { decode_padded(&frame) } else { decode(&frame) };
-        match reply {
-            Some(reply) => Ok((reply?, connection)),
+            Err(error) => Err(self.failed(error)),
+        }
+    }
+
+    fn result_in<T>(
+        &self,
+        frame: &[u8],
+        decode: fn(&[u8]) -> Option<Result<T, Rejection>>,
+    ) -> Result<T, AdminError> {
+        match decode(frame) {
+            Some(reply) => Ok(reply?),
             None if frame.starts_with(b"hamok") => {
                 Err(AdminError::OtherVersion(self.address.clone()))
             }

@@ -3,6 +3,9 @@
 //! A connection carries one [`Request`] and its reply, a `Result` with a `Rejection`. Both begin with
 //! [`FOR_OPERATORS`]. A backup follows its reply in frames, of which the last one is empty. A list of
 //! collections follows its reply in one frame, since the size of a reply is limited.
+//!
+//! The buffers of TCP hide for minutes that a backup is read slowly. So a server may add [`WANTS_SIGNS`] to its reply,
+//! and the client then sends a byte in each second in which it has written a part of the backup.
 
 use hamok::NodeId;
 use serde::de::DeserializeOwned;
@@ -12,6 +15,9 @@ use super::error::Rejection;
 use super::local::MemberAction;
 use crate::health::group::GroupStatus;
 use hamok_server::FOR_OPERATORS;
+
+/// Earlier clients ignore it. Earlier servers read no signs, and would reset the connection when they close it.
+pub(super) const WANTS_SIGNS: u8 = 1;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Request {

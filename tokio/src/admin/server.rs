@@ -11,7 +11,7 @@ use super::archive::BLOCK_BYTES;
 use super::connection::{Connection, MAX_REPLY_BYTES};
 use super::error::Rejection;
 use super::local::Admin;
-use super::protocol::{Request, Task, decode, encode};
+use super::protocol::{Request, Task, WANTS_SIGNS, decode, encode};
 use crate::health::group::GroupStatus;
 use crate::sockets::OperatorVisit;
 use crate::tls::Access;
@@ -94,10 +94,11 @@ async fn send_backup(mut connection: Connection, image: Box<Image>) -> io::Resul
         }
         sender.blocking_send(Vec::new())
     })?;
-    connection.send(&encode(&Ok::<_, Rejection>(()))).await?;
+    connection.send(&encode(&Ok::<_, Rejection>(WANTS_SIGNS))).await?;
     while let Some(piece) = pieces.recv().await {
-        connection.send(&piece).await?;
+        connection.send_with_signs(&piece).await?;
         tokio::task::yield_now().await;
     }
+    connection.wait_until_closed().await;
     Ok(())
 }
