@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
@@ -67,7 +68,9 @@ pub(crate) enum Change {
 
 #[derive(Args)]
 pub(crate) struct Server {
-    /// The address of any server, such as 127.0.0.1:7401. Optional if HAMOK_ADDRESS is set
+    /// The address of any server, such as 127.0.0.1:7401, or several separated by commas. Optional if HAMOK_ADDRESS is set
+    ///
+    /// Of several servers, it uses the first one whose group works, or else the first one that answers.
     pub(crate) address: String,
     #[command(flatten)]
     pub(crate) access: Access,
@@ -135,6 +138,17 @@ pub(crate) fn bytes(text: &str) -> std::result::Result<u64, &'static str> {
     let bytes =
         number.parse().ok().zip(factor).and_then(|(number, factor)| factor.checked_mul(number));
     bytes.ok_or("expected a whole number with an optional kB, MB, GB, KiB, MiB or GiB")
+}
+
+/// Parses whole seconds, or a time with a unit. It shortens a time to 136 years, which a clock can add.
+pub(crate) fn time(text: &str) -> std::result::Result<Duration, &'static str> {
+    let time = text.parse().map(Duration::from_secs).or_else(|_| humantime::parse_duration(text));
+    let time = time.or(Err("expected whole seconds, or a time such as 500ms, 10min or 2h"))?;
+    Ok(time.min(Duration::from_secs(u32::MAX.into())))
+}
+
+pub(crate) fn positive_time(text: &str) -> std::result::Result<Duration, &'static str> {
+    Some(time(text)?).filter(|time| !time.is_zero()).ok_or("the time must be more than 0")
 }
 
 /// Whether a path stands for the standard input or output. `./-` does not.

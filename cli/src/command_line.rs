@@ -3,21 +3,43 @@
 use std::ffi::{OsStr, OsString};
 use std::{env, process};
 
-use clap::{ArgMatches, CommandFactory, FromArgMatches};
+use clap::{ArgMatches, Command, CommandFactory, FromArgMatches};
 
 use crate::arguments::{is_address, is_host};
 use crate::console::note;
 use crate::exit::{Code, Result};
 use crate::subcommands::Arguments;
+use crate::{help, serve};
+
+/// The arguments whose `-` reads the standard input.
+const FILES: [&str; 2] = ["path", "file"];
+/// The same, unless `--literal` is set.
+const VALUES: [&str; 4] = ["value", "values", "if_value", "payload"];
+
+const IS_SECRET: &str =
+    "is a PEM text, a URL with a password or a query, or an invitation, and is not shown";
+const AS_PATH: &str = "pass the path of a file, or an address such as 127.0.0.1:7401";
+const AS_VALUE: &str = "to store it, pass --literal, and write -- before the arguments";
+
+/// Returns all subcommands with their flags, variables and help.
+pub(crate) fn definition() -> Command {
+    help::complete(Arguments::command().mut_subcommand("serve", serve::add_variables))
+}
 
 /// Exits if the arguments are wrong, or ask for help.
 pub(crate) fn parse() -> Result<Arguments> {
     let words: Vec<OsString> = env::args_os().collect();
-    let parsed = Arguments::command().try_get_matches_from(with_address(words.clone())?);
+    let parsed = definition().try_get_matches_from(with_address(words.clone())?);
     refuse_secrets(&words, &parsed.as_ref().map(data_in).unwrap_or_default())?;
+    if subcommand(&words) == Some("serve".as_ref()) {
+        refuse_secret_variables()?;
+    }
 
     let matches = parsed.unwrap_or_else(|error| exit_with(&error));
-    refuse_shared_input(&matches)?;
+    if let Some((_, given)) = matches.subcommand() {
+        refuse_shared_input(given)?;
+        warn_of_dash(&words, given);
+    }
     Ok(Arguments::from_arg_matches(&matches).unwrap_or_else(|error| exit_with(&error)))
 }
 
@@ -68,19 +90,36 @@ fn names_server(text: &OsStr) -> bool {
         .any(|part| part.contains("://") || is_address(part) || is_host(part))
 }
 
-fn refuse_shared_input(matches: &ArgMatches) -> Result<()> {
-    let Some((_, given)) = matches.subcommand() else { return Ok(()) };
-
-    let mut readers = 0;
-    for id in given.ids().map(clap::Id::as_str) {
-        if ["path", "file", "value", "values", "if_value", "payload"].contains(&id) {
-            readers += given.get_raw(id).into_iter().flatten().filter(|text| *text == "-").count();
-        }
-    }
-    if readers > 1 {
+fn refuse_shared_input(given: &ArgMatches) -> Result<()> {
+    let values = if is_set(given, "literal") { 0 } else { count_dashes(given, &VALUES) };
+    if count_dashes(given, &FILES) + values > 1 {
         return Err(Code::Usage.with("only one argument can be -, which reads the standard input"));
     }
     Ok(())
+}
+
+/// A script that passes `--string --` probably means each text as it is.
+fn warn_of_dash(words: &[OsString], given: &ArgMatches) {
+    let is_after_flags = words.iter().skip_while(|word| *word != "--").any(|word| word == "-");
+    let is_text = is_set(given, "string") && !is_set(given, "literal") && !is_set(given, "bytes");
+    if is_after_flags && is_text && count_dashes(given, &VALUES) > 0 {
+        note("note: the value - reads the standard input; with --literal, it is a text");
+    }
+}
+
+fn count_dashes(given: &ArgMatches, ids: &[&str]) -> usize {
+    let present = given.ids().map(clap::Id::as_str).filter(|id| ids.contains(id));
+    present.flat_map(|id| given.get_raw(id)).flatten().filter(|text| *text == "-").count()
+}
+
+fn is_set(given: &ArgMatches, switch: &str) -> bool {
+    matches!(given.try_get_one(switch), Ok(Some(true)))
+}
+
+/// No flag before the subcommand has a value.
+fn subcommand(words: &[OsString]) -> Option<&OsStr> {
+    let is_flag = |word: &&OsStr| word.as_encoded_bytes().starts_with(b"-");
+    words.iter().skip(1).map(OsString::as_os_str).find(|word| !is_flag(word))
 }
 
 /// Returns the arguments that are data of the user, and so may be any text.
@@ -111,10 +150,23 @@ fn refuse_secrets(words: &[OsString], data: &[&OsStr]) -> Result<()> {
         let is_name = ["--collection", "--cluster", "clear", "drop"].contains(&option);
         let is_data = || data.iter().any(|text| *text == words[at] || *text == value);
         if is_secret(&word) && !is_name && !is_data() {
-            return Err(Code::Usage.with(format!(
-                "argument {at} is a PEM text, a URL with a password or a query, or an invitation, and \
-                 is not shown; pass the path of a file, or an address such as 127.0.0.1:7401"
-            )));
+            let writes = ["set", "push", "publish"]
+                .iter()
+                .any(|name| subcommand(words) == Some(name.as_ref()));
+            let is_value =
+                writes && word.starts_with("---") && !["--ca", "--token-file"].contains(&option);
+            let advice = if is_value { AS_VALUE } else { AS_PATH };
+            return Err(Code::Usage.with(format!("argument {at} {IS_SECRET}; {advice}")));
+        }
+    }
+    Ok(())
+}
+
+fn refuse_secret_variables() -> Result<()> {
+    for (name, value) in env::vars_os() {
+        let name = name.to_string_lossy();
+        if name.starts_with(serve::PREFIX) && is_secret(&value.to_string_lossy()) {
+            return Err(Code::Usage.with(format!("{name} {IS_SECRET}; {AS_PATH}")));
         }
     }
     Ok(())

@@ -4,14 +4,14 @@ use std::future::ready;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use clap::Args;
 use clap::builder::BoolishValueParser;
-use clap::{Args, value_parser};
 use hamok::clients::Goodbye;
 use hamok::{Call, Collection};
 use hamok_tokio::{Client, ConnectError};
 use tokio::time::sleep;
 
-use crate::arguments::{TokenFile, require_address};
+use crate::arguments::{TokenFile, positive_time, require_address};
 use crate::exit::{Code, Failure, Result};
 use crate::files::Files;
 use crate::tokens::first_token;
@@ -35,10 +35,13 @@ pub(crate) struct Servers {
     /// Connect without TLS beyond loopback. The network can then read the token and the data
     #[arg(long, env = "HAMOK_ALLOW_UNENCRYPTED", value_parser = BoolishValueParser::new())]
     allow_unencrypted: bool,
-    /// Wait up to this time for the connection, and again for each result [default: 10, and up to 600 for a result while the group responds]
-    #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u32).range(1..))]
-    timeout: Option<u32>,
+    /// Wait up to this time for the connection, and again for each result: seconds, or such as 500ms or 2min [default: 10, and up to 600 for a result while the group responds]
+    #[arg(long, value_name = "TIME", value_parser = positive_time)]
+    timeout: Option<Duration>,
 }
+
+/// The response of the group. The `Result` around it fails if there is none.
+pub(crate) type Outcome<T> = std::result::Result<T, hamok::Failure>;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 const LONGEST_TRANSFER: Duration = Duration::from_secs(600);
@@ -72,7 +75,7 @@ impl Connection {
         }
 
         let token = first_token(servers.token_file.path.clone())?;
-        let timeout = servers.timeout.map(|seconds| Duration::from_secs(seconds.into()));
+        let timeout = servers.timeout;
         let mut connect = Client::connect(addresses)
             .token_from(move || ready(Ok(token())))
             .timeout(timeout.unwrap_or(DEFAULT_TIMEOUT));
@@ -95,10 +98,7 @@ impl Connection {
     }
 
     /// Like [`Self::call`], but leaves all failures except the timeout to the caller.
-    pub(crate) async fn outcome<R>(
-        &self,
-        call: Call<R>,
-    ) -> Result<std::result::Result<R, hamok::Failure>> {
+    pub(crate) async fn outcome<R>(&self, call: Call<R>) -> Result<Outcome<R>> {
         self.in_time(self.client.retry(call)).await
     }
 

@@ -6,8 +6,11 @@ use std::fmt::Display;
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, StdinLock, Write, stderr, stdin, stdout};
 use std::sync::Arc;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Args, ValueEnum};
 use hamok_tokio::admin::AdminError;
 use serde_json::{Value, json};
+use tracing::Level;
 
 use crate::exit::{Code, Failure, Result};
 
@@ -17,6 +20,36 @@ pub(crate) struct Console {
     pub(crate) yes: bool,
     /// Whether the standard output is for a backup. Results then go to the standard error, too.
     pub(crate) pipes_backup: bool,
+}
+
+#[derive(Args, Clone, Copy)]
+#[command(next_help_heading = "Log")]
+pub(crate) struct LogOptions {
+    /// The least severe lines in the log
+    #[arg(long, value_name = "LEVEL", default_value = "info", ignore_case = true, value_parser = level())]
+    log_level: Level,
+    /// The form of the lines
+    #[arg(long, value_name = "FORMAT", value_enum, default_value = "text")]
+    pub(crate) log_format: LogFormat,
+}
+
+#[derive(Clone, Copy, PartialEq, ValueEnum)]
+pub(crate) enum LogFormat {
+    /// For people
+    Text,
+    /// One object per line, with timestamp, level, target, message and further fields
+    Json,
+}
+
+impl Default for LogOptions {
+    fn default() -> Self {
+        Self { log_level: Level::INFO, log_format: LogFormat::Text }
+    }
+}
+
+fn level() -> impl TypedValueParser<Value = Level> {
+    PossibleValuesParser::new(["error", "warn", "info", "debug", "trace"])
+        .try_map(|name| name.parse::<Level>())
 }
 
 impl Console {
@@ -56,7 +89,7 @@ impl Console {
 
     pub(crate) fn fail_as_json(self, Failure { code, text }: &Failure) {
         if self.json {
-            drop(self.result("", &json!({ "error": text, "code": *code as u8 })));
+            drop(self.result("", &json!({ "error": text, "code": code.number() })));
         }
     }
 }
@@ -79,18 +112,41 @@ pub(crate) fn print_lines(lines: impl IntoIterator<Item = Value>) -> io::Result<
     output.flush()
 }
 
-/// Prints a string without quotes. A script gets it unchanged.
-pub(crate) fn print_bare(text: &str) -> io::Result<()> {
-    if stdout().is_terminal() {
-        writeln!(stdout(), "{}", escape_lines(text))
+/// A pipe or a file gets the bytes unchanged.
+pub(crate) fn print_exactly(bytes: &[u8]) -> io::Result<()> {
+    let mut output = stdout().lock();
+    if output.is_terminal() {
+        output.write_all(escape_lines(String::from_utf8_lossy(bytes)).as_bytes())?;
     } else {
-        writeln!(stdout(), "{text}")
+        output.write_all(bytes)?;
     }
+    output.flush()
+}
+
+/// Whether another process reads a stream.
+#[cfg(unix)]
+pub(crate) fn is_pipe(stream: impl std::os::fd::AsFd) -> bool {
+    use std::os::unix::fs::FileTypeExt;
+
+    let file = stream.as_fd().try_clone_to_owned().map(std::fs::File::from);
+    let kind = file.and_then(|file| file.metadata()).map(|metadata| metadata.file_type());
+    kind.is_ok_and(|kind| kind.is_fifo() || kind.is_socket())
+}
+
+#[cfg(windows)]
+pub(crate) fn is_pipe(stream: impl std::os::windows::io::AsHandle) -> bool {
+    let file = stream.as_handle().try_clone_to_owned().map(std::fs::File::from);
+    !file.and_then(|file| file.metadata()).is_ok_and(|metadata| metadata.is_file())
 }
 
 /// Passes the log to a function, with one line per event.
-pub(crate) fn start_log(print: impl Fn(String) + Send + Sync + 'static) {
-    tracing_subscriber::fmt().with_ansi(false).with_writer(Arc::new(Log(print))).init();
+pub(crate) fn start_log(options: LogOptions, print: impl Fn(String) + Send + Sync + 'static) {
+    let log = tracing_subscriber::fmt().with_ansi(false).with_writer(Arc::new(Log(print)));
+    let log = log.with_max_level(options.log_level);
+    match options.log_format {
+        LogFormat::Text => log.init(),
+        LogFormat::Json => log.json().flatten_event(true).init(),
+    }
 }
 
 struct Log<F>(F);

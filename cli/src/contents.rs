@@ -1,5 +1,6 @@
 //! `inspect` and `dump`.
 
+use std::io::{IsTerminal, stderr, stdout};
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -9,9 +10,10 @@ use hamok_tokio::admin::{self, AdminError, Inspection, Origin, Taken};
 use serde_json::{Value, json};
 
 use crate::arguments::is_stream;
-use crate::console::{Console, from_input, list, print_lines, table, unless_closed};
+use crate::console::{Console, from_input, is_pipe, list, print_lines, table, unless_closed};
 use crate::dump::lines_of;
 use crate::exit::{Code, Result};
+use crate::progress;
 
 /// The fields of [`describe`], in the order in which they are shown.
 pub(crate) const FIELDS: &[&str] = &[
@@ -54,7 +56,13 @@ pub(crate) fn describe(file: &Path, outline: &Outline, taken: Option<Taken>) -> 
 }
 
 fn read(path: &Path) -> Result<Inspection> {
-    if is_stream(path) { from_input(admin::inspect_stream) } else { Ok(admin::inspect(path)?) }
+    if is_stream(path) {
+        let progress = progress::bytes("Reading", None);
+        return from_input(|input| admin::inspect_stream(progress.wrap_read(input)));
+    }
+
+    let _progress = progress::time("Reading");
+    Ok(admin::inspect(path)?)
 }
 
 pub(crate) fn inspect(console: Console, path: &Path) -> Result {
@@ -100,7 +108,15 @@ pub(crate) fn dump(path: &Path, only: Option<&str>) -> Result {
     let Inspection { path, image, fault, .. } = read(path)?;
     let all = image.iter().flat_map(Image::collections);
     let selected: Vec<_> = all.filter(|it| only.is_none_or(|name| it.name() == name)).collect();
-    unless_closed(print_lines(selected.iter().copied().flat_map(lines_of)))?;
+    let lines = selected.iter().copied().flat_map(lines_of);
+
+    // The reader of a pipe may print to the terminal, too.
+    if stdout().is_terminal() || is_pipe(stdout()) || !stderr().is_terminal() {
+        unless_closed(print_lines(lines))?;
+    } else {
+        let total = selected.iter().map(|it| it.items().count()).sum();
+        unless_closed(print_lines(progress::items("Writing", total).wrap_iter(lines)))?;
+    }
     match (fault, only.filter(|_| selected.is_empty())) {
         (Some(fault), _) => Err(AdminError::File { path: Some(path), fault }.into()),
         (None, Some(name)) => Err(Code::Usage.with(format!("there is no collection {name:?}"))),

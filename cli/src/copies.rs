@@ -1,5 +1,6 @@
 //! `backup`, `restore` and `recover`.
 
+use std::fs::File;
 use std::io::{IsTerminal, stdout};
 use std::path::{Path, PathBuf};
 
@@ -14,6 +15,7 @@ use crate::connect::client;
 use crate::console::{Console, from_input, list, table};
 use crate::contents::{FIELDS, describe};
 use crate::exit::{Code, Failure, Result};
+use crate::progress;
 
 const WHAT_ENDS: &str = "Locks, sessions, subscriptions, leases and owned entries end. Claimed jobs return \
     to their queues.\nRemote maps drop their queued operations, and wait for `adopt`.";
@@ -46,18 +48,25 @@ pub(crate) fn backup(
         Some(address) => block_on(client(address, access)?.backup())?,
         None => Backup::of_folder(source)?,
     };
-    let saved = if is_piped { pipe(backup)? } else { backup.save(file)? };
+    let saved = if is_piped { pipe(backup)? } else { save(backup, file)? };
     let description = describe(file, &saved.outline, Some(saved.taken));
     console.result(list(FIELDS, &description).trim_end(), &description)
 }
 
+fn save(backup: Backup, file: &Path) -> Result<Saved> {
+    let progress = progress::bytes("Saving", None);
+    Ok(backup.save_with_progress(file, |bytes| progress.set_position(bytes))?)
+}
+
 /// Unlike a result, a backup fails if its reader closes the pipe early.
 fn pipe(backup: Backup) -> Result<Saved> {
-    backup.write_to(stdout().lock()).map_err(|error| {
+    let progress = progress::bytes("Saving", None);
+    backup.write_to(progress.wrap_write(stdout().lock())).map_err(|error| {
         if let AdminError::File { path: None, fault: FileFault::Io(_) } = error {
             Failure::from(error).at("standard output")
         } else if let AdminError::Connection { .. } = error {
-            let advice = "a server also ends a backup that is not read for ten seconds";
+            let advice = "a server also ends a backup that is not read for ten seconds, and before release \
+                0.1.4 one that is read slowly";
             Code::Unavailable.with(format!("{error}; {advice}"))
         } else {
             error.into()
@@ -73,11 +82,7 @@ pub(crate) fn restore(
     without: &[String],
 ) -> Result {
     let without: Vec<_> = without.iter().map(String::as_str).collect();
-    let restoration = if is_stream(file) {
-        from_input(|input| Restoration::read_without(input, &without))?
-    } else {
-        Restoration::open_without(file, &without)?
-    };
+    let restoration = read_backup(file, &without)?;
     let saved = restoration.backup();
     let source = describe(file, &saved.outline, Some(saved.taken));
     console.note(list(FIELDS, &source));
@@ -93,14 +98,30 @@ pub(crate) fn restore(
     }
     let is_missing = |it: &&Path| !it.as_os_str().is_empty() && !it.exists();
     let outermost = folder.ancestors().take_while(is_missing).last().unwrap_or(folder);
-    let group = if replace {
+    if replace {
         console
             .confirm("Its present data is set aside. Have all servers of that group stopped?")?;
-        restoration.replace(folder)?
-    } else {
-        restoration.write(folder)?
-    };
+    }
+
+    let progress = progress::time("Writing");
+    let group = if replace { restoration.replace(folder) } else { restoration.write(folder) }?;
+    drop(progress);
     finish(console, &group, outermost, &[source], &without)
+}
+
+fn read_backup(path: &Path, without: &[&str]) -> Result<Restoration> {
+    if is_stream(path) {
+        let progress = progress::bytes("Reading", None);
+        return from_input(|input| Restoration::read_without(progress.wrap_read(input), without));
+    }
+
+    let at_path = |fault| AdminError::File { path: Some(path.into()), fault };
+    let file = File::open(path).map_err(|error| at_path(FileFault::Io(error)))?;
+    let size = file.metadata().ok().filter(|it| it.is_file()).map(|it| it.len());
+    let progress = progress::bytes("Reading", size);
+    Restoration::read_without(progress.wrap_read(file), without).map_err(|error| {
+        if let AdminError::File { fault, .. } = error { at_path(fault) } else { error }.into()
+    })
 }
 
 /// Detects the parent of a data folder. Its server would start without the restored data.

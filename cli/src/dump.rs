@@ -1,17 +1,24 @@
 //! The format that `dump` writes and `import` reads: one line of JSON per item.
+//!
+//! `import` also reads *plain* lines, as `get` prints them. They lack some fields, and their data is CBOR.
 
 use std::collections::BTreeMap;
-use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
+use std::io::{self, BufRead, BufReader, ErrorKind, Read};
 
 use hamok::backup::Contents;
 use hamok::describe::Type;
 use hamok::{Shape, Ticks};
-use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
+use crate::encoded::Data;
 use crate::exit::{Code, Failure, Result};
+use crate::input::{MAX_VALUE_BYTES, Mistake, Role, check_json};
+use crate::lookalikes::GivenKey;
 use crate::readable::decode;
-use crate::text;
+use crate::{limited, text};
 
 /// The collections of a dump, by their names.
 pub(crate) type Dump = BTreeMap<String, Dumped>;
@@ -25,6 +32,8 @@ pub(crate) struct Dumped {
     pub(crate) items: Vec<Item>,
     /// The number of the other items.
     pub(crate) owned: usize,
+    /// Describes the first line whose JSON is stored with a change.
+    pub(crate) remark: Option<String>,
     types: Types,
 }
 
@@ -33,17 +42,27 @@ pub(crate) struct Item {
     pub(crate) key: Vec<u8>,
     pub(crate) value: Vec<u8>,
     pub(crate) time_left: Option<Ticks>,
+    /// The JSON of a key without `key_hex`.
+    printed_key: Option<Box<RawValue>>,
+    /// Whether the line has no `value_hex`.
+    has_printed_value: bool,
 }
 
 /// The fields that `import` needs.
 #[derive(Deserialize)]
 #[serde(expecting = "an object")]
-struct Line {
-    collection: String,
-    kind: String,
+struct Line<'a> {
+    collection: Option<String>,
+    kind: Option<String>,
     types: Option<String>,
-    key_hex: String,
-    value_hex: String,
+    #[serde(borrow, default, deserialize_with = "present")]
+    key: Option<&'a RawValue>,
+    #[serde(borrow, default, deserialize_with = "present")]
+    value: Option<&'a RawValue>,
+    key_hex: Option<String>,
+    value_hex: Option<String>,
+    /// Only `watch` and `subscribe` print it.
+    event: Option<IgnoredAny>,
     ticks_left: Option<u64>,
     #[serde(default)]
     owned: bool,
@@ -54,6 +73,70 @@ struct Line {
 struct Types {
     key: Type,
     value: Type,
+}
+
+/// A value needs two digits per byte, and its JSON up to six characters.
+const MAX_LINE_BYTES: usize = 8 * MAX_VALUE_BYTES + (1 << 20);
+
+impl Item {
+    pub(crate) fn given_key(&self) -> GivenKey {
+        let printed = self.printed_key.as_ref().and_then(|text| text.get().parse().ok());
+        GivenKey { data: Data(self.key.clone()), printed }
+    }
+
+    pub(crate) fn has_value(&self, stored: Vec<u8>) -> bool {
+        stored == self.value
+            || self.has_printed_value && Data(stored).looks_like(&Data(self.value.clone()))
+    }
+}
+
+impl Line<'_> {
+    /// Returns the kind and the types of the collection.
+    fn kind_and_shape(&self) -> Result<(&str, Option<Shape>)> {
+        if let (Some(kind), Some(_), Some(_)) = (&self.kind, &self.key_hex, &self.value_hex) {
+            return Ok((kind, self.types.clone().map(Shape::new)));
+        }
+        if self.event.is_some() {
+            return Err(foreign("the line is an event"));
+        }
+
+        let kind = self.kind.as_deref().unwrap_or("map");
+        let types = match kind {
+            "map" => "CBOR => CBOR",
+            "queue" => "CBOR",
+            _ => return Err(foreign("this kind needs `key_hex` and `value_hex`")),
+        };
+        if self.types.as_ref().is_some_and(|stated| stated != types) {
+            return Err(foreign("other types than CBOR need `key_hex` and `value_hex`"));
+        }
+        Ok((kind, Some(Shape::new(types))))
+    }
+}
+
+impl Dumped {
+    /// Returns the bytes of a key or a value.
+    fn bytes_of(&mut self, role: Role, line: &Line<'_>, number: usize) -> Result<Vec<u8>> {
+        let (field, digits, printed, known) = match role {
+            Role::Key => ("key", &line.key_hex, line.key, &self.types.key),
+            Role::Value => ("value", &line.value_hex, line.value, &self.types.value),
+        };
+        let printed = match (digits, printed) {
+            (Some(digits), _) => return from_hex(field, digits, known, printed),
+            (None, Some(printed)) => printed,
+            (None, None) if role == Role::Key && self.kind == "queue" => return Ok(Vec::new()),
+            (None, None) => return Err(foreign(&format!("the line has no `{field}`"))),
+        };
+
+        let checked = check_json(role, field, printed.get()).map_err(|mistake| match mistake {
+            Mistake::Invalid(error) => Code::BadFile.with(format!("{field}: {error}")),
+            Mistake::Number(change) => Code::BadFile.with(format!("{change}; make it a string")),
+        })?;
+        let repetition = || "an object repeats a name; only its last value is kept".to_owned();
+        if let Some(change) = checked.repeats_name.then(repetition).or(checked.respelled) {
+            self.remark.get_or_insert_with(|| format!("line {number}: {change}"));
+        }
+        Ok(Data::of_value(checked.value).0)
+    }
 }
 
 impl Types {
@@ -92,12 +175,16 @@ pub(crate) fn lines_of(collection: Contents<'_>) -> impl Iterator<Item = Value> 
     })
 }
 
-/// Reads and checks a whole dump.
-pub(crate) fn read(source: impl Read) -> Result<Dump> {
+/// Reads and checks a whole dump. `default_name` is for the lines without a collection.
+pub(crate) fn read(source: impl Read, default_name: Option<&str>) -> Result<Dump> {
+    let mut source = BufReader::new(text::in_utf8(source).map_err(unreadable)?);
     let mut dump = Dump::new();
-    for (number, line) in (1..).zip(in_utf8(source).map_err(unreadable)?.lines()) {
-        let added = line.map_err(unreadable).and_then(|line| add(&mut dump, number, &line));
-        added.map_err(|failure| failure.at(&format!("line {number}")))?;
+    for number in 1.. {
+        let at_line = |failure: Failure| failure.at(&format!("line {number}"));
+        let Some(line) = next_line(&mut source).map_err(unreadable).map_err(at_line)? else {
+            break;
+        };
+        add(&mut dump, number, &line, default_name).map_err(at_line)?;
     }
 
     if dump.is_empty() {
@@ -106,62 +193,86 @@ pub(crate) fn read(source: impl Read) -> Result<Dump> {
     Ok(dump)
 }
 
-/// Converts the UTF-16 of PowerShell at once. UTF-8 is read line by line.
-fn in_utf8(mut source: impl Read) -> io::Result<impl BufRead> {
-    let mut start = Vec::new();
-    source.by_ref().take(2).read_to_end(&mut start)?;
-    if text::utf16_order(&start).is_some() {
-        source.read_to_end(&mut start)?;
-        start = text::decode(&start)?.into();
+fn next_line(source: &mut impl BufRead) -> io::Result<Option<String>> {
+    let invalid = |reason| io::Error::new(ErrorKind::InvalidData, reason);
+    match source.fill_buf()?.first() {
+        None => return Ok(None),
+        // A wrong file may have no line break at all.
+        Some(first) if first.is_ascii_graphic() && *first != b'{' => {
+            return Err(invalid("it is not an object"));
+        }
+        Some(_) => {}
     }
-    Ok(BufReader::new(Cursor::new(start).chain(source)))
+
+    let line = limited::read_line(source, MAX_LINE_BYTES)?;
+    String::from_utf8(line).map(Some).map_err(|_| invalid("it is not valid UTF-8"))
 }
 
-fn add(dump: &mut Dump, number: usize, text: &str) -> Result<()> {
+fn add(dump: &mut Dump, number: usize, text: &str, default_name: Option<&str>) -> Result<()> {
     let text = text.trim_start_matches(text::BYTE_ORDER_MARK).trim();
     if text.is_empty() {
         return Ok(());
     }
-    let line: Line = serde_json::from_str(text)
+    let line: Line<'_> = serde_json::from_str(text)
         .map_err(|error| foreign(&error.to_string().replace("line 1 column", "column")))?;
+    let Some(name) = line.collection.as_deref().or(default_name) else {
+        return Err(foreign("the line has no `collection`, so pass --collection"));
+    };
 
-    let shape = line.types.map(Shape::new);
-    let collection = dump.entry(line.collection).or_insert_with(|| Dumped {
-        kind: line.kind.clone(),
+    let (kind, shape) = line.kind_and_shape()?;
+    let collection = dump.entry(name.into()).or_insert_with(|| Dumped {
+        kind: kind.into(),
         shape: shape.clone(),
         has_index: line.indexed,
         items: Vec::new(),
         owned: 0,
-        types: Types::new(&line.kind, shape.as_ref()),
+        remark: None,
+        types: Types::new(kind, shape.as_ref()),
     });
-    if collection.kind != line.kind || collection.shape != shape {
+    if collection.kind != kind || collection.shape != shape {
         return Err(
             Code::BadFile.with("an earlier line gives the collection another kind or other types")
         );
     }
 
-    // The deepest values exceed the limit of the parser, and are not compared.
-    let shown: Value = text.parse().unwrap_or_default();
-    let key = bytes_of("key", &line.key_hex, &collection.types.key, &shown)?;
-    let value = bytes_of("value", &line.value_hex, &collection.types.value, &shown)?;
+    let item = Item {
+        line: number,
+        key: collection.bytes_of(Role::Key, &line, number)?,
+        value: collection.bytes_of(Role::Value, &line, number)?,
+        time_left: line.ticks_left.map(Ticks::new),
+        printed_key: line.key.filter(|_| line.key_hex.is_none()).map(RawValue::to_owned),
+        has_printed_value: line.value_hex.is_none(),
+    };
     if line.owned {
         collection.owned += 1;
     } else {
-        let time_left = line.ticks_left.map(Ticks::new);
-        collection.items.push(Item { line: number, key, value, time_left });
+        collection.items.push(item);
     }
     Ok(())
 }
 
+/// Distinguishes `null` from a missing field.
+fn present<'de, D: Deserializer<'de>>(
+    field: D,
+) -> std::result::Result<Option<&'de RawValue>, D::Error> {
+    Deserialize::deserialize(field).map(Some)
+}
+
 /// Fails if the readable form was edited, since the import would ignore that edit.
-fn bytes_of(field: &str, digits: &str, known: &Type, line: &Value) -> Result<Vec<u8>> {
+fn from_hex(
+    field: &str,
+    digits: &str,
+    known: &Type,
+    printed: Option<&RawValue>,
+) -> Result<Vec<u8>> {
     let bytes =
         hex::decode(digits).map_err(|error| Code::BadFile.with(format!("{field}_hex: {error}")))?;
-    if let Some(shown) = line.get(field)
-        && decode(known, &bytes).is_some_and(|stored| !is_alike(&stored, shown))
+    // The deepest values exceed the limit of the parser, and are not compared.
+    if let Some(shown) = printed.and_then(|text| text.get().parse().ok())
+        && decode(known, &bytes).is_some_and(|stored| !is_alike(&stored, &shown))
     {
         return Err(Code::BadFile.with(format!(
-            "`{field}` differs from `{field}_hex`; remove `{field}` to import the bytes, and change data with `hamok set`"
+            "`{field}` differs from `{field}_hex`; remove `{field}` to import the bytes, or, in CBOR, `{field}_hex` to import the JSON"
         )));
     }
     Ok(bytes)
@@ -185,11 +296,12 @@ fn is_alike(one: &Value, other: &Value) -> bool {
 }
 
 fn unreadable(error: io::Error) -> Failure {
-    if error.kind() == ErrorKind::InvalidData { foreign(&error.to_string()) } else { error.into() }
+    let is_foreign = matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::FileTooLarge);
+    if is_foreign { foreign(&error.to_string()) } else { error.into() }
 }
 
 fn foreign(reason: &str) -> Failure {
     Code::BadFile.with(format!(
-        "{reason}; expected the uncompressed output of `hamok dump`, with one object per line"
+        "{reason}; expected the uncompressed output of `hamok dump` or `hamok get`, with one object per line"
     ))
 }

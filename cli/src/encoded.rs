@@ -3,9 +3,10 @@
 use cbor4ii::core::Value as Item;
 use cbor4ii::core::dec::Decode;
 use cbor4ii::core::enc::Encode;
+use cbor4ii::core::types::Bytes;
 use cbor4ii::core::utils::{BufWriter, SliceReader};
 use hamok::describe::Type;
-use hamok::{Cbor, Codec, EncodeError, Shape, TupleCodec, ValueError};
+use hamok::{Cbor, Codec, EncodeError, Map, Shape, TupleCodec, ValueError};
 use serde_json::Value;
 
 use crate::readable::decode;
@@ -16,6 +17,8 @@ pub(crate) struct Data(pub(crate) Vec<u8>);
 
 /// Only maps with tuples as keys have prefixes. The first element is the whole encoded key.
 pub(crate) type Key = (Data, ());
+
+pub(crate) type DataMap = Map<Key, Data, Encoded>;
 
 /// The codec that changes nothing, and shares maps with [`Cbor`].
 pub(crate) enum Encoded {}
@@ -31,10 +34,18 @@ impl Data {
         Self::of_value(text.into())
     }
 
+    pub(crate) fn of_bytes(bytes: &[u8]) -> Self {
+        Self(encode(&Bytes(bytes)))
+    }
+
     pub(crate) fn of_value(value: Value) -> Self {
-        let mut bytes = BufWriter::new(Vec::new());
-        item(value).encode(&mut bytes).expect("it is written to memory");
-        Self(bytes.into_inner())
+        Self(encode(&item(value)))
+    }
+
+    /// Returns the byte string, if the data is nothing else.
+    pub(crate) fn as_bytes(&self) -> Option<&[u8]> {
+        let Bytes(bytes) = Bytes::<&[u8]>::decode(&mut SliceReader::new(&self.0)).ok()?;
+        (Self::of_bytes(bytes).0 == self.0).then_some(bytes)
     }
 
     /// Returns the string, if the data is nothing else.
@@ -47,12 +58,41 @@ impl Data {
         decode(&Type::of("CBOR"), &self.0)
     }
 
+    /// Whether `get` prints this data and that of the JSON `other` alike.
+    pub(crate) fn looks_like(&self, other: &Self) -> bool {
+        self.to_json().is_some_and(|json| Self::of_value(json).0 == other.0)
+    }
+
+    /// Whether a program would read another type after the data has been printed and stored again.
+    pub(crate) fn loses_type_in_json(&self) -> bool {
+        Item::decode(&mut SliceReader::new(&self.0)).is_ok_and(|item| !is_json(&item))
+    }
+
     /// Sets the field `name` of an object, or `name_hex` if JSON cannot express the data.
     pub(crate) fn add_to(&self, object: &mut Value, name: &str) {
         match self.to_json() {
             Some(value) => object[name] = value,
             None => object[format!("{name}_hex")] = hex::encode(&self.0).into(),
         }
+    }
+}
+
+pub(crate) fn encode(item: &impl Encode) -> Vec<u8> {
+    let mut bytes = BufWriter::new(Vec::new());
+    item.encode(&mut bytes).expect("it is written to memory");
+    bytes.into_inner()
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "the enum is not exhaustive")]
+fn is_json(item: &Item) -> bool {
+    match item {
+        Item::Null | Item::Bool(_) | Item::Integer(_) | Item::Text(_) => true,
+        Item::Float(number) => number.is_finite(),
+        Item::Array(items) => items.iter().all(is_json),
+        Item::Map(entries) => {
+            entries.iter().all(|(name, field)| matches!(name, Item::Text(_)) && is_json(field))
+        }
+        _ => false,
     }
 }
 

@@ -9,17 +9,19 @@ use crate::encoded::OTHER_TYPES;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Code {
-    Done = 0,
-    Failed = 1,
-    Usage = 2,
-    Degraded = 3,
-    Unavailable = 4,
-    Refused = 5,
-    BadFile = 6,
-    NotFound = 7,
-    LockLost = 8,
-    NotExecutable = 126,
-    NoProgram = 127,
+    Done,
+    Failed,
+    Usage,
+    Degraded,
+    Unavailable,
+    Refused,
+    BadFile,
+    NotFound,
+    LockLost,
+    NotExecutable,
+    NoProgram,
+    /// By `lock --conflict-exit-code`.
+    Chosen(u8),
 }
 
 pub(crate) const CODES: &str = "Exit codes:
@@ -30,7 +32,7 @@ pub(crate) const CODES: &str = "Exit codes:
   4  the server cannot be reached, or its group does not work
   5  refused or not confirmed; nothing has changed
   6  a file is truncated, damaged, foreign, empty or too new
-  7  the key or the failed job does not exist, or the queue is empty
+  7  the key or the failed job does not exist, the queue is empty, or the lock is free
   8  lock: the lock was lost. Otherwise a started command determines the code";
 
 pub(crate) struct Failure {
@@ -41,6 +43,23 @@ pub(crate) struct Failure {
 pub(crate) type Result<T = Code> = std::result::Result<T, Failure>;
 
 impl Code {
+    pub(crate) fn number(self) -> u8 {
+        match self {
+            Self::Done => 0,
+            Self::Failed => 1,
+            Self::Usage => 2,
+            Self::Degraded => 3,
+            Self::Unavailable => 4,
+            Self::Refused => 5,
+            Self::BadFile => 6,
+            Self::NotFound => 7,
+            Self::LockLost => 8,
+            Self::NotExecutable => 126,
+            Self::NoProgram => 127,
+            Self::Chosen(number) => number,
+        }
+    }
+
     pub(crate) fn with(self, text: impl ToString) -> Failure {
         Failure { code: self, text: text.to_string() }
     }

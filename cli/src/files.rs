@@ -2,7 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::BufReader;
 use std::path::{Path, PathBuf};
+
+use crate::limited;
+
+/// Far more than all the authorities of a system.
+pub(crate) const MAX_FILE_BYTES: usize = 32 << 20;
 
 /// Reads each file once. Unlike the time of a file, its contents also show that a link has another target.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -41,7 +47,8 @@ impl Files {
 }
 
 fn contents(path: &Path) -> Result<Vec<u8>, String> {
-    fs::read(path).map_err(|error| error.to_string())
+    let read = |file| limited::read_all(BufReader::new(file), MAX_FILE_BYTES);
+    fs::File::open(path).and_then(read).map_err(|error| error.to_string())
 }
 
 fn is_special(path: &Path) -> bool {

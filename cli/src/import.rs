@@ -14,18 +14,21 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::arguments::is_stream;
-use crate::connection::{Connection, Servers};
+use crate::connection::{Connection, Outcome, Servers};
 use crate::console::{Console, note, table};
 use crate::dump::{self, Dump, Dumped, Item};
+use crate::encoded::{Data, DataMap};
 use crate::exit::{Code, Failure, Result};
+use crate::lookalikes::Finder;
+use crate::progress;
 
 #[derive(Args)]
 pub(crate) struct Import {
     #[command(flatten)]
     servers: Servers,
-    /// The output of `hamok dump`, or - for standard input
+    /// JSON Lines, such as the output of `hamok get` or `hamok dump`, or - for standard input
     file: PathBuf,
-    /// Import only this collection
+    /// Import only this collection. Lines without a collection belong to it
     #[arg(long, value_name = "NAME")]
     collection: Option<String>,
     /// Overwrite the keys and fields that exist, and clear each queue first
@@ -67,11 +70,11 @@ struct Skipped {
 /// The codec that changes nothing, and states no types.
 enum Raw {}
 
-/// The response of the group. The `Result` around it fails if there is none.
-type Outcome<T> = std::result::Result<T, hamok::Failure>;
-
 pub(crate) async fn import(console: Console, options: &Import) -> Result {
-    let dump = options.read()?;
+    let mut dump = options.read()?;
+    for remark in dump.values().filter_map(|dumped| dumped.remark.as_ref()) {
+        console.note(format_args!("note: {remark}"));
+    }
     if options.replace {
         let names = dump.iter().filter(|(_, dumped)| KINDS.contains(&&*dumped.kind));
         let names: Vec<_> = names.map(|(name, _)| name).collect();
@@ -82,6 +85,10 @@ pub(crate) async fn import(console: Console, options: &Import) -> Result {
     }
 
     let reports = Connection::run(&options.servers, async |connection: &Connection| {
+        for (name, dumped) in dump.iter_mut().filter(|(_, dumped)| dumped.kind == "map") {
+            find_keys(connection, name, &mut dumped.items).await?;
+        }
+
         let mut reports = Vec::new();
         for (name, dumped) in &dump {
             let report =
@@ -107,17 +114,47 @@ pub(crate) async fn import(console: Console, options: &Import) -> Result {
     Ok(if reports.iter().any(|report| report.is_incomplete) { Code::Degraded } else { Code::Done })
 }
 
+/// Replaces each key that is only given as JSON by the key of the map that is printed like it.
+async fn find_keys(connection: &Connection, name: &str, items: &mut [Item]) -> Result<()> {
+    let map = DataMap::named(name.into())?;
+    if items.iter().all(|item| item.given_key().printed.is_none()) {
+        return Ok(());
+    }
+    // The import itself reports a collection with another kind or other types.
+    let has_entries = connection.outcome(map.read_len()).await?.is_ok_and(|len| len > 0);
+    if !has_entries || connection.outcome(map.read(&(Data::of_text(""), ()))).await?.is_err() {
+        return Ok(());
+    }
+
+    let progress = progress::items(&format!("Comparing {name:?}"), items.len());
+    let mut finder = Finder::new(connection, &map);
+    for items in items.chunks_mut(BATCH_ITEMS) {
+        let given: Vec<_> = items.iter().map(Item::given_key).collect();
+        for (item, key) in items.iter_mut().zip(finder.find_all(&given).await?) {
+            item.key = key.0;
+        }
+        progress.inc(items.len() as u64);
+    }
+    Ok(())
+}
+
 impl Import {
     fn read(&self) -> Result<Dump> {
+        let name = self.collection.as_deref();
+        let size = self.file.metadata().ok().filter(|it| it.is_file() && !is_stream(&self.file));
+        let progress = progress::bytes("Reading", size.map(|it| it.len()));
+
         let mut dump = if !is_stream(&self.file) {
-            let read = File::open(&self.file).map_err(Failure::from).and_then(dump::read);
+            let file = File::open(&self.file).map_err(Failure::from);
+            let read = file.and_then(|file| dump::read(progress.wrap_read(file), name));
             read.map_err(|failure| failure.at(&self.file.to_string_lossy()))?
         } else if stdin().is_terminal() {
             return Err(
                 Code::Usage.with("the standard input is a terminal; pipe a dump into the command")
             );
         } else {
-            dump::read(stdin().lock()).map_err(|failure| failure.at("standard input"))?
+            let read = dump::read(progress.wrap_read(stdin().lock()), name);
+            read.map_err(|failure| failure.at("standard input"))?
         };
 
         if let Some(only) = &self.collection {
@@ -248,8 +285,12 @@ impl Transfer<'_> {
         call: impl Fn(&Item) -> Call<R>,
         existing: fn(R) -> Option<Vec<u8>>,
     ) -> Result<()> {
+        let total = self.rest.len();
+        let progress = progress::items(&format!("Importing {:?}", collection.name()), total);
+
         let mut most = BATCH_ITEMS;
         while !self.rest.is_empty() {
+            progress.set_position((total - self.rest.len()) as u64);
             let batch = first_batch(self.rest, most);
             match self.execute(collection, batch.iter().map(&call).collect()).await? {
                 Ok(results) => {
@@ -304,10 +345,10 @@ impl Transfer<'_> {
 
     /// Counts the next item, whose call has found this value.
     fn count(&mut self, existing: Option<Vec<u8>>) {
-        match existing.filter(|_| !self.replace) {
+        match existing.filter(|_| !self.replace).map(|value| self.rest[0].has_value(value)) {
             None => self.report.imported += 1,
-            Some(value) if value == self.rest[0].value => self.report.present += 1,
-            Some(_) => {
+            Some(true) => self.report.present += 1,
+            Some(false) => {
                 return self
                     .leave_out(1, "the group has another value; pass --replace to overwrite it");
             }

@@ -14,10 +14,14 @@ mod encoded;
 mod exit;
 mod files;
 mod group;
+mod help;
 mod import;
 mod input;
+mod limited;
 mod lock;
+mod lookalikes;
 mod probes;
+mod progress;
 mod readable;
 mod serve;
 mod signals;
@@ -37,6 +41,11 @@ use crate::exit::Result;
 use crate::subcommands::{Arguments, Command};
 
 fn main() -> ExitCode {
+    #[cfg(unix)]
+    if let Some(code) = lock::run_helper(&env::args_os().collect::<Vec<_>>()) {
+        return ExitCode::from(code.number());
+    }
+
     let Arguments { command, json, yes } = match command_line::parse() {
         Ok(arguments) => arguments,
         Err(failure) => {
@@ -46,18 +55,24 @@ fn main() -> ExitCode {
                 yes: false,
                 pipes_backup: has("backup") && has("-"),
             };
-            return ExitCode::from(console.fail(&failure) as u8);
+            return ExitCode::from(console.fail(&failure).number());
         }
     };
 
     let pipes_backup = matches!(&command, Command::Backup { file, .. } if is_stream(file));
     let console = Console { json, yes, pipes_backup };
-    let result = command.check_addresses().and_then(|()| match command {
-        Command::Serve(options) => serve::with_log(console, || run(serve::serve(&options))),
+    let result = command.check_addresses().and_then(|()| dispatch(console, command));
+    ExitCode::from(result.unwrap_or_else(|failure| console.fail(&failure)).number())
+}
+
+fn dispatch(console: Console, command: Command) -> Result {
+    match command {
+        Command::Serve(options) => {
+            serve::with_log(console, options.log, || run(serve::serve(&options)))
+        }
         Command::Data(command) => run(command.run(console)),
-        Command::Lock(lock) => run(lock.run()),
-        #[cfg(unix)]
-        Command::LockWatchdog => run(lock::watchdog()),
+        Command::Lock(lock) => run(lock.run(console)),
+        Command::Holder(holder) => run(holder.run(console)),
         Command::Inspect { path } => contents::inspect(console, &path),
         Command::Dump { path, collection } => contents::dump(&path, collection.as_deref()),
         Command::Import(options) => run(import::import(console, &options)),
@@ -80,8 +95,9 @@ fn main() -> ExitCode {
         Command::Collections { server, removal } => state::collections(console, &server, removal),
         Command::Limit { server, bytes } => state::limit(console, &server, bytes),
         Command::Snapshot { server } => state::snapshot(console, &server),
-    });
-    ExitCode::from(result.unwrap_or_else(|failure| console.fail(&failure)) as u8)
+        Command::Completion { shell } => help::completion(command_line::definition(), shell),
+        Command::Man { folder } => help::manual(command_line::definition(), folder.as_deref()),
+    }
 }
 
 /// A node and a client have their own threads, so one more is enough.

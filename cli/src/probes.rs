@@ -143,12 +143,13 @@ async fn respond(mut stream: TcpStream, shared: Arc<Shared>) -> io::Result<()> {
     let request = lines.next_line().await?.unwrap_or_default();
     while lines.next_line().await?.is_some_and(|header| !header.is_empty()) {}
     let (status, body) = match request.split([' ', '?']).take(2).collect::<Vec<_>>()[..] {
-        ["GET", "/live"] => live(&shared),
-        ["GET", "/ready"] => ready(&shared).await,
-        ["GET", "/metrics"] => (OK, shared.metrics.render()),
+        ["GET" | "HEAD", "/live"] => live(&shared),
+        ["GET" | "HEAD", "/ready"] => ready(&shared).await,
+        ["GET" | "HEAD", "/metrics"] => (OK, shared.metrics.render()),
         _ => ("404 Not Found", "expected GET /live, /ready or /metrics\n".into()),
     };
     let headers = format!("Content-Type: text/plain\r\nContent-Length: {}", body.len());
+    let body = if request.starts_with("HEAD ") { "" } else { &body };
     stream.write_all(format!("HTTP/1.0 {status}\r\n{headers}\r\n\r\n{body}").as_bytes()).await
 }
 

@@ -98,4 +98,7 @@ const MAX_KEY_LEVELS: u8 = 3;
 const CBOR_F32: u8 = 0xfa;
 
 /// The tags of a `Date`, a `Set` and a `Map` of TypeScript, with their encodings.
-const TAGS: [(u64, &[u8]); 3] = [(0, &[0xc0]), (258, &[0xd9, 1, 2]), (259, &[0xd9, 1, 3])];
+const TAGS: [(u64, &[u8]); 3] = [(0, DATE_TAG), (258, SET_TAG), (259, ANY_KEYS_TAG)];
+pub(crate) const DATE_TAG: &[u8] = &[0xc0];
+pub(crate) const SET_TAG: &[u8] = &[0xd9, 1, 2];
+pub(crate) const ANY_KEYS_TAG: &[u8] = &[0xd9, 1, 3];

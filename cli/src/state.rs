@@ -5,7 +5,7 @@ use pollster::block_on;
 use serde_json::{Value, json};
 
 use crate::arguments::{Limit, Removal, Server};
-use crate::connect::client;
+use crate::connect::{Chosen, choose, client};
 use crate::console::{Console, list, table};
 use crate::exit::{Code, Result};
 
@@ -46,9 +46,9 @@ pub(crate) fn collections(console: Console, server: &Server, removal: Option<Rem
 }
 
 pub(crate) fn limit(console: Console, server: &Server, new: Option<Limit>) -> Result {
-    let client = client(&server.address, &server.access)?;
+    let Chosen { address, client } = choose(&server.address, &server.access)?;
     let state = block_on(client.status())?.state;
-    let mut state = state.ok_or_else(|| AdminError::OtherVersion(server.address.clone()))?;
+    let mut state = state.ok_or(AdminError::OtherVersion(address))?;
     if let Some(Limit(limit)) = new {
         match limit {
             None => console.confirm("Without a limit, a bug can fill the memory of all servers. Continue?")?,
@@ -71,8 +71,9 @@ pub(crate) fn limit(console: Console, server: &Server, new: Option<Limit>) -> Re
 }
 
 pub(crate) fn snapshot(console: Console, server: &Server) -> Result {
-    let index = block_on(client(&server.address, &server.access)?.snapshot())?;
-    let text = format!("{} has a snapshot up to index {index}.", server.address);
+    let Chosen { address, client } = choose(&server.address, &server.access)?;
+    let index = block_on(client.snapshot())?;
+    let text = format!("{address} has a snapshot up to index {index}.");
     console.result(text, &json!({ "index": index }))
 }
 

@@ -4,13 +4,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hamok_tokio::admin::{Finding, GroupStatus, Health, MemberState, MemberStatus};
-use pollster::block_on;
 use serde_json::{Value, json};
 
 use crate::arguments::Server;
-use crate::connect::client;
+use crate::connect::Candidates;
 use crate::console::{Console, list, table};
-use crate::exit::{Code, Failure, Result};
+use crate::exit::{Code, Result};
 use crate::state::{COLUMNS, describe, for_text};
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -18,19 +17,19 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) fn status(
     console: Console,
     server: &Server,
-    wait: u64,
+    wait: Duration,
     (voters, only_members): (usize, bool),
 ) -> Result {
-    let (client, begun) = (client(&server.address, &server.access)?, Instant::now());
+    let candidates = Candidates::new(&server.address, &server.access)?;
+    let begun = Instant::now();
     loop {
-        let result = block_on(client.status()).map_err(Failure::from);
+        let result = candidates.status().map(|(_, status)| status);
         let code = match &result {
             Ok(status) if only_members && has_all_members(status, voters) => Code::Done,
             Ok(status) => health(status, voters).0,
             Err(failure) => failure.code,
         };
-        if !matches!(code, Code::Degraded | Code::Unavailable) || begun.elapsed().as_secs() >= wait
-        {
+        if !matches!(code, Code::Degraded | Code::Unavailable) || begun.elapsed() >= wait {
             return show(console, &result?, voters).map(|_| code);
         }
         thread::sleep(POLL_INTERVAL);

@@ -1,20 +1,22 @@
 //! The list of subcommands.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::{Parser, Subcommand};
+use clap_complete::Shell;
 
 use crate::arguments::{Access, Change, Limit, Removal, Server};
-use crate::arguments::{is_address, is_host, limit, require_address};
+use crate::arguments::{is_address, is_host, limit, require_address, time};
 use crate::data::DataCommand;
-use crate::exit::{CODES, Code, Result};
+use crate::exit::{Code, Result};
 use crate::import::Import;
-use crate::lock::Lock;
+use crate::lock::{Holder, Lock};
 use crate::serve::Serve;
 
 /// Runs, uses, backs up, recovers and administers groups of hamok servers
 #[derive(Parser)]
-#[command(name = "hamok", version, after_help = CODES)]
+#[command(name = "hamok", version)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -42,14 +44,47 @@ pub(crate) enum Command {
     /// pipe.
     ///
     /// Servers of this command compare 32 bits of a hash of their tokens, which no log or status shows.
+    ///
+    /// Each flag has a variable, such as HAMOK_SERVE_DATA for --data. The flag takes precedence, and an empty variable
+    /// counts as unset. HAMOK_SERVE_CLUSTER and HAMOK_SERVE_TOKEN_FILE take precedence over the variables that clients
+    /// read, too.
     Serve(Box<Serve>),
     #[command(flatten)]
     Data(DataCommand),
     /// Run a command while holding a lock, and end the command if the lock is lost
+    ///
+    /// When the command exits, its descendants get one second. Then `lock` ends and reports them, releases the lock,
+    /// and exits with the code of the command, or 128 plus its signal. A missing program gives 127, and one that cannot
+    /// be executed 126.
+    ///
+    /// If the group does not confirm the lock for about 8 s, `lock` ends them all at once, and exits with 8. By default,
+    /// the lock passes on about 7 s later.
+    ///
+    /// To end a process, it sends SIGTERM, and SIGKILL 2 s later. It warns of a process that it may not signal.
+    ///
+    /// It passes SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1 and SIGUSR2 on, and keeps the lock until the command exits.
+    /// While it waits for the lock, such a signal withdraws its request, and the code is 128 plus the signal.
+    ///
+    /// If it is killed, its second process `hamok lock-watchdog` ends the command and its descendants. The lock passes
+    /// on after the time of its lease.
+    ///
+    /// The command can use the terminal, and Ctrl-C also reaches the calling script. Ctrl-Z does not suspend the command.
+    ///
+    /// On Linux, if the input of `lock` is redirected or its output is a pipe, a command in the foreground of a terminal
+    /// stays in the process group of its caller. So its `kill 0` reaches the caller, as it does without the lock.
+    ///
+    /// On other Unix systems, it only finds the command's process group. There, a command with such a redirection gets
+    /// the terminal at its first use, which is too late for the prompt of OpenSSL.
+    ///
+    /// On Windows, it ends a running command and its children at once, with taskkill. It has no watchdog there, and
+    /// does not end the children of a command that has exited.
     Lock(Lock),
-    #[cfg(unix)]
-    #[command(hide = true)]
-    LockWatchdog,
+    /// Print who holds a lock
+    ///
+    /// It prints the value of the holder's request. That of `hamok lock` names its process and its machine.
+    ///
+    /// It exits with 7 if the lock is free. --json also counts the requests that wait.
+    Holder(Holder),
     /// Check a data folder or a backup, and show its group, members and collections
     Inspect {
         /// A data folder, a backup, or - for a backup on standard input
@@ -85,11 +120,16 @@ pub(crate) enum Command {
         #[arg(long, value_name = "NAME")]
         collection: Option<String>,
     },
-    /// Add the maps, queues and records of a dump to a running group. Repeat it if it was interrupted
+    /// Add JSON Lines, such as those of `get` or `dump`, to a running group. Repeat it if it was interrupted
     ///
-    /// It checks the whole file first, and holds its keys and values in memory.
+    /// A line needs only a key and a value: {"key": "ada", "value": 7}. They are stored like those of `set`. key_hex and
+    /// value_hex give their CBOR instead.
     ///
-    /// It writes the bytes of key_hex and value_hex in their order, and refuses a file in which key or value was
+    /// --collection or the field collection names the map. With "kind": "queue", a line needs no key.
+    ///
+    /// It checks the whole file first, and holds its keys and values in memory. A line may have 129 MiB.
+    ///
+    /// Of a dump, it adds the maps, queues and records, with any codec. It writes the bytes of key_hex and value_hex in their order, and refuses a file in which key or value was
     /// edited.
     ///
     /// It checks and records the types, builds the index of a map, and starts the time of each expiring entry
@@ -110,11 +150,11 @@ pub(crate) enum Command {
     ///
     /// A killed backup leaves a file whose name ends with .partial, which you can delete.
     ///
-    /// A server ends a backup that is not read for ten seconds.
+    /// A server ends a backup that is not read for ten seconds. The reader must take at least 8 KiB in that time.
     ///
     /// A folder does not record which entries are committed, so its backup may end with unacknowledged changes.
     Backup {
-        /// The address of a server, or a data folder (write ./NAME if its name looks like an address)
+        /// The address of a server, several separated by commas, or a data folder (write ./NAME if its name looks like an address)
         source: PathBuf,
         /// The file to write, or - for standard output; the result then goes to standard error
         file: PathBuf,
@@ -159,8 +199,8 @@ pub(crate) enum Command {
         /// All surviving data folders
         #[arg(required = true)]
         folders: Vec<PathBuf>,
-        /// The address of a member at which an unrelated program now answers
-        #[arg(long, value_name = "ADDRESS")]
+        /// The addresses of members at which an unrelated program now answers, separated by commas
+        #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
         reused: Vec<String>,
         /// Leave this collection out. Repeat it for several
         ///
@@ -177,9 +217,9 @@ pub(crate) enum Command {
     Status {
         #[command(flatten)]
         server: Server,
-        /// Wait up to this time until the group is healthy
-        #[arg(long, value_name = "SECONDS", default_value_t = 0)]
-        wait: u64,
+        /// Wait up to this time until the group is healthy: seconds, or such as 500ms or 2min
+        #[arg(long, value_name = "TIME", default_value = "0", value_parser = time)]
+        wait: Duration,
         /// Count the group as degraded while it has fewer voters
         #[arg(long, value_name = "COUNT", default_value_t = 1)]
         voters: usize,
@@ -225,6 +265,16 @@ pub(crate) enum Command {
         #[command(flatten)]
         server: Server,
     },
+    /// Print the script with which a shell completes subcommands and flags
+    Completion {
+        /// The shell that reads the script
+        shell: Shell,
+    },
+    /// Print the manual page, or write the pages of all subcommands
+    Man {
+        /// The folder for the pages, which is created if it does not exist
+        folder: Option<PathBuf>,
+    },
 }
 
 impl Command {
@@ -248,13 +298,13 @@ impl Command {
                 reused.iter().try_for_each(|it| require_address(it))?;
                 folders.iter().try_for_each(|it| refuse_address(it))
             }
-            #[cfg(unix)]
-            Self::LockWatchdog => Ok(()),
+            Self::Completion { .. } | Self::Man { .. } => Ok(()),
             // They check their address when they connect.
             Self::Serve(_)
             | Self::Data(_)
             | Self::Import(_)
             | Self::Lock(_)
+            | Self::Holder(_)
             | Self::Status { .. }
             | Self::Members { .. }
             | Self::Transfer { .. }

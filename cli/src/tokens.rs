@@ -3,15 +3,16 @@
 use std::collections::BTreeSet;
 use std::env;
 use std::ffi::OsString;
-use std::io::{Read, stdin};
+use std::io::stdin;
 use std::path::{Path, PathBuf};
 
 use ring::digest::{Context, SHA256};
 use subtle::ConstantTimeEq;
 
 use crate::arguments::is_stream;
-use crate::exit::{Code, Result};
-use crate::files::Files;
+use crate::exit::{Code, Failure, Result};
+use crate::files::{Files, MAX_FILE_BYTES};
+use crate::limited;
 
 /// At least one token.
 pub(crate) struct Tokens(Vec<String>);
@@ -26,9 +27,9 @@ impl Tokens {
     /// Reads this file, or else the variable, or else the default file.
     pub(crate) fn load(files: &mut Files, file: Option<&Path>) -> Result<Self> {
         if file.is_some_and(is_stream) {
-            let mut bytes = Vec::new();
-            stdin().read_to_end(&mut bytes)?;
-            return Self::parse(&bytes).map_err(|failure| failure.at("standard input"));
+            let bytes = limited::read_all(stdin().lock(), MAX_FILE_BYTES).map_err(Failure::from);
+            let tokens = bytes.and_then(|bytes| Self::parse(&bytes));
+            return tokens.map_err(|failure| failure.at("standard input"));
         }
         if file.is_none()
             && let Some(text) = variable()

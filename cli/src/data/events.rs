@@ -6,10 +6,10 @@ use hamok_tokio::Missed;
 use serde_json::json;
 
 use crate::connection::{Connection, Servers};
-use crate::console::{Console, note, print_lines, start_log, unless_closed};
+use crate::console::{Console, LogOptions, note, print_lines, start_log, unless_closed};
 use crate::encoded::{Data, Encoded};
 use crate::exit::{Code, Result};
-use crate::input::Syntax;
+use crate::input::{Binary, Syntax};
 
 #[derive(Args)]
 pub(crate) struct Publish {
@@ -24,6 +24,8 @@ pub(crate) struct Publish {
     payload: String,
     #[command(flatten)]
     syntax: Syntax,
+    #[command(flatten)]
+    binary: Binary,
 }
 
 #[derive(Args)]
@@ -41,7 +43,7 @@ type DataEmitter = Emitter<Data, Data, Encoded>;
 impl Publish {
     pub(super) async fn run(self, console: Console) -> Result {
         let emitter = DataEmitter::named(self.emitter)?;
-        let payload = self.syntax.value("payload", &self.payload)?;
+        let payload = self.syntax.value(self.binary, "payload", &self.payload)?;
         let call = emitter.publish(&self.event, payload);
 
         let delivered = Connection::run(&self.servers, async |connection| {
@@ -65,7 +67,7 @@ impl Publish {
 
 impl Subscribe {
     pub(super) async fn run(self, console: Console) -> Result {
-        start_log(note);
+        start_log(LogOptions::default(), note);
         let emitter = DataEmitter::named(self.emitter)?;
         let connection = Connection::open(&self.servers).await?;
 

@@ -6,9 +6,11 @@ use clap::Args;
 use hamok::Ticks;
 use serde_json::json;
 
-use super::target::{DataMap, Target};
+use super::target::Target;
+use crate::arguments::time;
 use crate::connection::Connection;
 use crate::console::Console;
+use crate::encoded::DataMap;
 use crate::exit::Result;
 
 #[derive(Args)]
@@ -47,6 +49,7 @@ impl Expire {
         let key = self.target.key(&self.key)?;
 
         let exists = Connection::run(&self.target.servers, async |connection| {
+            let key = self.target.find(connection, &key).await?;
             connection.call(self.time.apply(map, connection).renew(&key)).await
         })
         .await?;
@@ -65,14 +68,16 @@ impl Expire {
 impl Ttl {
     pub(super) async fn run(self, console: Console) -> Result {
         let map = self.target.map()?;
-        let key = self.target.key(&self.key)?;
+        let given = self.target.key(&self.key)?;
+        let connection = Connection::open(&self.target.servers).await?;
+        let key = self.target.find(&connection, &given).await?;
+        connection.call(map.read(&key)).await?.ok_or_else(|| self.target.missing(&given))?;
 
         // Only the followers of a whole map get its deadlines.
-        let connection = Connection::open(&self.target.servers).await?;
         connection.follow_with_details(&map).await?;
         let left = connection.client.read(|view| match view.map(&map).get(&key)? {
             Some(_) => Ok(view.map(&map).time_left(&key)?),
-            None => Err(self.target.missing(&key)),
+            None => Err(self.target.missing(&given)),
         })?;
 
         let Some(left) = left else { return console.result("never", &json!({ "seconds": null })) };
@@ -84,11 +89,9 @@ impl Ttl {
 
 impl Lifetime {
     pub(super) fn limited(text: &str) -> std::result::Result<Self, &'static str> {
-        let time = humantime::parse_duration(text);
-        match time.or_else(|_| text.parse().map(Duration::from_secs)) {
-            Ok(time) if !time.is_zero() && time <= MAX_TIME => Ok(Self::Limited(time)),
-            Ok(_) => Err("the time must be more than 0, and at most 100 years"),
-            Err(_) => Err("expected whole seconds, or a time such as 500ms, 10min or 2h"),
+        match time(text)? {
+            time if !time.is_zero() && time <= MAX_TIME => Ok(Self::Limited(time)),
+            _ => Err("the time must be more than 0, and at most 100 years"),
         }
     }
 

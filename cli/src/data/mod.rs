@@ -1,11 +1,12 @@
 //! The subcommands that are clients of one collection.
 //!
 //! `reads.rs` has `get` and `count`, and `writes.rs` has `set`, `delete` and `add`. `watch.rs`, `expiry.rs`,
-//! `queues.rs`, `events.rs` and `jobs.rs` have the other subcommands. Those for maps share `target.rs`, and
+//! `index.rs`, `queues.rs`, `events.rs` and `jobs.rs` have the other subcommands. Those for maps share `target.rs`, and
 //! `selection.rs` for `--prefix`. `output.rs` prints one value.
 
 mod events;
 mod expiry;
+mod index;
 mod jobs;
 mod output;
 mod queues;
@@ -19,37 +20,109 @@ use clap::Subcommand;
 
 use crate::console::Console;
 use crate::exit::Result;
-use crate::signals::until_signal;
+use crate::signals::until_stopped;
 
 #[derive(Subcommand)]
 pub(crate) enum DataCommand {
     /// Print the value of a key as JSON, or all entries of a map as JSON Lines
+    ///
+    /// A whole map is printed in the order of insertion. A prefix gives its arrays, and then its strings, sorted by
+    /// their bytes. Without --limit, all entries are from one moment.
+    ///
+    /// A key or a value that JSON cannot express is in the field key_hex or value_hex.
+    ///
+    /// A printed key also finds a struct, a byte string, a date, a set or a float that is printed like it. If the
+    /// map has the plain JSON key too, that one is meant.
+    ///
+    /// To find a key with more than six fields, the command may load the whole map. --hex avoids that.
     Get(reads::Get),
     /// Set the value of a key in a map
+    ///
+    /// A key or a value is JSON. Any other argument is a string, unless it begins with {, [ or ". So ada and 007 are
+    /// strings.
+    ///
+    /// A number that would lose its value is refused, such as 89000000000000000001. A note reports a number that is
+    /// stored with other digits, such as 1.10 or 12345e7. So it does for 0.10000000000000001, which is refused in a
+    /// key.
+    ///
+    /// A warning reports a string that looks like broken JSON, such as True, and an object that repeats a name.
+    ///
+    /// Standard input is UTF-8 or UTF-16, with or without a byte order mark. --string keeps its last line break.
+    ///
+    /// A plain set removes the expiry of the entry. With --if-value and without --ttl, it keeps it.
     Set(writes::Set),
     /// Remove keys from a map, and print how many existed
+    ///
+    /// Given keys are removed atomically. A missing key is no error.
+    ///
+    /// With --prefix, it counts the keys and asks. A key that is added meanwhile remains. Up to 1,024 keys with 64 KiB
+    /// are removed atomically, and more in several steps.
+    ///
+    /// With a number as the prefix, it removes strings only if you pass --string.
     Delete(writes::Delete),
     /// Add to the whole number of a key, and print the sum
+    ///
+    /// The entry keeps its expiry.
     Add(writes::Add),
     /// Set or remove the time after which a key expires
     Expire(expiry::Expire),
     /// Print the seconds until a key expires, or `never`
+    ///
+    /// If the key exists, it loads the whole map, since a server sends deadlines only with all entries.
     Ttl(expiry::Ttl),
     /// Print the number of entries in a map, or of values in a queue
     Count(reads::Count),
     /// Print the entries of a map, and then its changes, as JSON Lines
+    ///
+    /// Each line has a log index, and one of these events:
+    ///
+    /// contents: the next lines replace all entries, and `entries` is their number. It comes first, and again if
+    /// changes were missed.
+    ///
+    /// entry: one of those entries, with key and value.
+    ///
+    /// insert, update: with the key and the new value.
+    ///
+    /// remove, expired: with the key and the former value.
+    ///
+    /// clear: all entries are removed.
+    ///
+    /// It decides at its start whether --prefix selects arrays or strings.
     Watch(watch::Watch),
-    /// Add values to the end of a queue
+    /// Give a map an index of its keys, so that --prefix and --limit load only their entries
+    ///
+    /// Each server then keeps a second copy of each key, until the map is dropped. A missing map is created.
+    Index(index::Index),
+    /// Add values to the end of a queue, atomically
     Push(queues::Push),
     /// Remove the first value of a queue, and print it
+    ///
+    /// It does not wait, and exits with 7 if the queue is empty.
+    ///
+    /// It pushes a value that it cannot print back, to the end of the queue. The code is then 1 for a closed pipe or
+    /// a full disk, 6 if JSON cannot express the value, and 130 or 143 after Ctrl-C or SIGTERM.
+    ///
+    /// If that push fails, or a signal arrives after the value is printed, the error contains the value. If no result
+    /// arrives in time, the error states that the value may be lost. The code is 4, or that of the signal.
+    ///
+    /// If a signal arrives during the write, the value may be both printed and pushed back.
     Pop(queues::Pop),
     /// Send an event to the subscribers of an emitter
+    ///
+    /// --json prints how many subscribed members have `received` the event, and how many left it `unanswered`. Clients
+    /// are not counted.
     Publish(events::Publish),
     /// Print the events of an emitter as JSON Lines
+    ///
+    /// It prints "Subscribed." on standard error once it receives events.
     Subscribe(events::Subscribe),
     /// Print the jobs of a job queue as JSON Lines
+    ///
+    /// A job is ready, delayed, blocked, claimed or failed.
     Jobs(jobs::List),
     /// Give failed jobs new attempts, and print their number
+    ///
+    /// If an id is not that of a failed job, it changes nothing and exits with 7.
     Retry(jobs::Retry),
 }
 
@@ -63,11 +136,12 @@ impl DataCommand {
             Self::Expire(expire) => expire.run(console).await,
             Self::Ttl(ttl) => ttl.run(console).await,
             Self::Count(count) => count.run(console).await,
-            Self::Watch(watch) => until_signal(watch.run(console)).await,
+            Self::Watch(watch) => until_stopped(watch.run(console)).await,
+            Self::Index(index) => index.run(console).await,
             Self::Push(push) => push.run(console).await,
             Self::Pop(pop) => pop.run(console).await,
             Self::Publish(publish) => publish.run(console).await,
-            Self::Subscribe(subscribe) => until_signal(subscribe.run(console)).await,
+            Self::Subscribe(subscribe) => until_stopped(subscribe.run(console)).await,
             Self::Jobs(list) => list.run().await,
             Self::Retry(retry) => retry.run(console).await,
         }

@@ -12,7 +12,7 @@ use crate::connection::{Connection, Servers};
 use crate::console::Console;
 use crate::encoded::{Data, Encoded};
 use crate::exit::{Code, Failure, Result};
-use crate::input::Syntax;
+use crate::input::{Binary, Syntax};
 use crate::signals::Signals;
 
 #[derive(Args)]
@@ -26,6 +26,8 @@ pub(crate) struct Push {
     values: Vec<String>,
     #[command(flatten)]
     syntax: Syntax,
+    #[command(flatten)]
+    binary: Binary,
 }
 
 #[derive(Args)]
@@ -45,7 +47,7 @@ impl Push {
         let queue = DataQueue::named(self.queue)?;
         let mut values = Vec::new();
         for value in &self.values {
-            values.push(self.syntax.value("value", value)?);
+            values.push(self.syntax.value(self.binary, "value", value)?);
         }
 
         Connection::call_once(&self.servers, queue.push_all(&values)).await?;
@@ -106,7 +108,7 @@ impl Pop {
 
     /// Prints on another thread, since a full pipe blocks.
     async fn print(&self, console: Console, value: &Data) -> Result<()> {
-        let output = self.format.output(console, value, json!({}))?;
+        let output = self.format.output(console, Syntax::default(), ("value", value), json!({}))?;
         let (done, written) = oneshot::channel();
         thread::Builder::new().spawn(move || done.send(output.print()))?;
 

@@ -6,9 +6,10 @@ use serde_json::json;
 
 use super::output::Format;
 use super::selection::{Prefix, Selection};
-use super::target::{Target, entry};
+use super::target::Target;
 use crate::connection::Connection;
 use crate::console::{Console, print_lines, unless_closed};
+use crate::encoded::{Data, Key};
 use crate::exit::{Code, Result};
 
 #[derive(Args)]
@@ -20,6 +21,12 @@ pub(crate) struct Get {
     key: Option<String>,
     #[command(flatten)]
     prefix: Prefix,
+    /// Print at most this many entries. With an index and without --prefix, they are not in the order of insertion
+    #[arg(long, value_name = "COUNT", conflicts_with = "key")]
+    limit: Option<usize>,
+    /// Print only the keys, one per line
+    #[arg(long, conflicts_with_all = ["key", "bytes"])]
+    keys: bool,
     #[command(flatten)]
     format: Format,
 }
@@ -35,29 +42,61 @@ pub(crate) struct Count {
 impl Get {
     pub(super) async fn run(self, console: Console) -> Result {
         let Some(key) = &self.key else { return self.list(console).await };
-        let key = self.target.key(key)?;
+        let given = self.target.key(key)?;
         let map = self.target.map()?;
 
         let connection = Connection::open(&self.target.servers).await?;
+        let key = self.target.find(&connection, &given).await?;
         let Some(value) = connection.call(map.read(&key)).await? else {
-            return Err(self.target.missing(&key));
+            return Err(self.target.missing(&given));
         };
 
+        let syntax = self.target.syntax;
         let mut object = json!({});
-        key.0.add_to(&mut object, "key");
-        unless_closed(self.format.output(console, &value, object)?.print())
+        syntax.add_to(&mut object, "key", &key.0);
+        unless_closed(self.format.output(console, syntax, ("value", &value), object)?.print())
     }
 
     async fn list(&self, console: Console) -> Result {
-        if self.format.raw {
-            return Err(Code::Usage.with("--raw prints one value, so it needs a key"));
+        if self.format.raw && !self.keys || self.format.bytes {
+            let flag = if self.format.raw { "--raw" } else { "--bytes" };
+            return Err(Code::Usage.with(format!("{flag} prints one value, so it needs a key")));
         }
 
         let mut selection = Selection::new(&self.target, &self.prefix)?;
         let connection = Connection::open(&self.target.servers).await?;
-        let entries = selection.read(console, &connection).await?;
-        unless_closed(print_lines(entries.iter().map(|(key, value)| entry(json!({}), key, value))))
+        let entries = match self.limit {
+            Some(limit) => selection.read_first(console, &connection, limit).await?,
+            None => selection.read(console, &connection).await?,
+        };
+
+        if self.keys {
+            return self.print_keys(console, &entries);
+        }
+        let lines = entries.iter().map(|(key, value)| self.target.entry(json!({}), key, value));
+        let written = print_lines(lines);
+        if written.is_ok() && !self.target.syntax.hex && entries.iter().any(is_inexact) {
+            console.note("note: JSON does not show all types in this map; to copy it, pass --hex");
+        }
+        unless_closed(written)
     }
+
+    fn print_keys(&self, console: Console, entries: &[(Key, Data)]) -> Result {
+        for ((key, ()), _) in entries {
+            let output =
+                self.format.output(console, self.target.syntax, ("key", key), json!({}))?;
+            if let failed @ Err(_) = output.print() {
+                return unless_closed(failed);
+            }
+        }
+        Ok(Code::Done)
+    }
+}
+
+/// Whether a program would miss an entry, or read another type, after an import of its line into another map.
+fn is_inexact(((key, ()), value): &(Key, Data)) -> bool {
+    key.as_text().is_none() && key.to_json().is_some() && !key.looks_like(key)
+        || value.loses_type_in_json()
 }
 
 impl Count {

@@ -1,13 +1,16 @@
 //! What the subcommands for maps share.
 
+use std::slice;
+
 use clap::Args;
 use hamok::Map;
 use serde_json::Value;
 
-use crate::connection::Servers;
-use crate::encoded::{Data, Encoded, Key};
+use crate::connection::{Connection, Servers};
+use crate::encoded::{Data, DataMap, Key};
 use crate::exit::{Code, Failure, Result};
 use crate::input::Syntax;
+use crate::lookalikes::{Finder, GivenKey};
 
 /// A map, and how a client reaches it.
 #[derive(Args)]
@@ -20,26 +23,38 @@ pub(super) struct Target {
     pub(super) syntax: Syntax,
 }
 
-pub(super) type DataMap = Map<Key, Data, Encoded>;
-
 impl Target {
     pub(super) fn map(&self) -> Result<DataMap> {
         Ok(Map::named(self.map.clone())?)
     }
 
-    pub(super) fn key(&self, text: &str) -> Result<Key> {
-        Ok((self.syntax.key("key", text)?, ()))
+    pub(super) fn key(&self, text: &str) -> Result<GivenKey> {
+        self.syntax.key("key", text)
     }
 
-    pub(super) fn missing(&self, key: &Key) -> Failure {
-        let key = key.0.to_json().unwrap_or_default();
+    /// Returns the key of the map that an argument means.
+    pub(super) async fn find(&self, connection: &Connection, key: &GivenKey) -> Result<Key> {
+        Ok(self.find_all(connection, slice::from_ref(key)).await?.remove(0))
+    }
+
+    pub(super) async fn find_all(
+        &self,
+        connection: &Connection,
+        keys: &[GivenKey],
+    ) -> Result<Vec<Key>> {
+        let found = Finder::new(connection, &self.map()?).find_all(keys).await?;
+        Ok(found.into_iter().map(|key| (key, ())).collect())
+    }
+
+    pub(super) fn missing(&self, GivenKey { data, .. }: &GivenKey) -> Failure {
+        let key = data.to_json().map_or_else(|| hex::encode(&data.0), |key| key.to_string());
         Code::NotFound.with(format!("the map {:?} has no key {key}", self.map))
     }
-}
 
-/// Adds the fields `key` and `value` to an object.
-pub(super) fn entry(mut object: Value, key: &Key, value: &Data) -> Value {
-    key.0.add_to(&mut object, "key");
-    value.add_to(&mut object, "value");
-    object
+    /// Adds the fields `key` and `value` to an object.
+    pub(super) fn entry(&self, mut object: Value, key: &Key, value: &Data) -> Value {
+        self.syntax.add_to(&mut object, "key", &key.0);
+        self.syntax.add_to(&mut object, "value", value);
+        object
+    }
 }

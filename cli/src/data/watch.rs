@@ -8,9 +8,9 @@ use hamok_tokio::Missed;
 use serde_json::{Value, json};
 
 use super::selection::{Prefix, Selection};
-use super::target::{Target, entry};
+use super::target::Target;
 use crate::connection::Connection;
-use crate::console::{Console, note, print_lines, start_log, unless_closed};
+use crate::console::{Console, LogOptions, note, print_lines, start_log, unless_closed};
 use crate::encoded::{Data, Key};
 use crate::exit::{Code, Result};
 
@@ -24,7 +24,7 @@ pub(crate) struct Watch {
 
 impl Watch {
     pub(super) async fn run(self, console: Console) -> Result {
-        start_log(note);
+        start_log(LogOptions::default(), note);
         let mut selection = Selection::new(&self.target, &self.prefix)?;
         let connection = Connection::open(&self.target.servers).await?;
         selection.follow(console, &connection).await?;
@@ -33,13 +33,15 @@ impl Watch {
         let mut next = Some(Err(Missed::Restored));
         while let Some(item) = next {
             let written = match item {
-                Ok(change) => print_lines(line_of(change, changes.index().get(), &selection)),
+                Ok(change) => {
+                    print_lines(line_of(&self.target, change, changes.index().get(), &selection))
+                }
                 // A stream of the whole map begins with this if only prefixes are followed.
                 Err(Missed::NotFollowed) => Ok(()),
                 Err(Missed::Refused(reason)) => return Err(connection.refused(reason)),
                 Err(_) => {
                     let entries = changes.catch_up(|view| selection.entries(view))?;
-                    print_contents(&entries, changes.index().get())
+                    print_contents(&self.target, &entries, changes.index().get())
                 }
             };
             if written.is_err() {
@@ -51,17 +53,23 @@ impl Watch {
     }
 }
 
-fn print_contents(entries: &[(Key, Data)], index: u64) -> io::Result<()> {
+fn print_contents(target: &Target, entries: &[(Key, Data)], index: u64) -> io::Result<()> {
     let first = json!({ "event": "contents", "index": index, "entries": entries.len() });
     let line = || json!({ "event": "entry", "index": index });
-    let lines = entries.iter().map(|(key, value)| entry(line(), key, value));
+    let lines = entries.iter().map(|(key, value)| target.entry(line(), key, value));
     print_lines([first].into_iter().chain(lines))
 }
 
-fn line_of(change: MapEvent<Key, Data>, index: u64, selection: &Selection) -> Option<Value> {
+fn line_of(
+    target: &Target,
+    change: MapEvent<Key, Data>,
+    index: u64,
+    selection: &Selection,
+) -> Option<Value> {
     let line = |event| json!({ "event": event, "index": index });
-    let if_selected =
-        |event, key, value| selection.includes(&key).then(|| entry(line(event), &key, &value));
+    let if_selected = |event, key, value| {
+        selection.includes(&key).then(|| target.entry(line(event), &key, &value))
+    };
     match change {
         MapEvent::Insert { key, value } => if_selected("insert", key, value),
         MapEvent::Update { key, new, .. } => if_selected("update", key, new),

@@ -6,11 +6,13 @@ use serde_json::json;
 
 use super::expiry::Lifetime;
 use super::selection::{Prefix, Selection};
-use super::target::{DataMap, Target, entry};
+use super::target::Target;
 use crate::connection::Connection;
 use crate::console::Console;
-use crate::encoded::{Data, Encoded, Key};
+use crate::encoded::{Data, DataMap, Encoded, Key};
 use crate::exit::{Code, Failure, Result};
+use crate::input::Binary;
+use crate::lookalikes::GivenKey;
 
 #[derive(Args)]
 pub(crate) struct Set {
@@ -22,6 +24,8 @@ pub(crate) struct Set {
     /// JSON, or else a string; - reads JSON from standard input
     #[arg(allow_negative_numbers = true)]
     value: String,
+    #[command(flatten)]
+    binary: Binary,
     /// Let the entry expire after this time: seconds, or such as 500ms, 10min or 2h
     #[arg(long, value_name = "TIME", value_parser = Lifetime::limited)]
     ttl: Option<Lifetime>,
@@ -71,15 +75,16 @@ impl Set {
     pub(super) async fn run(self, console: Console) -> Result {
         let map = self.target.map()?;
         let key = self.target.key(&self.key)?;
-        let value = self.target.syntax.value("value", &self.value)?;
+        let value = self.target.syntax.value(self.binary, "value", &self.value)?;
         let expected = match &self.if_value {
-            Some(text) => Some(self.target.syntax.value("expected value", text)?),
+            Some(text) => Some(self.target.syntax.value(self.binary, "expected value", text)?),
             None => None,
         };
 
-        let old = Connection::run(&self.target.servers, async |connection| {
+        let (key, old) = Connection::run(&self.target.servers, async |connection| {
+            let key = self.target.find(connection, &key).await?;
             let map = self.ttl.unwrap_or(Lifetime::Unlimited).apply(map, connection);
-            if let Some(expected) = expected {
+            let old = if let Some(expected) = expected {
                 let old = stored_form(connection, &map, &key, expected).await?;
                 let is_swapped = connection.call(map.update_if(&key, &value, &old)).await?;
                 if is_swapped { Ok(Some(old)) } else { Err(other_value()) }
@@ -90,13 +95,18 @@ impl Set {
                 }
             } else {
                 connection.call(map.set(&key, &value)).await
-            }
+            };
+            Ok((key, old?))
         })
         .await?;
 
-        let mut result = entry(json!({}), &key, &value);
-        if let Some(old) = old {
-            old.add_to(&mut result, "old");
+        // The JSON of a file needs many times its memory.
+        let mut result = json!({});
+        if console.json {
+            result = self.target.entry(result, &key, &value);
+            if let Some(old) = old {
+                self.target.syntax.add_to(&mut result, "old", &old);
+            }
         }
         console.result("Stored.", &result)
     }
@@ -113,19 +123,26 @@ impl Delete {
             ([key], Some(expected)) => self.delete_if(key, expected).await?,
             (_, Some(_)) => return Err(Code::Usage.with("--if-value needs exactly one key")),
             ([], None) => self.delete_prefix(console).await?,
-            (_, None) => {
-                let call = self.target.map()?.delete_all(&keys);
-                Connection::call_once(&self.target.servers, call).await?.len()
-            }
+            (_, None) => self.delete_keys(&keys).await?,
         };
         console.result(deleted, &json!({ "deleted": deleted }))
     }
 
-    async fn delete_if(&self, key: &Key, expected: &str) -> Result<usize> {
+    async fn delete_keys(&self, keys: &[GivenKey]) -> Result<usize> {
         let map = self.target.map()?;
-        let expected = self.target.syntax.value("expected value", expected)?;
+        Connection::run(&self.target.servers, async |connection| {
+            let keys = self.target.find_all(connection, keys).await?;
+            Ok(connection.call(map.delete_all(keys)).await?.len())
+        })
+        .await
+    }
+
+    async fn delete_if(&self, key: &GivenKey, expected: &str) -> Result<usize> {
+        let map = self.target.map()?;
+        let expected = self.target.syntax.value(Binary::default(), "expected value", expected)?;
 
         Connection::run(&self.target.servers, async |connection| {
+            let key = &self.target.find(connection, key).await?;
             let old = stored_form(connection, &map, key, expected).await?;
             if connection.call(map.remove_if(key, old)).await? { Ok(1) } else { Err(other_value()) }
         })
@@ -167,9 +184,12 @@ impl Add {
         let map: Map<Key, i64, Encoded> = Map::named(self.target.map.clone())?;
         let key = self.target.key(&self.key)?;
 
-        let add =
-            async |connection: &Connection| connection.outcome(map.add(&key, self.amount)).await;
-        let sum = match Connection::run(&self.target.servers, add).await? {
+        let (outcome, key) = Connection::run(&self.target.servers, async |connection| {
+            let key = self.target.find(connection, &key).await?;
+            Ok((connection.outcome(map.add(&key, self.amount)).await?, key))
+        })
+        .await?;
+        let sum = match outcome {
             Ok(Some(sum)) => sum,
             Ok(None) | Err(hamok::Failure::Value(_)) => {
                 return Err(Code::Refused.with(
@@ -180,7 +200,7 @@ impl Add {
         };
 
         let mut result = json!({ "value": sum });
-        key.0.add_to(&mut result, "key");
+        self.target.syntax.add_to(&mut result, "key", &key.0);
         console.result(sum, &result)
     }
 }
@@ -214,8 +234,7 @@ async fn stored_form(
     expected: Data,
 ) -> Result<Data> {
     let stored = connection.call(map.read(key)).await?.ok_or_else(other_value)?;
-    let is_equal = stored.to_json().is_some_and(|json| Data::of_value(json).0 == expected.0);
-    Ok(if is_equal { stored } else { expected })
+    Ok(if stored.looks_like(&expected) { stored } else { expected })
 }
 
 fn other_value() -> Failure {

@@ -1,169 +1,317 @@
-//! The command of `lock` and its children, as a process group.
-//!
-//! The leader of that group is the *watchdog*, a second process of this program. Its standard input is a
-//! pipe from `lock`. The first line on it is the process id of the command, and the second one dismisses the
-//! watchdog. If the pipe closes between them, `lock` was killed, and the watchdog ends the command.
+//! The command of `lock` and its descendants.
 
-use std::env;
-use std::fs::{self, File};
-use std::io::{self, Read, Write, stdin, stdout};
+use std::ffi::OsString;
+use std::fs::File;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::process::{self, Child, Command, ExitStatus, Stdio};
+use std::process::{self, Command, ExitStatus};
 use std::time::{Duration, Instant};
+use std::{env, io};
 
-use rustix::process::{Pid, Signal as OsSignal, WaitId, WaitIdOptions};
-use rustix::process::{getpgrp, getpid, kill_process_group, waitid};
-use rustix::termios::{tcgetpgrp, tcsetpgrp};
-use signal_hook::consts::{SIGTSTP, SIGTTIN, SIGTTOU};
+use rustix::io::Errno;
+use rustix::process::{Pid, Signal as OsSignal, WaitOptions};
+use rustix::process::{getpid, kill_current_process_group, test_kill_process_group, wait};
 use tokio::time::sleep;
 
-use super::groups::{Groups, parse_id};
+use super::family::{self, Family, Found, Member, Process, has_tree};
+use super::outcome::{Ending, Remains, not_started};
+use super::terminal::{Place, Requests, Terminal};
+use super::terminal::{in_background, move_to_foreground, own_group};
+pub(super) use super::watchdog::POLL_INTERVAL;
+use super::watchdog::{self, GRACE, Ids, Watchdog};
+use crate::console::{Console, note};
 use crate::exit::{Code, Failure, Result};
-use crate::signals::{Signal, Signals};
+use crate::signals::Signal;
 
 pub(super) struct Processes {
-    watchdog: Child,
-    groups: Groups,
+    watchdog: Watchdog,
+    family: Family,
+    /// The children that are not from the command. A shell passes its own on with `exec`.
+    strangers: Vec<Pid>,
+    terminal: Option<Terminal>,
+    place: Place,
+    command: Option<Pid>,
+    status: Option<ExitStatus>,
+    /// The SIGINTs that `lock` has sent to the watchdog, and that it has not reported yet.
+    sent_to_watchdog: usize,
+    /// Whether `lock` has sent SIGINT to its own group, and has not received it yet.
+    has_relayed: bool,
 }
 
-/// How often the state of the command is checked.
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// The time between SIGTERM and SIGKILL. By default, a guard ends about 7 s before its lock passes on.
-const GRACE: Duration = Duration::from_secs(2);
-/// The variable with the group to which the watchdog returns the terminal, or 0.
-const PARENT_GROUP: &str = "HAMOK_PARENT_GROUP";
+/// The first argument of the process that takes the terminal, and then becomes the command.
+const STARTER: &str = "lock-start";
+/// A killed process with much memory, or one that waits for a disk, does not end at once.
+const TIME_TO_DIE: Duration = Duration::from_secs(10);
 
 impl Processes {
-    pub(super) fn new() -> Result<Self> {
-        let watchdog = start_watchdog()
+    pub(super) fn new(includes_daemons: bool) -> Result<Self> {
+        let watchdog = Watchdog::start(includes_daemons)
             .map_err(|error| Failure::from(error).at("cannot start the watchdog"))?;
-        Ok(Self { groups: Groups::new(Pid::from_child(&watchdog)), watchdog })
+        Ok(Self {
+            family: Family::new(watchdog.id, own_group(), includes_daemons),
+            watchdog,
+            strangers: Vec::new(),
+            terminal: None,
+            place: Place::WithWatchdog,
+            command: None,
+            status: None,
+            sent_to_watchdog: 0,
+            has_relayed: false,
+        })
     }
 
-    pub(super) fn spawn(&mut self, command: &mut Command) -> io::Result<Child> {
-        // If a terminal stopped this process, the command would continue without the lock.
-        for number in [SIGTSTP, SIGTTIN] {
-            drop(tokio::signal::unix::signal(number.into())?);
+    pub(super) fn spawn(&mut self, console: Console, mut command: Command) -> io::Result<()> {
+        // Without it, only the descendants that have left their group and their parent are missed.
+        #[cfg(target_os = "linux")]
+        let _ = rustix::process::set_child_subreaper(Some(getpid()));
+        let all = family::processes().unwrap_or_default();
+        self.strangers = all.iter().filter(|it| is_child(it)).map(|it| it.id).collect();
+
+        self.terminal = Terminal::open(Requests::catch()?);
+        self.place = self.terminal.as_ref().map_or(Place::WithWatchdog, Terminal::place);
+        match self.place {
+            Place::OwnGroup => command = with_starter(console, &command)?,
+            Place::WithLock => {}
+            Place::WithWatchdog => {
+                command.process_group(self.watchdog.id.as_raw_pid());
+                if let Some(terminal) = &mut self.terminal {
+                    terminal.lend(self.watchdog.id);
+                }
+            }
         }
 
-        let child = command.process_group(self.groups.first.as_raw_pid()).spawn()?;
-        self.groups.command = Some(Pid::from_child(&child));
-        self.write_to_watchdog(&format!("{}\n", child.id()));
-        Ok(child)
+        let child = command.spawn().inspect_err(|_| self.return_terminal())?;
+        let id = Pid::from_child(&child);
+        self.command = Some(id);
+        self.family.add_command(id);
+        if let (Place::OwnGroup, Some(terminal)) = (self.place, &mut self.terminal) {
+            terminal.is_taken_by(id);
+        }
+        self.poll();
+        Ok(())
+    }
+
+    /// Is called regularly. Returns the status of the command once it has exited.
+    pub(super) fn poll(&mut self) -> Option<ExitStatus> {
+        self.collect();
+        self.family.forget_empty_groups();
+        let interrupts = self.watchdog.interrupts();
+        self.relay(interrupts);
+
+        let command = self.command.expect("the command has started");
+        let has_own_group = self.place == Place::OwnGroup || leads_group(command);
+        let group = if has_own_group { command } else { self.watchdog.id };
+        let mut orphans = if has_tree() { family::children() } else { Vec::new() };
+        orphans.retain(|id| !self.strangers.contains(id));
+        self.watchdog.send(&Ids { command, group, orphans });
+
+        if let Some(terminal) = &mut self.terminal {
+            let shares_group = self.place == Place::WithLock && !has_own_group;
+            terminal.poll(own_group().filter(|_| shares_group).unwrap_or(group));
+        }
+        self.status
     }
 
     pub(super) fn forward(&mut self, signal: Signal) {
-        if let Some(signal) = OsSignal::from_named_raw(signal.0) {
-            self.groups.send(signal);
+        let Some(os_signal) = OsSignal::from_named_raw(signal.number) else { return };
+        if os_signal == OsSignal::INT && std::mem::take(&mut self.has_relayed) {
+            return;
         }
-    }
 
-    /// Is called regularly while the command runs.
-    pub(super) fn poll(&mut self) {
-        self.groups.forget_empty();
-        self.resume();
-    }
-
-    /// Ends all processes that still run.
-    pub(super) async fn end(mut self, child: &mut Child) {
-        self.groups.send(OsSignal::TERM);
-        self.write_to_watchdog("\n");
-
-        let deadline = Instant::now() + GRACE;
-        while Instant::now() < deadline {
-            // An ended process stays in its group until its parent has waited for it.
-            let _ = self.watchdog.try_wait();
-            let _ = child.try_wait();
-            if self.groups.are_empty() {
-                return;
+        for member in self.find().members {
+            // The terminal has signalled the whole group of `lock`.
+            if !(signal.is_from_terminal && member.group() == own_group()) {
+                let _ = member.send(os_signal);
             }
+        }
+        // Without the tree, the members are groups, and one of them contains the watchdog.
+        if os_signal == OsSignal::INT && !has_tree() {
+            self.sent_to_watchdog += 1;
+        }
+    }
+
+    /// Returns what still runs after the command has exited.
+    pub(super) fn remains(&mut self) -> Remains {
+        self.leave_group();
+        let members = self.find().members;
+        if members.iter().any(Member::is_in_other_session) {
+            Remains::Daemons
+        } else if members.is_empty() {
+            Remains::Nothing
+        } else {
+            Remains::Others
+        }
+    }
+
+    /// Ends all processes that still run, and reports them.
+    pub(super) async fn end(mut self) -> Ending {
+        self.leave_group();
+        let mut signalled: Vec<Member> = Vec::new();
+        let mut ending = Ending::Complete;
+        let begun = Instant::now();
+
+        let mut signal = Some(OsSignal::TERM);
+        let found = loop {
+            let found = self.find();
+            self.family.keep(&found.members);
+
+            let mut can_end = signal != Some(OsSignal::KILL);
+            for member in &found.members {
+                match signal.map(|signal| member.send(signal)) {
+                    Some(Ok(())) => {
+                        can_end = true;
+                        if !signalled.iter().any(|it| it.id() == member.id()) {
+                            signalled.push(member.clone());
+                        }
+                    }
+                    Some(Err(Errno::PERM)) => ending = Ending::NotPermitted,
+                    Some(Err(_)) => can_end = true,
+                    None => {}
+                }
+            }
+            if found.members.is_empty() || !can_end || begun.elapsed() > GRACE + TIME_TO_DIE {
+                break found;
+            }
+
             sleep(POLL_INTERVAL).await;
-        }
-
-        self.groups.send(OsSignal::KILL);
-        let _ = child.wait();
-    }
-
-    /// Continues the group if its terminal has stopped it.
-    ///
-    /// The group gets the terminal only when it uses it, since a pager in the same pipeline may need it.
-    fn resume(&self) {
-        let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        let Ok(Some(status)) = waitid(WaitId::Pid(self.groups.first), options) else { return };
-        let can_continue = match status.stopping_signal() {
-            Some(SIGTTIN | SIGTTOU) => pass_terminal(self.groups.first),
-            Some(SIGTSTP) => true,
-            Some(_) | None => false,
+            self.poll();
+            signal = (begun.elapsed() > GRACE).then_some(OsSignal::KILL);
         };
-        if can_continue {
-            let _ = kill_process_group(self.groups.first, OsSignal::CONT);
+
+        let interrupts = self.watchdog.dismiss();
+        self.relay(interrupts);
+        self.collect();
+        self.return_terminal();
+
+        signalled.retain(|it| !found.members.iter().any(|member| member.id() == it.id()));
+        signalled.retain(|it| !matches!(it, Member::Process(it) if Some(it.id) == self.command));
+        in_background(|| report(&signalled, &found));
+        if found.members.is_empty() { ending } else { Ending::Incomplete }
+    }
+
+    fn find(&mut self) -> Found {
+        loop {
+            let (strangers, has_left) = (&self.strangers, self.place != Place::WithLock);
+            let found = self.family.find(|process| {
+                // Such an orphan is from a stranger.
+                let is_beside_lock = has_left && process.group == own_group();
+                is_child(process) && !strangers.contains(&process.id) && !is_beside_lock
+            });
+            // A process may have started another one and ended, while the tree was read.
+            if !self.collect() || !found.members.is_empty() {
+                return found;
+            }
         }
     }
 
-    fn write_to_watchdog(&mut self, line: &str) {
-        // The command may have killed its whole group.
-        let _ = self.watchdog.stdin.as_mut().expect("it is piped").write_all(line.as_bytes());
+    /// Collects the children that have ended or stopped. Returns whether one has ended.
+    fn collect(&mut self) -> bool {
+        let mut has_ended = false;
+        while let Ok(Some((id, status))) = wait(WaitOptions::NOHANG | WaitOptions::UNTRACED) {
+            if let Some(signal) = status.stopping_signal() {
+                if let Some(terminal) = &mut self.terminal {
+                    terminal.on_stop(signal);
+                }
+                continue;
+            }
+
+            has_ended = true;
+            self.family.forget(id);
+            self.strangers.retain(|stranger| *stranger != id);
+            if Some(id) == self.command && self.status.is_none() {
+                self.status = Some(ExitStatus::from_raw(status.as_raw()));
+            }
+        }
+        has_ended
+    }
+
+    /// Passes Ctrl-C on to the caller of `lock`, and to the other groups of the command.
+    fn relay(&mut self, interrupts: usize) {
+        let echoes = interrupts.min(self.sent_to_watchdog);
+        self.sent_to_watchdog -= echoes;
+        if interrupts == echoes {
+            return;
+        }
+        let Some(foreground) = self.terminal.as_ref().and_then(Terminal::borrower) else { return };
+
+        self.has_relayed = kill_current_process_group(OsSignal::INT).is_ok();
+        for member in self.find().members {
+            if member.group() != Some(foreground) {
+                let _ = member.send(OsSignal::INT);
+            }
+        }
+    }
+
+    /// Without the tree, a group only shows that its processes have ended once the watchdog has left it.
+    fn leave_group(&mut self) {
+        if !has_tree() {
+            let interrupts = self.watchdog.dismiss();
+            self.relay(interrupts);
+        }
+    }
+
+    fn return_terminal(&mut self) {
+        if let Some(terminal) = &mut self.terminal {
+            terminal.take_back();
+        }
     }
 }
 
 pub(super) fn exit_like(status: ExitStatus) -> ! {
     match status.signal() {
-        Some(number) => Signal(number).exit(),
+        Some(number) => Signal::new(number).exit(),
         None => process::exit(status.code().unwrap_or(1)),
     }
 }
 
-/// Runs the watchdog.
-pub(crate) async fn watchdog() -> Result {
-    let parent_group = env::var(PARENT_GROUP).ok().and_then(|id| Pid::from_raw(id.parse().ok()?));
-    // The signals that the group gets are for the command.
-    let _signals = Signals::catch()?;
-    writeln!(stdout())?;
-
-    let mut lines = stdin().lines().map_while(io::Result::ok);
-    let mut groups = Groups::new(getpid());
-    groups.command = lines.next().and_then(|line| parse_id(&line));
-    let is_dismissed = lines.next().is_some();
-    if let Some(group) = parent_group {
-        pass_terminal(group);
-    }
-
-    if is_dismissed {
-        return Ok(Code::Done);
-    }
-
-    // Without the first line, the command has at most just started.
-    if groups.command.is_some() {
-        groups.send(OsSignal::TERM);
-        sleep(GRACE).await;
-    }
-    groups.send(OsSignal::KILL);
-    Ok(Code::Done)
+/// Runs the watchdog or the starter, if the arguments name one of them.
+pub(crate) fn run_helper(words: &[OsString]) -> Option<Code> {
+    let mut console = Console { json: false, yes: false, pipes_backup: false };
+    let failure = match words {
+        [_, name, arguments @ ..] if name == watchdog::NAME => {
+            let arguments: Vec<_> = arguments.iter().map(|it| it.display().to_string()).collect();
+            match watchdog::run(&arguments) {
+                Ok(()) => return Some(Code::Done),
+                Err(error) => Failure::from(error),
+            }
+        }
+        [_, name, json, program, arguments @ ..] if name == STARTER => {
+            console.json = json == "true";
+            if let Ok(device) = File::open("/dev/tty") {
+                move_to_foreground(&device, getpid());
+            }
+            not_started(program, &Command::new(program).args(arguments).exec())
+        }
+        _ => return None,
+    };
+    Some(console.fail(&failure))
 }
 
-fn start_watchdog() -> io::Result<Child> {
-    let mut command = Command::new(env::current_exe()?);
-    command.arg("lock-watchdog").process_group(0);
-    command.env(PARENT_GROUP, Pid::as_raw(own_group()).to_string());
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let mut watchdog = command.spawn()?;
-
-    // It writes a line once it catches signals.
-    watchdog.stdout.take().expect("it is piped").read_exact(&mut [0])?;
-    Ok(watchdog)
+/// A group exists only once its leader runs, so `lock` could not give it the terminal in time.
+fn with_starter(console: Console, command: &Command) -> io::Result<Command> {
+    let mut starter = Command::new(env::current_exe()?);
+    starter.args([STARTER, &console.json.to_string()]).process_group(0);
+    starter.arg(command.get_program()).args(command.get_args());
+    starter.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    Ok(starter)
 }
 
-/// Moves a group to the foreground, if this process is in the foreground. Returns whether it did.
-fn pass_terminal(group: Pid) -> bool {
-    let Ok(terminal) = File::open("/dev/tty") else { return false };
-    let is_in_foreground = own_group().is_some_and(|own| tcgetpgrp(&terminal) == Ok(own));
-    is_in_foreground && tcsetpgrp(&terminal, group).is_ok()
+fn is_child(process: &Process) -> bool {
+    process.parent == Some(getpid())
 }
 
-/// In a container, the group may be outside the namespace. Its id is then 0, which a `Pid` cannot hold.
-fn own_group() -> Option<Pid> {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let is_outside =
-        status.lines().any(|line| line.starts_with("NSpgid:") && line.ends_with("\t0"));
-    if is_outside { None } else { Some(getpgrp()) }
+fn leads_group(id: Pid) -> bool {
+    test_kill_process_group(id) != Err(Errno::SRCH)
+}
+
+fn report(ended: &[Member], found: &Found) {
+    for (members, text) in [
+        (ended, "note: ended what the command had left running"),
+        (&found.members, "warning: cannot end what may now run beside the next holder"),
+        (&found.daemons, "note: a daemon continues without the lock (see --daemons)"),
+    ] {
+        if !members.is_empty() {
+            let names: Vec<String> = members.iter().map(Member::to_string).collect();
+            note(format_args!("{text}: {}", names.join(", ")));
+        }
+    }
 }

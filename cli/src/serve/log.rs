@@ -8,7 +8,7 @@ use std::{panic, thread};
 
 use hamok_tokio::{LogWriter, StderrLog};
 
-use crate::console::{Console, error_line, escape_lines, start_log};
+use crate::console::{Console, LogFormat, LogOptions, error_line, escape_lines, start_log};
 use crate::exit::{Failure, Result};
 
 /// The process may abort after a panic, and then drops no [`StderrLog`].
@@ -16,14 +16,21 @@ const TIME_FOR_PANIC: Duration = Duration::from_millis(250);
 const TIME_FOR_JSON: Duration = Duration::from_secs(2);
 
 /// Runs a server with its log, and reports its failure.
-pub(crate) fn with_log(console: Console, serve: impl FnOnce() -> Result) -> Result {
-    let log = start()?;
+pub(crate) fn with_log(
+    console: Console,
+    options: LogOptions,
+    serve: impl FnOnce() -> Result,
+) -> Result {
+    let log = start(options)?;
     let failure = match serve() {
         Ok(code) => return Ok(code),
         Err(failure) => failure,
     };
 
-    add_line(&mut log.writer()(), error_line(&failure));
+    match options.log_format {
+        LogFormat::Text => add_line(&mut log.writer()(), error_line(&failure)),
+        LogFormat::Json => tracing::error!(code = failure.code.number(), "{}", failure.text),
+    }
     drop(log);
 
     let code = failure.code;
@@ -31,28 +38,31 @@ pub(crate) fn with_log(console: Console, serve: impl FnOnce() -> Result) -> Resu
     Ok(code)
 }
 
-fn start() -> io::Result<StderrLog> {
+fn start(options: LogOptions) -> io::Result<StderrLog> {
     // By default, this signal ends a process whose log file has reached the limit of `ulimit -f`.
     #[cfg(unix)]
     signal_hook::flag::register(signal_hook::consts::SIGXFSZ, std::sync::Arc::default())?;
 
     let log = StderrLog::start()?;
     let writer = log.writer();
-    start_log(move |line| add_line(&mut writer(), line));
+    start_log(options, move |line| add_line(&mut writer(), line));
 
     let writer = log.writer();
-    panic::set_hook(Box::new(move |panic| log_panic(writer(), panic)));
+    panic::set_hook(Box::new(move |panic| log_panic(writer(), options.log_format, panic)));
     Ok(log)
 }
 
-fn log_panic(mut writer: LogWriter, panic: &panic::PanicHookInfo<'_>) {
+fn log_panic(mut writer: LogWriter, format: LogFormat, panic: &panic::PanicHookInfo<'_>) {
     let mut text = format!("thread '{}' {panic}", thread::current().name().unwrap_or("<unnamed>"));
     let backtrace = Backtrace::capture();
     if backtrace.status() == BacktraceStatus::Captured {
         text += &format!("\nstack backtrace:\n{backtrace}");
     }
 
-    add_line(&mut writer, escape_lines(text.trim_end()));
+    match format {
+        LogFormat::Text => add_line(&mut writer, escape_lines(text.trim_end())),
+        LogFormat::Json => tracing::error!("{}", text.trim_end()),
+    }
     writer.wait_until_written(TIME_FOR_PANIC);
 }
 
@@ -85,7 +95,8 @@ mod tests {
     /// In the child process, it logs more than a pipe and the queue can hold, and then panics.
     fn start_child(test: &str) -> Child {
         if env::var_os("HAMOK_TEST_PANICS").is_some() {
-            let _ = with_log(Console { json: false, yes: false, pipes_backup: false }, || {
+            let console = Console { json: false, yes: false, pipes_backup: false };
+            let _ = with_log(console, LogOptions::default(), || {
                 for _ in 0..2000 {
                     tracing::info!("{}", "x".repeat(1000));
                 }

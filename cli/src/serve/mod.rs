@@ -1,6 +1,7 @@
 //! `serve`: a member with a port for trusted clients.
 //!
-//! `options.rs` and `settings.rs` have the flags. `token_file.rs` finds or creates the tokens, and `reloading.rs`
+//! `options.rs` and `settings.rs` have the flags, and `variables.rs` their variables.
+//! `token_file.rs` finds or creates the tokens, and `reloading.rs`
 //! applies replaced tokens and certificates. `signals.rs` stops the server, and `log.rs` keeps a blocked output from
 //! stalling it.
 
@@ -10,6 +11,7 @@ mod reloading;
 mod settings;
 mod signals;
 mod token_file;
+mod variables;
 
 use std::future::ready;
 use std::io::ErrorKind;
@@ -21,6 +23,7 @@ pub(crate) use self::log::with_log;
 pub(crate) use self::options::Serve;
 use self::reloading::{Reloader, Watch};
 use self::signals::{Signal, Signals};
+pub(crate) use self::variables::{PREFIX, add_variables};
 use crate::arguments::require_address;
 use crate::exit::{Code, Failure, Result};
 use crate::files::Files;

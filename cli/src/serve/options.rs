@@ -6,6 +6,7 @@ use clap::{Args, ValueEnum};
 
 use super::settings::Settings;
 use crate::arguments::TokenFile;
+use crate::console::LogOptions;
 
 #[derive(Args)]
 pub(crate) struct Serve {
@@ -49,12 +50,13 @@ pub(crate) struct Serve {
     /// That leaves out the time in which the process was stopped or the machine slept.
     ///
     /// /ready succeeds if the node is a ready member within two seconds.
+    ///
+    /// All three answer GET and HEAD.
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) http: Option<String>,
     /// The name of the cluster. Servers with other names are refused
     #[arg(long, env = "HAMOK_CLUSTER", value_name = "NAME", default_value = "hamok")]
     pub(crate) cluster: String,
-    // These have no variables, since HAMOK_CERT and HAMOK_KEY name the files of an operator.
     /// For TLS: the certificate of the servers' authority
     #[arg(long, value_name = "FILE", requires_all = ["cert", "key"])]
     pub(crate) ca: Option<PathBuf>,
@@ -79,6 +81,8 @@ pub(crate) struct Serve {
     /// Accept other servers without TLS on any address. Everyone who reaches that port can read and change all data. Operators are only accepted on loopback
     #[arg(long, conflicts_with_all = ["ca", "cert", "key", "operators"])]
     pub(crate) unencrypted_members: bool,
+    #[command(flatten)]
+    pub(crate) log: LogOptions,
     #[command(flatten)]
     pub(crate) settings: Settings,
 }
