@@ -92,7 +92,7 @@ const FIRST_STEPS: &str = "Examples:
   hamok get scores ada
   hamok lock nightly -- echo done
 
-`hamok help COMMAND` has the rules of a subcommand, and examples that assume these variables.";
+The --help of each subcommand has its rules, and examples that assume these variables.";
 
 /// Groups the subcommands, and adds their examples.
 pub(crate) fn complete(mut command: Command) -> Command {

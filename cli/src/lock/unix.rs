@@ -10,6 +10,7 @@ use std::{env, io};
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal as OsSignal, WaitOptions};
 use rustix::process::{getpid, kill_current_process_group, test_kill_process_group, wait};
+use serde_json::Value;
 use tokio::time::sleep;
 
 use super::family::{self, Family, Found, Member, Process, has_tree};
@@ -267,6 +268,11 @@ pub(super) fn exit_like(status: ExitStatus) -> ! {
 pub(crate) fn run_helper(words: &[OsString]) -> Option<Code> {
     let mut console = Console { json: false, yes: false, pipes_backup: false };
     let failure = match words {
+        [_, name, flag] if name == watchdog::NAME && flag == "--help" => {
+            let text =
+                "`hamok lock` starts this process, which ends its command if `lock` is killed.";
+            return Some(console.result(text, &Value::Null).unwrap_or(Code::Failed));
+        }
         [_, name, arguments @ ..] if name == watchdog::NAME => {
             let arguments: Vec<_> = arguments.iter().map(|it| it.display().to_string()).collect();
             match watchdog::run(&arguments) {
