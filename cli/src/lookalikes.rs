@@ -188,7 +188,7 @@ fn of_array(items: &[Value]) -> Option<Encodings> {
         }
     }
 
-    let bytes: Option<Vec<u8>> = items.iter().map(|it| it.as_u64()?.try_into().ok()).collect();
+    let bytes: Option<Vec<u8>> = items.iter().map(|it| u8::try_from(it.as_u64()?).ok()).collect();
     all.extend(bytes.map(|bytes| Data::of_bytes(&bytes).0));
     Some(all)
 }
