@@ -12,12 +12,12 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use self::holdings::{Claim, Holdings};
 use super::lease::Certainty;
 use super::outbox::Outbox;
 use crate::clients::ids::PingId;
+use crate::collections::jobs::held::HeldJob;
 use crate::collections::lease::state as lease;
-use crate::collections::lock::state::Holder;
+use crate::collections::lock::state::{HeldRequest, Holder};
 use crate::commands::{
     Change, ChangeKind, CollectionKind, EntryChange, Expiry, LeaseChange, LeaseCommand, LockChange,
     QueueChange,
@@ -54,6 +54,24 @@ pub(super) struct Mirror {
     /// The lock requests and the claims that have changed or ended, by their collections.
     touched: SortedMap<Name, SortedSet<Index>>,
     loading: Option<Loading>,
+}
+
+/// What a client owns in one collection. Of a map or a schedule, it only knows the kind.
+#[derive(Debug)]
+struct Holdings {
+    kind: CollectionKind,
+    shape: Option<Shape>,
+    /// The lock requests that hold their lock.
+    granted: SortedMap<Index, HeldRequest>,
+    waiting: SortedSet<Index>,
+    /// The jobs of each claim.
+    claims: SortedMap<Index, Vec<HeldJob>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Claim {
+    queue: Name,
+    index: Index,
 }
 
 /// The follow whose contents are arriving.
@@ -270,6 +288,18 @@ impl Mirror {
             edit(collection);
         });
         edited.expect("it has this kind");
+    }
+}
+
+impl Holdings {
+    fn new(kind: CollectionKind) -> Self {
+        Self {
+            kind,
+            shape: None,
+            granted: SortedMap::new(),
+            waiting: SortedSet::new(),
+            claims: SortedMap::new(),
+        }
     }
 }
 

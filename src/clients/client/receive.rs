@@ -107,13 +107,15 @@ impl Client {
             return Err(Goodbye::Incompatible);
         }
 
-        self.outbox.sender.uses_pieces = terms.version == VERSION;
+        let is_extended = terms.version == VERSION;
+        self.outbox.sender.uses_pieces = is_extended;
         self.terms = Some(terms);
         self.refusals = Refusals::default();
         self.link.enter(Stage::Resuming, now);
         let Moment { index, lease, .. } = self.moment;
         let follows = self.mirror.follows();
-        self.outbox.send(&ToGateway::Resume { index, follows, lease, takes_parts: Some(true) });
+        let takes_parts = is_extended.then_some(true);
+        self.outbox.send(&ToGateway::Resume { index, follows, lease, takes_parts });
         Ok(())
     }
 

@@ -321,8 +321,14 @@ export class Machine {
     this.#link.enter('Resuming', now);
 
     const follows = this.mirror.follows().map(encodeFollow);
-    const takesParts = true;
-    this.outbox.send(['Resume', this.moment.index, follows, this.moment.lease ?? null, takesParts]);
+    const takesParts = terms.version === VERSION ? [true] : [];
+    this.outbox.send([
+      'Resume',
+      this.moment.index,
+      follows,
+      this.moment.lease ?? null,
+      ...takesParts,
+    ]);
     return undefined;
   }
 

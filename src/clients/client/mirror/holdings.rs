@@ -7,35 +7,17 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem::take;
 
-use super::{Mirror, Target};
+use super::{Claim, Holdings, Mirror, Target};
 use crate::clients::client::io::ClientOutput;
 use crate::clients::client::lease::Certainty;
 use crate::clients::client::outbox::Outbox;
 use crate::collections::jobs::details::{store_claim, store_job};
-use crate::collections::jobs::held::{self as jobs, HeldClaim, HeldJob};
+use crate::collections::jobs::held::{self as jobs, HeldClaim};
 use crate::collections::lock::state::{self as lock, HeldRequest, Holder};
 use crate::commands::{CollectionKind, JobClaim};
 use crate::protocol::Held;
 use crate::tables::CollectionRef;
 use crate::types::{Bytes, Identity, Index, Name, Shape, SortedMap, SortedSet};
-
-/// What a client owns in one collection. Of a map or a schedule, it only knows the kind.
-#[derive(Debug)]
-pub(super) struct Holdings {
-    kind: CollectionKind,
-    shape: Option<Shape>,
-    /// The lock requests that hold their lock.
-    granted: SortedMap<Index, HeldRequest>,
-    waiting: SortedSet<Index>,
-    /// The jobs of each claim.
-    claims: SortedMap<Index, Vec<HeldJob>>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Claim {
-    queue: Name,
-    index: Index,
-}
 
 /// A lock as far as the client knows it.
 struct KnownLock<'a> {
@@ -311,18 +293,6 @@ impl Mirror {
             let shape = holdings.shape.clone();
             let target = Target { name, kind: CollectionKind::Jobs, shape: shape.as_ref() };
             self.edit(target, index, |queue| jobs::store(queue, me, JobClaim(index), &shown));
-        }
-    }
-}
-
-impl Holdings {
-    fn new(kind: CollectionKind) -> Self {
-        Self {
-            kind,
-            shape: None,
-            granted: SortedMap::new(),
-            waiting: SortedSet::new(),
-            claims: SortedMap::new(),
         }
     }
 }

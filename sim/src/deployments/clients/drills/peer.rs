@@ -33,7 +33,7 @@ pub(super) struct Peer {
 
 impl Peer {
     pub(super) fn on_sent(&mut self, mut frame: &[u8]) {
-        if frame.starts_with(b"\x84\x66Resume")
+        if frame.get(1..).is_some_and(|items| items.starts_with(b"\x66Resume"))
             && let Some(resume) = Item::decode(&mut frame)
         {
             self.follows.extend(resume[field::RESUME_FOLLOWS].items().iter().cloned());
