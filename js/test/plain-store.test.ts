@@ -62,6 +62,50 @@ test('a plain store gets one change at a time, and causes one warning', async (t
   assert.equal(warn.mock.calls.filter((call) => /may run twice/.test(call.arguments[0])).length, 1);
 });
 
+test('a slow change of a plain store runs once', async (t) => {
+  t.mock.method(console, 'warn', () => {});
+  const [entries, calls] = [new Map<string, number>(), [] as string[]];
+  const group = await Group.of(t, 1);
+  const store = plainStore(entries, calls);
+  const waiting: (() => void)[] = [];
+  const setAll: typeof store.setAll = async (written) => {
+    await new Promise<void>((resolve) => waiting.push(resolve));
+    await store.setAll(written);
+  };
+  const remoteMap = { ...store, setAll };
+  const map = group.leader.createRemoteMap({ mapId: 'm', remoteMap, requestTimeoutInMs: 60_000 });
+
+  const set = map.set('x', 1);
+  await group.pass(25_000);
+  assert.equal(waiting.length, 1);
+  waiting[0]!();
+  assert.equal(await group.run(set), undefined);
+});
+
+test('a plain store that rejects a value blocks nothing, and a part of a change is a gap', async (t) => {
+  t.mock.method(console, 'warn', () => {});
+  const entries = new Map<string, number>();
+  const group = await Group.of(t, 1);
+  const setAll = async (written: ReadonlyMap<string, number>) => {
+    for (const [key, value] of written) {
+      if (value < 0) throw new RangeError('it is negative');
+      entries.set(key, value);
+    }
+  };
+  const remoteMap = { ...plainStore(entries, []), setAll };
+  const map = group.leader.createRemoteMap({ mapId: 'm', remoteMap });
+  const events = record(map, 'insert', 'missed');
+  map.on('error', () => {});
+
+  await assert.rejects(group.run(map.set('x', -1)), { code: 'StoreFailed', message: /negative/ });
+  const both = map.setAll(new Map(Object.entries({ y: 1, z: -1 })));
+  await assert.rejects(group.run(both), { code: 'ResultUnavailable' });
+  await group.run(map.set('x', 2));
+
+  assert.deepEqual(Object.fromEntries(entries), { y: 1, x: 2 });
+  assert.deepEqual(events, [['missed'], ['insert', 'x', 2]]);
+});
+
 test('only a store with all methods, and without token and commit, is plain', async (t) => {
   const { leader } = await Group.of(t, 1);
   const store = plainStore(new Map(), []);

@@ -80,6 +80,8 @@ pub enum RemoteResult {
     Unanswered,
     /// The result of a read of a [plain store](crate::PlainStore), which has no row.
     PlainRead(RemoteOutcome),
+    /// A [plain store](crate::PlainStore) has run the operation with this outcome, perhaps not for the first time.
+    PlainCompleted(RemoteOutcome),
 }
 
 /// The position of an operation in the history of its map, which the store compares with its
@@ -255,7 +257,9 @@ impl fmt::Display for RemoteFence {
 impl fmt::Display for RemoteResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Completed(outcome) => write!(f, "completed: {outcome}"),
+            Self::Completed(outcome) | Self::PlainCompleted(outcome) => {
+                write!(f, "completed: {outcome}")
+            }
             Self::Read { row, outcome } => {
                 let last = row.map_or(Index::ZERO, |(_, last)| last);
                 write!(f, "read at {last}: {outcome}")

@@ -180,6 +180,7 @@ pub enum Unknown {
     /// - An external store executed it, but the result is [too
     ///   large](crate::RemoteAnswer::TooLarge) for the log. If the call was split, later commands
     ///   were not started.
+    /// - A [plain store](crate::PlainStore) may have run it twice, or in part.
     ResultUnavailable,
     /// The collection was closed on this node after the request was sent.
     Closed,

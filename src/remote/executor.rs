@@ -26,6 +26,7 @@ use alloc::borrow::ToOwned;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
+use super::plain::outcome_of_repetition;
 use crate::commands::{
     Calls, Command, RemoteAction, RemoteAnswer, RemoteBatch, RemoteFence, RemoteOperation,
     RemoteOutcome, RemoteRefusal, RemoteResult,
@@ -45,6 +46,10 @@ pub(crate) struct RemoteExecutor {
     store_executes_batches: bool,
     /// The term in which this node makes calls, or `None` if it must not make any.
     term: Option<Term>,
+    /// The last term in which it has made calls.
+    last_term: Term,
+    /// The operations up to this index are older than these calls, so earlier ones may have run them.
+    inherited: Index,
     /// Queued operations up to this index were scanned in this term.
     scanned: Index,
     /// The front of each queue: by its first operation until the store has executed that, and then by the last one
@@ -78,6 +83,8 @@ struct ActiveOperation {
     retry_delay: u64,
     /// The most operations in the next call.
     max_operations: usize,
+    /// Whether an earlier call may have run the first operation. A plain store cannot tell.
+    may_have_run: bool,
 }
 
 #[derive(Debug)]
@@ -113,6 +120,8 @@ impl RemoteExecutor {
             },
             store_executes_batches: config.store_executes_batches,
             term: None,
+            last_term: Term::ZERO,
+            inherited: Index::ZERO,
             scanned: Index::ZERO,
             active: SortedMap::new(),
             to_call: SortedSet::new(),
@@ -139,7 +148,7 @@ impl RemoteExecutor {
         let leads = raft.leadership().filter(|(_, first)| may_call && applied >= *first);
         let term = leads.map(|(term, _)| term);
         if self.term != term {
-            self.reset(term);
+            self.reset(leads, applied);
         }
         if let Some(term) = term
             && self.has_work_left(state, now)
@@ -181,7 +190,7 @@ impl RemoteExecutor {
             Stage::Proposed => {}
         }
         if let Some(next) = state.first_queued_index(&entry.map) {
-            self.activate(next, entry.map, entry.max_operations, now);
+            self.activate(next, entry.map, entry.max_operations, false, now);
         }
     }
 
@@ -199,8 +208,13 @@ impl RemoteExecutor {
         };
         let Some(mut entry) = self.active.remove(&operation) else { return self.ignore(call) };
 
+        let is_doubtful = entry.may_have_run && matches!(result, RemoteResult::PlainCompleted(_));
         match result {
-            RemoteResult::Completed(outcome) => {
+            RemoteResult::Completed(mut outcome) | RemoteResult::PlainCompleted(mut outcome) => {
+                if is_doubtful && let Some((_, first)) = self.front(state, &entry.map).next() {
+                    outcome = outcome_of_repetition(&first, outcome);
+                }
+
                 let outcomes = self.accepted_outcomes(state, &entry.map, operation, outcome);
                 if let Some(&(last, _)) = outcomes.last() {
                     let complete = |(index, outcome)| {
@@ -225,6 +239,7 @@ impl RemoteExecutor {
 
         let at = entry.next_retry(now, self.limits.max_retry_delay);
         entry.stage = Stage::ToCall { at, is_retry: true };
+        entry.may_have_run = true;
         self.active.insert(operation, entry);
         self.to_call.insert((at, operation));
     }
@@ -323,9 +338,15 @@ impl RemoteExecutor {
         self.refused
     }
 
-    /// Starts a term as leader, or stops making calls.
-    fn reset(&mut self, term: Option<Term>) {
-        self.term = term;
+    /// Starts a term as leader, with the index of its first entry, or stops making calls.
+    fn reset(&mut self, leads: Option<(Term, Index)>, applied: Index) {
+        self.term = leads.map(|(term, _)| term);
+        if let Some((term, first)) = leads {
+            // A node that was halted continues in the same term.
+            self.inherited = if term == self.last_term { applied } else { first };
+            self.last_term = term;
+        }
+
         self.scanned = Index::ZERO;
         self.active.clear();
         self.to_call.clear();
@@ -342,18 +363,26 @@ impl RemoteExecutor {
             budget = budget.saturating_sub(SCAN_COST);
             self.scanned = operation;
             if state.first_queued_index(map) == Some(operation) {
-                self.activate(operation, map.clone(), FIRST_BATCH, now);
+                let may_have_run = operation <= self.inherited;
+                self.activate(operation, map.clone(), FIRST_BATCH, may_have_run, now);
             }
         }
     }
 
     /// Activates the first operation of a map, unless it is active.
-    fn activate(&mut self, operation: Index, map: Name, max_operations: usize, now: u64) {
+    fn activate(
+        &mut self,
+        operation: Index,
+        map: Name,
+        max_operations: usize,
+        may_have_run: bool,
+        now: u64,
+    ) {
         let retry_delay = self.limits.retry_delay;
         self.active.get_or_insert_with(operation, || {
             self.to_call.insert((now, operation));
             let stage = Stage::ToCall { at: now, is_retry: false };
-            ActiveOperation { map, stage, retry_delay, max_operations }
+            ActiveOperation { map, stage, retry_delay, max_operations, may_have_run }
         });
     }
 

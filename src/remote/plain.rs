@@ -10,7 +10,7 @@ use crate::commands::{
     RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome, RemoteQuery,
     RemoteResult, StoreError,
 };
-use crate::types::Bytes;
+use crate::types::{Bytes, SortedSet};
 
 /// An external store that only reads and writes entries, and so needs no transaction.
 ///
@@ -24,8 +24,9 @@ use crate::types::Bytes;
 /// unless its call is *abandoned*: a method returns [`PlainError::Unavailable`] or times out, or the leader changes
 /// before the result is committed. Then:
 ///
-/// - **The change may run again.** Its result and its events are those of the run that the group commits, which can
-///   see the effect of an earlier run. For example, `insert` can return its own value, and emit no event.
+/// - **The change may run again.** If that run is rejected, or finds what an earlier one would have left, the true
+///   result is lost. The call then ends with [`Unknown::ResultUnavailable`](crate::Unknown::ResultUnavailable), and
+///   streams report a gap in place of its events.
 /// - **A late run may overwrite later changes**, also acknowledged ones, and emits no event. It only affects the keys
 ///   of the abandoned change, which for `clear` are all keys.
 ///
@@ -103,17 +104,48 @@ impl RemoteCall {
         let map = self.map();
         Ok(match self.action() {
             RemoteAction::Execute { operation, .. } => {
-                RemoteResult::Completed(outcome(execute(store, map, operation).await)?)
+                RemoteResult::PlainCompleted(outcome(execute(store, map, operation).await)?)
             }
             // A store may execute only the first operation, which keeps the repetitions to one.
             RemoteAction::ExecuteBatch { batch, .. } => {
                 let (_, first) = &batch.operations()[0];
-                RemoteResult::Completed(outcome(execute(store, map, first).await)?)
+                RemoteResult::PlainCompleted(outcome(execute(store, map, first).await)?)
             }
             RemoteAction::Read(query) => {
                 RemoteResult::PlainRead(outcome(read(store, map, query).await)?)
             }
         })
+    }
+}
+
+/// Returns what the group commits for an operation that an earlier call may have run.
+pub(super) fn outcome_of_repetition(
+    operation: &RemoteOperation,
+    outcome: RemoteOutcome,
+) -> RemoteOutcome {
+    match &outcome {
+        RemoteOutcome::Done(answer) if !may_show_earlier_run(operation, answer) => outcome,
+        RemoteOutcome::Done(_) | RemoteOutcome::Failed(_) => {
+            RemoteOutcome::Done(RemoteAnswer::TooLarge { bytes: 0 })
+        }
+    }
+}
+
+/// Returns whether an answer can be the effect of the same operation, for at least one key.
+fn may_show_earlier_run(operation: &RemoteOperation, answer: &RemoteAnswer) -> bool {
+    match (operation, answer) {
+        (
+            RemoteOperation::Set(entries) | RemoteOperation::Insert(entries),
+            RemoteAnswer::Values(found),
+        ) => {
+            // A key may appear twice, so its value may be that of another place.
+            let written: SortedSet<&Bytes> = entries.iter().map(|(_, value)| value).collect();
+            found.iter().flatten().any(|value| written.contains(&value))
+        }
+        (_, RemoteAnswer::Values(found)) => found.contains(&None),
+        (_, RemoteAnswer::Flags(flags)) => flags.contains(&false),
+        (RemoteOperation::Adopt, _) => false,
+        (_, _) => true,
     }
 }
 

@@ -81,9 +81,10 @@ impl Requests {
             RemoteResult::PlainRead(outcome) => {
                 Some((Ok(min_executed.unwrap_or_default()), outcome))
             }
-            RemoteResult::Completed(_) | RemoteResult::Refused(_) | RemoteResult::Unanswered => {
-                None
-            }
+            RemoteResult::Completed(_)
+            | RemoteResult::PlainCompleted(_)
+            | RemoteResult::Refused(_)
+            | RemoteResult::Unanswered => None,
         };
         let checked = checked.filter(|(_, outcome)| is_valid(remote.read.query.as_ref(), outcome));
         let is_used = is_unanswered || checked.is_some();
@@ -267,7 +268,10 @@ fn part_of(result: &RemoteResult, keys: Range<usize>, total: usize) -> RemoteRes
             part(outcome).map(|outcome| RemoteResult::Read { row: *row, outcome })
         }
         RemoteResult::PlainRead(outcome) => part(outcome).map(RemoteResult::PlainRead),
-        RemoteResult::Completed(_) | RemoteResult::Refused(_) | RemoteResult::Unanswered => None,
+        RemoteResult::Completed(_)
+        | RemoteResult::PlainCompleted(_)
+        | RemoteResult::Refused(_)
+        | RemoteResult::Unanswered => None,
     };
     result.unwrap_or(RemoteResult::Unanswered)
 }

@@ -24,7 +24,8 @@ struct Call {
     fence: Option<RemoteFence>,
     /// The indexes of its operations.
     operations: Vec<Index>,
-    deadline: u64,
+    /// `None` while a plain store runs a change, which a repetition must not overtake.
+    deadline: Option<u64>,
 }
 
 /// The microseconds after which a call counts as unanswered, so that the node repeats it.
@@ -33,7 +34,8 @@ const TIMEOUT: u64 = 10_000_000;
 impl RemoteCalls {
     /// Returns the output for a call.
     pub(crate) fn begin(&mut self, call: &RemoteCall, now: u64) -> Value {
-        let mut pending = Call { fence: None, operations: Vec::new(), deadline: now + TIMEOUT };
+        let mut pending =
+            Call { fence: None, operations: Vec::new(), deadline: Some(now + TIMEOUT) };
         let action = match call.action() {
             RemoteAction::Execute { fence, operation } => {
                 pending.fence = Some(*fence);
@@ -87,31 +89,49 @@ impl RemoteCalls {
 
     /// Takes the id of a call, and the kind of the store if that has responded.
     ///
-    /// A plain store adds the answer. Any other adds the token that it contains now, and the answer of a read.
+    /// A plain store adds the answer. Any other adds the token that it contains now, and the answer of a read. The kind
+    /// `running` does not end the call, but removes its deadline.
     pub(crate) fn end(&mut self, from: &mut Arguments) -> Result<Option<Input>, Error> {
         let id = from.number()?;
+        let kind = from.optional(Arguments::text)?;
+        if kind.as_deref() == Some("running") {
+            self.remove_deadline(id);
+            return Ok(None);
+        }
+
         let Some(Call { fence, .. }) = self.0.remove(&id) else { return Ok(None) };
-        let result = match (from.optional(Arguments::text)?.as_deref(), fence) {
+        let result = match (kind.as_deref(), fence) {
             (None, _) => Ok(RemoteResult::Unanswered),
             (Some("plain"), None) => outcome(from).map(RemoteResult::PlainRead),
-            (Some("plain"), Some(_)) => outcome(from).map(RemoteResult::Completed),
+            (Some("plain"), Some(_)) => outcome(from).map(RemoteResult::PlainCompleted),
             (Some(_), _) => result(fence, from),
         };
         Ok(Some(Input::Remote(RemoteCallId::new(id), result.unwrap_or(RemoteResult::Unanswered))))
     }
 
-    /// Ends the calls whose deadline has passed. Ids and deadlines rise together.
+    /// Ends the calls whose deadline has passed.
     pub(crate) fn expire(&mut self, now: u64, inputs: &mut Vec<Input>) {
-        while let Some(first) = self.0.first_entry()
-            && first.get().deadline <= now
+        while let Some((id, deadline)) = self.first_to_expire()
+            && deadline <= now
         {
-            let (id, _) = first.remove_entry();
+            self.0.remove(&id);
             inputs.push(Input::Remote(RemoteCallId::new(id), RemoteResult::Unanswered));
         }
     }
 
     pub(crate) fn next_deadline(&self) -> Option<u64> {
-        self.0.values().next().map(|call| call.deadline)
+        self.first_to_expire().map(|(_, deadline)| deadline)
+    }
+
+    /// Returns the id and the deadline of a call. Ids and deadlines rise together.
+    fn first_to_expire(&self) -> Option<(u64, u64)> {
+        self.0.iter().find_map(|(id, call)| Some((*id, call.deadline?)))
+    }
+
+    fn remove_deadline(&mut self, id: u64) {
+        if let Some(call) = self.0.get_mut(&id) {
+            call.deadline = None;
+        }
     }
 }
 

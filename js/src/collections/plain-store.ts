@@ -3,11 +3,14 @@
 /**
  * A store of a {@link HamokRemoteMap} that needs no atomic `commit`. It gets one change at a time.
  *
- * Each change takes effect once, unless a method throws or takes more than 10 seconds, or the leader
- * changes before the result is committed. Then:
+ * A change has no time limit, so each method must throw if its connection is lost. If `setAll` throws
+ * although the store responds and is unchanged, the call fails with `StoreFailed`.
  *
- * - **The change may run again.** Its result and its events are those of the run that the group commits,
- *   which can see the effect of an earlier run. For example, `insert` can return its own value.
+ * Each change takes effect once, unless a method throws or the leader changes before the result is
+ * committed. Then:
+ *
+ * - **The change may run again.** If that run is rejected, or finds what an earlier one would have left, the
+ *   call fails with `ResultUnavailable`, and the map emits `missed` in place of its events.
  * - **A late run may overwrite later changes**, also acknowledged ones, and emits no event. It only
  *   affects the keys of that change, which for `clear` are all keys.
  *

@@ -83,7 +83,10 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
   /** Waits for all earlier changes, and iterates over the store. It may see later ones, too. */
   async *iterator(): AsyncIterableIterator<[K, V]> {
     await this.sync();
-    yield* this.#store.iterator();
+    // A plain store may list a key that is removed before it reads the value.
+    for await (const entry of this.#store.iterator()) {
+      if (entry[1] !== undefined || !isPlain(this.#store)) yield entry;
+    }
   }
 
   [Symbol.asyncIterator](): AsyncIterableIterator<[K, V]> {

@@ -3,6 +3,7 @@
 import type { Coder } from '../codec.js';
 import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
+import { messageOf } from '../error.js';
 import { type PlainRemoteMap, isPlain } from './plain-store.js';
 import { type Evaluation, type Operation, StagedEntries } from './staged-entries.js';
 
@@ -10,7 +11,7 @@ import { type Evaluation, type Operation, StagedEntries } from './staged-entries
  * The store of a {@link HamokRemoteMap}, such as a hash in Redis. All nodes must reach the same one.
  *
  * Beside the entries, it keeps one string, the *token*. A leader repeats a change if a response is lost
- * or if it is new. The token names the last change, so that none takes effect twice.
+ * or takes 10 seconds, or if it is new. The token names the last change, so that none takes effect twice.
  */
 export interface RemoteMap<K, V> {
   /** Returns the entries of those keys that have a value. */
@@ -75,7 +76,7 @@ export class RemoteStore<K, V> {
   async perform(id: number, action: Value[]): Promise<void> {
     try {
       const result = isPlain<K, V>(this.#store)
-        ? ['plain', await this.#performPlainly(this.#store, action as Action)]
+        ? ['plain', await this.#performPlainly(this.#store, id, action as Action)]
         : ['token', ...(await this.#performWithToken(this.#store, id, action as Action))];
       this.#driver.command(['remote', id, ...result]);
     } catch (error) {
@@ -85,13 +86,22 @@ export class RemoteStore<K, V> {
   }
 
   /** Executes only the first operation, so that at most one can run twice. Returns its answer. */
-  async #performPlainly(store: PlainRemoteMap<K, V>, [, operations]: Action): Promise<Value> {
-    const evaluate = await this.#read(operations.slice(0, 1), 0);
-    const { answers, changes } = evaluate(false);
+  async #performPlainly(store: PlainRemoteMap<K, V>, id: number, action: Action): Promise<Value> {
+    const [kind, operations] = action;
+    const evaluate = async () => (await this.#read(operations.slice(0, 1), 0))(false);
+    if (kind === 'change') this.#driver.command(['remote', id, 'running']);
+    const { answers, changes } = await evaluate();
 
     if (changes.clear) await store.clear();
-    if (changes.set.length > 0) await store.setAll(new Map(changes.set));
     if (changes.remove.length > 0) await store.removeAll(changes.remove.values());
+    try {
+      if (changes.set.length > 0) await store.setAll(new Map(changes.set));
+    } catch (error) {
+      // A store that responds, and has changed nothing, has rejected the entries. Later changes must not wait.
+      const again = await evaluate();
+      if (JSON.stringify(again.answers) !== JSON.stringify(answers)) throw error;
+      return ['failed', messageOf(error)];
+    }
     return answers[0];
   }
 

@@ -48,7 +48,10 @@ impl CollectionRule for ExecutionOrder {
     }
 
     fn on_call(&mut self, call: &RemoteCall, result: &RemoteResult) -> Result<(), String> {
-        let RemoteResult::Completed(outcome) = result else { return Ok(()) };
+        let (RemoteResult::Completed(outcome) | RemoteResult::PlainCompleted(outcome)) = result
+        else {
+            return Ok(());
+        };
         let (fence, operations) = match call.action() {
             RemoteAction::Execute { fence, .. } => (fence, vec![fence.index]),
             RemoteAction::ExecuteBatch { fence, batch } => {

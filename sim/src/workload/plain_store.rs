@@ -1,7 +1,7 @@
 //! A task that uses a remote map in a plain store.
 //!
 //! In each round, it makes a sequence of calls on a new key. Their results must be exact, unless an operation on that key
-//! has run more than once. Even then, they must not contain a value that no call has written to the key.
+//! has run after a later one. Even then, they must not contain a value that no call has written to the key.
 
 use std::collections::{BTreeMap, VecDeque};
 

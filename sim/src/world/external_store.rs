@@ -151,7 +151,9 @@ impl CallDelivery {
         let outcome = RemoteOutcome::Done(wrong[oddity as usize % 2].clone());
         match (result, oddity % 3) {
             (RemoteResult::Read { row, .. }, 1..) => RemoteResult::Read { row, outcome },
-            (RemoteResult::Completed(outcome), 0) => RemoteResult::Read { row: None, outcome },
+            (RemoteResult::Completed(outcome) | RemoteResult::PlainCompleted(outcome), 0) => {
+                RemoteResult::Read { row: None, outcome }
+            }
             (_, _) => RemoteResult::Completed(outcome),
         }
     }

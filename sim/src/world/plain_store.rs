@@ -1,6 +1,6 @@
 //! The remote map in a plain store, which has no row and executes every call that reaches it.
 //!
-//! It checks that an operation runs twice or out of order only after an abandoned call, and records the keys of such
+//! It checks that an operation runs twice or out of order only after an abandoned call, and records the keys of late
 //! runs. `workload/plain_store.rs` checks that they affect no other key.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +31,8 @@ pub(crate) struct PlainTable {
 impl PlainTable {
     pub(super) fn perform(&self, call: &RemoteCall, fails: bool) -> RemoteResult {
         if fails && change_of(call).is_some() {
-            return RemoteResult::Completed(RemoteOutcome::Failed(StoreError::new("it is full")));
+            let error = StoreError::new("it is full");
+            return RemoteResult::PlainCompleted(RemoteOutcome::Failed(error));
         }
 
         let store = self.store.lock().expect("a run has one thread");
@@ -58,7 +59,7 @@ impl PlainTable {
         if is_late && !is_deposed {
             return Err(format!("the current leader repeats an earlier operation: {call}"));
         }
-        if self.answered.contains_key(&fence.index) {
+        if is_late {
             self.disturbed.extend(operation.keys());
         }
 
@@ -70,7 +71,7 @@ impl PlainTable {
         Ok(())
     }
 
-    /// Returns whether an operation on this key has run more than once.
+    /// Returns whether an operation on this key has run after a later one.
     pub(crate) fn is_disturbed(&self, key: &[u8]) -> bool {
         self.disturbed.contains(&Bytes::copy_from(key))
     }

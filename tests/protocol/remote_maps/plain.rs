@@ -3,11 +3,12 @@
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use hamok::{Cluster, MemoryStore, RemoteCall, RemoteMap, RemoteResult};
+use hamok::{Cluster, Event, Failure, MemoryStore, RemoteCall, RemoteMap, RemoteResult, Unknown};
 
 use super::{USERS, set, text, with_pending_calls};
 
 const NUMBERS: RemoteMap<u8, u8> = RemoteMap::new("numbers");
+const LOST: Failure = Failure::Unknown(Unknown::ResultUnavailable);
 
 fn perform(store: &MemoryStore, call: &RemoteCall) -> RemoteResult {
     match pin!(call.perform_on(store)).poll(&mut Context::from_waker(Waker::noop())) {
@@ -60,7 +61,7 @@ fn an_abandoned_call_can_run_again_and_overwrite_a_later_change() {
         let (_, call) = group.only_call();
         group.answer(leader, &call, perform(&store, &call));
     }
-    assert_eq!(group.redeem(&inserted), Some(Ok(Some(text("1")))), "it has found its own value");
+    assert_eq!(group.redeem(&inserted), Some(Err(LOST)), "it has found its own value");
     assert_eq!(group.redeem(&removed), Some(Ok(Some(text("1")))));
     assert_eq!(group.redeem(&other), Some(Ok(None)));
 
@@ -69,4 +70,36 @@ fn an_abandoned_call_can_run_again_and_overwrite_a_later_change() {
     let (_, call) = group.only_call();
     group.answer(leader, &call, perform(&store, &call));
     assert_eq!(group.redeem(&read), Some(Ok(vec![(text("a"), text("1")), (text("b"), text("2"))])));
+}
+
+#[test]
+fn a_new_leader_reports_a_gap_only_if_the_old_one_may_have_run_the_change() {
+    for has_run in [false, true] {
+        let (mut group, old, follower) = with_pending_calls(3);
+        let store = MemoryStore::default();
+        group.submit(follower, set("a", "1"));
+        let (_, call) = group.only_call();
+        group.answer(old, &call, perform(&store, &call));
+
+        let removed = group.submit(follower, USERS.remove(text("a")));
+        let (_, abandoned) = group.only_call();
+        if has_run {
+            perform(&store, &abandoned);
+        }
+        let missing = group.submit(follower, USERS.remove(text("b")));
+        group.isolate(old);
+        for _ in 0..2 {
+            group.run_until(|group| !group.calls.is_empty());
+            let (new, call) = group.only_call();
+            assert_ne!(new, old);
+            group.answer(new, &call, perform(&store, &call));
+        }
+        group.run(3);
+
+        let expected = if has_run { Err(LOST) } else { Ok(Some(text("1"))) };
+        assert_eq!(group.redeem(&removed), Some(expected));
+        assert_eq!(group.redeem(&missing), Some(Ok(None)), "no earlier call has had it");
+        let is_gap = |event: &Event| matches!(event, Event::Unreported { .. });
+        assert_eq!(group.events.iter().any(|(_, event)| is_gap(event)), has_run);
+    }
 }

@@ -11,6 +11,7 @@ use super::queues::Queues;
 use super::sessions::{Fate, Sessions, has_id, id_of};
 use crate::checkers::committed_members::CommittedMembers;
 use crate::checkers::steps::{envelopes, events, requests};
+use crate::collections::PLAIN;
 use crate::observation::Step;
 use crate::setup::FastMap;
 
@@ -179,7 +180,7 @@ impl Replied<'_> {
             Unknown::ResultUnavailable => {
                 let forgets = self.config.sessions.max_reply_bytes < LARGEST_RESULTS;
                 let is_split = self.config.max_keys + self.config.max_values > 0;
-                is_remote && (has_loaded || is_split)
+                is_remote && (has_loaded || is_split || self.concerns(PLAIN))
                     || has_loaded && (forgets || id_of(request).is_some())
                     || applied.any(|it| {
                         has(Fate::Outdated, it.command)
@@ -285,8 +286,11 @@ impl Replied<'_> {
     }
 
     fn is_closed(&self) -> bool {
-        let text = format!("{} {0:?}", self.asked.request);
-        self.process.closed.iter().any(|name| text.contains(name))
+        self.process.closed.iter().any(|name| self.concerns(name))
+    }
+
+    fn concerns(&self, collection: &str) -> bool {
+        format!("{} {0:?}", self.asked.request).contains(collection)
     }
 
     fn is_cancelled(&self) -> bool {
