@@ -33,6 +33,7 @@ pub(crate) fn parse() -> Result<Arguments> {
     refuse_secrets(&words, &parsed.as_ref().map(data_in).unwrap_or_default())?;
     if subcommand(&words) == Some("serve".as_ref()) {
         refuse_secret_variables()?;
+        warn_of_unknown_variables();
     }
 
     let matches = parsed.unwrap_or_else(|error| exit_with(&error));
@@ -170,6 +171,15 @@ fn refuse_secret_variables() -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// This is no error, since Kubernetes defines such variables for a service named `hamok-serve`.
+fn warn_of_unknown_variables() {
+    let all = definition();
+    let serve = all.find_subcommand("serve").expect("it is a subcommand");
+    for name in serve::unknown_variables(serve) {
+        note(format_args!("warning: no flag has the variable {name}; see `hamok serve --help`"));
+    }
 }
 
 fn is_secret(text: &str) -> bool {

@@ -123,7 +123,7 @@ impl Connection {
         result.ok_or_else(|| {
             Code::Unavailable.with(
                 "no result in time, but a change may still take effect; run `hamok status`, or \
-                 raise --timeout to read a large collection",
+                 raise --timeout if the group is only slow",
             )
         })
     }

@@ -38,6 +38,11 @@ pub(crate) fn backup(
             Code::Usage.with("the standard output is a terminal; redirect it, or name a file")
         );
     }
+    if !is_piped && file.exists() && !file.is_file() && !file.is_dir() {
+        let text =
+            format!("{} is not a regular file; for a pipe, pass - as the file", file.display());
+        return Err(Code::Refused.with(text));
+    }
     let target = if is_piped { "the standard output".into() } else { file.to_string_lossy() };
     console.note(format!("Saving the data of the {kind} {} to {target}.", source.display()));
     if !is_piped && file.is_file() {

@@ -31,7 +31,7 @@ pub(crate) struct Import {
     /// Import only this collection. Lines without a collection belong to it
     #[arg(long, value_name = "NAME")]
     collection: Option<String>,
-    /// Overwrite the keys and fields that exist, and clear each queue first
+    /// Overwrite the keys and fields that exist, and clear each queue first. In a script, confirm that with --yes
     #[arg(long)]
     replace: bool,
 }

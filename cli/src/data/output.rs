@@ -51,8 +51,9 @@ impl Format {
         match data.to_json() {
             Some(Value::String(text)) if self.raw => line(text),
             Some(json) => Ok(Output::Json(json)),
-            None => Err(Code::BadFile
-                .with(format!("JSON cannot express the {name}; --json shows its bytes"))),
+            None => Err(Code::BadFile.with(format!(
+                "JSON cannot express the {name}; --json shows its bytes, and so does --hex"
+            ))),
         }
     }
 }

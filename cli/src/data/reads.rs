@@ -82,9 +82,18 @@ impl Get {
     }
 
     fn print_keys(&self, console: Console, entries: &[(Key, Data)]) -> Result {
+        // A script must not get a part of the list.
+        let mut outputs = Vec::new();
         for ((key, ()), _) in entries {
-            let output =
-                self.format.output(console, self.target.syntax, ("key", key), json!({}))?;
+            outputs.push(self.format.output(
+                console,
+                self.target.syntax,
+                ("key", key),
+                json!({}),
+            )?);
+        }
+
+        for output in outputs {
             if let failed @ Err(_) = output.print() {
                 return unless_closed(failed);
             }

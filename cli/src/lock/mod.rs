@@ -32,7 +32,7 @@ pub(crate) use self::processes::run_helper;
 use self::processes::{POLL_INTERVAL, Processes};
 use crate::arguments::time;
 use crate::connection::{Connection, Servers};
-use crate::console::Console;
+use crate::console::{Console, note};
 use crate::exit::{Code, Failure, Result};
 use crate::signals::{Signal, Signals};
 
@@ -75,6 +75,8 @@ enum End {
 
 /// How long the descendants may run after the command has exited. A filter of its output needs that.
 const TIME_TO_FINISH: Duration = Duration::from_secs(1);
+/// Enough for a change of the leader.
+const TIME_TO_RELEASE: Duration = Duration::from_secs(5);
 /// Each check for daemons reads the list of all processes.
 const DAEMON_INTERVAL: Duration = Duration::from_millis(200);
 /// A shorter wait could end before the group has granted a free lock.
@@ -107,7 +109,9 @@ impl Lock {
         let status = self.supervise(&mut processes, &guard, &mut signals).await;
         // The next holder must not meet a process of this one.
         let ending = processes.end().await;
-        drop(guard);
+        if status.is_some() {
+            self.release(guard).await;
+        }
 
         status.map(End::Exited).ok_or_else(|| {
             self.lost(match ending {
@@ -140,6 +144,16 @@ impl Lock {
             "the lock {:?} is held; the command was not started; `hamok holder` shows the holder",
             self.name
         )))
+    }
+
+    async fn release(&self, guard: LockGuard) {
+        if !matches!(timeout(TIME_TO_RELEASE, guard.release()).await, Ok(Ok(()))) {
+            note(format_args!(
+                "warning: the group has not confirmed the release of the lock {:?}, so it may stay held until its \
+                 lease ends",
+                self.name
+            ));
+        }
     }
 
     fn command(&self, fence: Fence) -> Command {

@@ -23,7 +23,7 @@ pub(crate) use self::log::with_log;
 pub(crate) use self::options::Serve;
 use self::reloading::{Reloader, Watch};
 use self::signals::{Signal, Signals};
-pub(crate) use self::variables::{PREFIX, add_variables};
+pub(crate) use self::variables::{PREFIX, add_variables, unknown_variables};
 use crate::arguments::require_address;
 use crate::exit::{Code, Failure, Result};
 use crate::files::Files;

@@ -15,9 +15,19 @@ pub(crate) fn add_variables(serve: Command) -> Command {
     serve.mut_args(add_variable)
 }
 
+/// Returns the variables with the prefix that belong to no flag.
+pub(crate) fn unknown_variables(serve: &Command) -> Vec<String> {
+    let known: Vec<String> = serve.get_arguments().filter_map(variable_of).collect();
+    let names = env::vars_os().map(|(name, _)| name.to_string_lossy().into_owned());
+    names.filter(|name| name.starts_with(PREFIX) && !known.contains(name)).collect()
+}
+
+fn variable_of(flag: &Arg) -> Option<String> {
+    Some(format!("{PREFIX}{}", flag.get_long()?.to_uppercase().replace('-', "_")))
+}
+
 fn add_variable(mut flag: Arg) -> Arg {
-    let Some(long) = flag.get_long() else { return flag };
-    let name = format!("{PREFIX}{}", long.to_uppercase().replace('-', "_"));
+    let Some(name) = variable_of(&flag) else { return flag };
     let value = env::var_os(&name);
     let is_switch = matches!(flag.get_action(), ArgAction::SetTrue);
 

@@ -25,6 +25,15 @@ END
 }
 
 #[test]
+fn a_release_that_the_group_has_not_confirmed_is_reported() {
+    with_server(
+        r#"server=${PIDS[1]}
+        hamok lock l -- kill -STOP $server 2>errors; kill -CONT $server
+        grep 'has not confirmed the release' errors"#,
+    );
+}
+
+#[test]
 fn an_adopted_step_ends_if_lock_is_killed() {
     with_server(
         r#"hamok lock l -- sh -c '(exec 5>alive; flock 5; timeout 60 sleep 60 &); sleep 0.5; touch started; sleep 60' &

@@ -76,8 +76,20 @@ fn a_server_reads_its_own_variables_and_logs_json() {
         grep '"level":"ERROR".*"code":2' 1.log; exits 1 grep -v '^{.*}$' 1.log
         hamok serve --log-level error 2>2.log & healthy 1 1; [ ! -s 2.log ]
 
+        HAMOK_SERVE_SEED=127.0.0.1:7402 hamok serve --help 2>errors; grep 'no flag has the variable HAMOK_SERVE_SEED;' errors
         HAMOK_SERVE_SEEDS=ws://me:hunter2@127.0.0.1:1 exits 2 hamok serve 2>errors
         grep HAMOK_SERVE_SEEDS errors; exits 1 grep hunter2 errors"#,
+    );
+}
+
+#[test]
+fn a_script_gets_all_keys_or_none_and_a_backup_names_its_way_into_a_pipe() {
+    with_server(
+        r#"hamok set m a 1; hamok set m --hex f7 01
+        exits 6 hamok get m --keys >keys 2>errors; [ ! -s keys ]; grep -e --hex errors
+        hamok get m --keys --hex | xargs hamok delete m --hex; prints 0 hamok count m
+
+        mkfifo pipe; exits 5 hamok backup 127.0.0.1:7401 pipe 2>errors; grep 'pass - as the file' errors"#,
     );
 }
 
