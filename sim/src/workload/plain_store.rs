@@ -59,6 +59,8 @@ impl Task for PlainCalls {
             caller.begun = caller.round;
             caller.key = self.last_key;
             caller.steps = sequence(caller.key);
+            // A late reply to the forgotten call must not continue this sequence, whose first call may not be sent.
+            caller.sent = None;
             if context.happens(Stream::PlainStore, node.get(), caller.round) {
                 caller.send(context, node);
             }
