@@ -71,7 +71,9 @@ class Scripts(unittest.TestCase):
             return (ROOT / file).read_text().split("\n## Targets\n")[1].split("\n## ")[0]
 
         self.assertCountEqual(re.findall(r"`(\w+)`", section_on_targets("docs/fuzzing.md")), TARGETS)
-        self.assertCountEqual(re.findall(r"^\| `(\w+)` \|", section_on_targets("fuzz/README.md"), re.MULTILINE), TARGETS)
+        self.assertCountEqual(
+            re.findall(r"^\| `(\w+)` \|", section_on_targets("fuzz/README.md"), re.MULTILINE), TARGETS
+        )
 
     def test_a_campaign_runs_all_targets_and_ends_with_a_table(self) -> None:
         output = self.finish(self.start([*CAMPAIGN, "--for", "10m", "--seed", "7"]), 0)
