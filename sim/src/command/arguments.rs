@@ -81,7 +81,7 @@ pub(super) enum Command {
         after_help = "Example: hamok-sim explore --operations 2 --timeouts 1 --faults 0\n\nEach further event multiplies the number of states."
     )]
     Explore(ExploreArguments),
-    /// Plant known bugs in a copy of the library, and run seeds until each is detected
+    /// Plant known bugs in a copy of the library, and run seeds, then scripted tests, until each is detected
     #[command(
         after_help = "Example: hamok-sim power E1 L8 --seeds 200\n\nsim/mutants/README.md explains the planted bugs. --help lists the options for fault rates."
     )]
@@ -220,7 +220,7 @@ pub(super) struct PowerArguments {
     /// Start no more runs of a bug after this time. If the last one hangs, the bug counts as detected
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "20m")]
     pub(super) time_limit: Duration,
-    /// The maximum number of seeds for each bug and profile
+    /// The maximum number of seeds for each bug and profile, and for each scripted test
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..), default_value = "2000")]
     pub(super) seeds: u64,
     /// Stop with a bug after this number of detections, each with separate seeds
@@ -455,9 +455,13 @@ impl SettingsArguments {
     }
 }
 
+/// Runs of earlier releases checked these rules. They belong to scripted tests, so omitting them has no effect.
+const FORMER_CODES: [&str; 4] = ["CD", "FS", "PR", "SD"];
+
 impl Omitted {
     pub(super) fn parse(name: &str) -> Result<Self, String> {
-        let found = Self::all().find(|omitted| omitted.name() == name);
+        let former = FORMER_CODES.into_iter().map(Self::Invariant);
+        let found = Self::all().chain(former).find(|omitted| omitted.name() == name);
         found.ok_or_else(|| {
             let known = Vec::from_iter(Self::all().map(Self::name)).join(", ");
             format!("{name:?} is neither a fault nor an invariant; use one of {known}")

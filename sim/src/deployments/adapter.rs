@@ -18,11 +18,12 @@ use super::world::World;
 use crate::observation::Violation;
 
 impl World {
-    /// Checks an output against the contract, and records it for a drill.
+    /// Checks an output against the contract, and records it for a scripted test.
     pub(super) fn inspect(&mut self, pid: Pid, output: &Output) {
         if let Err(text) = self.processes[pid.0].contract.on_output(output) {
             self.judge(Err(CONTRACT.violated(None, format!("process {} {text}", pid.0))));
         }
+        #[cfg(test)]
         if let Some(journal) = &mut self.journal {
             journal.record(self.network.now, pid, output);
         }
@@ -55,7 +56,7 @@ impl World {
             Output::Client(output) => {
                 self.with_fleet(|fleet, world| fleet.on_output(world, pid, output));
             }
-            Output::Trace(trace) if self.journal.is_none() => self.on_trace(pid, *trace),
+            Output::Trace(trace) => self.on_trace(pid, *trace),
             Output::Surveyed(reports) => self.surveyed = Some(reports),
             Output::Event(event) => self.note_detail(pid, format_args!("{event:?}")),
             Output::Notice(Level::Debug, text) => self.note_detail(pid, text),
@@ -153,6 +154,11 @@ impl World {
     }
 
     fn on_trace(&mut self, pid: Pid, trace: Trace) {
+        #[cfg(test)]
+        if self.journal.is_some() {
+            return;
+        }
+
         if let Trace::Stepped(step) = &trace {
             self.on_node_step(pid, step);
         }

@@ -28,16 +28,11 @@ pub(super) const STREAMS: Invariant =
     Invariant::new("SO", "messages arrive at most once, and in order");
 pub(super) const LIMITS: Invariant =
     Invariant::new("BM", "buffers, connections and steps are bounded");
-pub(super) const PROMPT: Invariant =
-    Invariant::new("PR", "without faults, servers found, join, move and stop promptly");
-pub(super) const SEATS: Invariant =
-    Invariant::new("FS", "a seat and its id are passed on only when they are free");
 
 /// The rules that all profiles with servers check.
 pub(super) const RULES_OF_SERVERS: [Invariant; 4] = [DURABLE, STOPS, STREAMS, LIMITS];
 /// The further rules of the profile `deployments`.
-pub(super) const RULES_OF_DEPLOYMENTS: [Invariant; 7] =
-    [ONE_GROUP, READY, PROMPT, SEATS, COPIES, GUARDS, REPORTS];
+pub(super) const RULES_OF_DEPLOYMENTS: [Invariant; 5] = [ONE_GROUP, READY, COPIES, GUARDS, REPORTS];
 
 #[derive(Debug, Default)]
 pub(super) struct Checks {
@@ -111,6 +106,7 @@ impl Checks {
         }
     }
 
+    #[cfg(test)]
     pub(super) fn has_logged(&self, pid: Pid, problem: &Problem) -> bool {
         self.lines.iter().any(|line| line.pid == pid && line.problem == *problem)
     }

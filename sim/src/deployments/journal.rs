@@ -1,4 +1,4 @@
-//! The outputs of servers with their times, which a drill reads.
+//! The outputs of servers with their times, which a scripted test reads.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ pub(super) enum Act {
 }
 
 impl Journal {
-    #[expect(clippy::wildcard_enum_match_arm, reason = "no drill reads the others")]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no test reads the others")]
     pub(super) fn record(&mut self, at: Duration, pid: Pid, output: &Output) {
         let act = match output {
             Output::Resolve(lookup, address) => {

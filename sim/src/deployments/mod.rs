@@ -9,26 +9,22 @@
 //! | `workload.rs`, `streams.rs`, `checks.rs` | the application, and the rules that hold in every step |
 //! | `calls.rs`, `audit/` | calls that must be linearizable, and the way of the nodes' steps to the checkers |
 //! | `world.rs`, `adapter.rs`, `faults.rs`, `script.rs` | a [`World`], which tests and random runs control |
-//! | `contract.rs`, `journal.rs` | what a server may ask of its adapter, and the outputs that drills read |
+//! | `contract.rs` | what a server may ask of its adapter |
 //! | `log.rs`, `drawing.rs` | its trace and its recording |
 //! | `deployment.rs`, `rounds.rs`, `chaos.rs` | the machines of a random run, its script and its faults |
 //! | `limits.rs` | small limits of its servers during faults |
 //! | `operator.rs`, `mistakes.rs`, `recovery.rs` | the actions of its operator |
-//! | `verdict.rs`, `calm/` | what must hold after its faults, and exact drills of starts, disks, links and findings |
-//! | `application/` | exact drills of the application layer |
+//! | `verdict.rs`, `calm.rs` | what must hold after its faults |
 //! | `causes.rs` | what explains a problem that a server logs |
-//! | `situations/` | small deployments without random faults, whose results are known exactly |
 //! | `clients/` | the profiles `clients` and `rights`: a deployment whose servers have clients |
 //! | `evenings/` | the profile `evenings`: players in homes, over several matches |
 //! | `programs/`, `port.rs` | the functions of a user's application, and the port for its clients |
 //! | `run.rs`, `report.rs`, `swarms.rs` | the report of one run, and of many |
-//! | `released.rs` | what the command of release 0.1.2 calls |
+//! | `scripted/`, `journal.rs` | tests without random faults, and the outputs that they read |
 
 #![cfg_attr(not(feature = "command"), expect(dead_code, reason = "the profiles need the rest"))]
 
 mod adapter;
-#[cfg(feature = "command")]
-mod application;
 mod audit;
 mod calls;
 #[cfg(feature = "command")]
@@ -49,6 +45,7 @@ mod faults;
 mod fleet_plan;
 mod folder;
 mod homes;
+#[cfg(test)]
 mod journal;
 #[cfg(feature = "command")]
 mod limits;
@@ -67,16 +64,14 @@ pub(crate) mod programs;
 mod proxy;
 #[cfg(feature = "command")]
 mod recovery;
-#[cfg(feature = "command")]
-mod released;
 mod report;
 #[cfg(feature = "command")]
 mod rounds;
 #[cfg(feature = "command")]
 mod run;
 mod script;
-#[cfg(feature = "command")]
-mod situations;
+#[cfg(test)]
+mod scripted;
 mod spec;
 mod streams;
 #[cfg(feature = "command")]
@@ -92,8 +87,6 @@ pub use self::names::Names;
 pub use self::network::Host;
 pub use self::pid::Pid;
 pub use self::proxy::Damage;
-#[cfg(feature = "command")]
-pub use self::released::{Run, Scenario, run, swarm};
 #[cfg(feature = "command")]
 pub use self::run::{Simulated, invariants, simulate};
 pub use self::spec::{FolderId, Spec};

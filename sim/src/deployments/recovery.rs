@@ -34,7 +34,7 @@ impl Deployment<'_> {
         self.machines[0].is_voter = true;
     }
 
-    /// Follows the drill of a recovery: starts each server once the one before it is a member. So there are
+    /// Follows the manual for a recovery: starts each server once the one before it is a member. So there are
     /// never two empty servers, which could found a group while the recovered one is unreachable.
     pub(super) fn start_one_at_a_time(&mut self) {
         for machine in &mut self.machines {

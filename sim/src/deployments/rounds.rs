@@ -2,13 +2,12 @@
 
 use super::causes::Cause;
 use super::deployment::Deployment;
-use super::situations;
 use crate::setup::Stream;
 use crate::setup::servers::{Dialect, Seeds};
 
 /// A longer action of the operator, which a smaller run can omit.
 #[derive(Clone, Copy, Debug)]
-enum Drill {
+enum Procedure {
     SplitNames,
     Copy,
     LargeValues,
@@ -23,15 +22,14 @@ const GUESTS: usize = 2;
 
 impl Deployment<'_> {
     pub(super) fn run(mut self) {
-        super::application::run(self.world);
-
-        let rng_of_situations = self.rng.fork();
+        // A seed keeps its run only if this draw remains.
+        self.rng.skip(1);
 
         // A split would also affect the names of hosts.
         let can_split = !self.has_mixed_addresses
             && self.plan.seeds == Seeds::Name
             && self.plan.size.is_multiple_of(2);
-        if can_split && self.begins(Drill::SplitNames) {
+        if can_split && self.begins(Procedure::SplitNames) {
             self.split_names();
         }
 
@@ -40,7 +38,7 @@ impl Deployment<'_> {
             self.change();
         }
 
-        if self.plan.seeds == Seeds::Invitation && self.begins(Drill::Guests) {
+        if self.plan.seeds == Seeds::Invitation && self.begins(Procedure::Guests) {
             self.play_with_guests();
         }
 
@@ -51,7 +49,6 @@ impl Deployment<'_> {
         self.end_causes();
 
         self.end_with_loss();
-        situations::run(self.world, rng_of_situations);
     }
 
     fn found(&mut self) {
@@ -60,7 +57,10 @@ impl Deployment<'_> {
         self.check_recovery();
 
         // A log of this size is read and replaced in parts.
-        if self.plan.has_short_log && self.rng.chance(100_000) && self.begins(Drill::LargeValues) {
+        if self.plan.has_short_log
+            && self.rng.chance(100_000)
+            && self.begins(Procedure::LargeValues)
+        {
             for key in 5..8 {
                 let writer = self.any();
                 let bytes = self.rng.between(300_000, 500_000) as usize;
@@ -70,7 +70,7 @@ impl Deployment<'_> {
     }
 
     fn change(&mut self) {
-        if self.rng.chance(200_000) && self.begins(Drill::Copy) {
+        if self.rng.chance(200_000) && self.begins(Procedure::Copy) {
             self.start_copy();
             self.heal();
             self.check_recovery();
@@ -120,7 +120,7 @@ impl Deployment<'_> {
     }
 
     fn recover_lobby(&mut self) {
-        if self.begins(Drill::LosePlayers) {
+        if self.begins(Procedure::LosePlayers) {
             self.lose_players();
             self.check_recovery();
             self.continue_after_recovery();
@@ -128,7 +128,7 @@ impl Deployment<'_> {
     }
 
     fn recover_group(&mut self) {
-        if self.begins(Drill::Recovery) {
+        if self.begins(Procedure::Recovery) {
             self.recover_from_one();
             self.choose_faults();
             self.start_one_at_a_time();
@@ -153,15 +153,15 @@ impl Deployment<'_> {
             self.faults = 0;
         }
 
-        if self.begins(Drill::Mistake) {
+        if self.begins(Procedure::Mistake) {
             self.make_mistake();
             self.suffer();
             self.check_reports();
         }
     }
 
-    fn begins(&mut self, drill: Drill) -> bool {
-        self.world.happens(Stream::OperatorDrill, drill as u64, drill)
+    fn begins(&mut self, procedure: Procedure) -> bool {
+        self.world.happens(Stream::OperatorDrill, procedure as u64, procedure)
     }
 
     /// Few kinds of faults reach other situations than all kinds together.

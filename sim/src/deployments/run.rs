@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::deployment::Deployment;
 use super::report::common_invariants;
 use super::world::World;
-use super::{calm, checks, clients, evenings};
+use super::{checks, clients, evenings};
 use crate::history::{History, Tally};
 use crate::observation::Invariant;
 use crate::setup::Stream;
@@ -61,8 +61,6 @@ pub fn invariants(scenario: ServerProfile) -> Vec<Invariant> {
         invariants.extend(evenings::RULES_OF_EVENINGS);
     } else {
         invariants.extend(checks::RULES_OF_DEPLOYMENTS);
-        invariants.push(super::application::EXACT);
-        invariants.push(calm::DRILLS);
     }
     if scenario == ServerProfile::Rights {
         invariants.extend(clients::RULES_OF_RIGHTS);
@@ -79,7 +77,6 @@ fn run_script(world: &mut World, scenario: ServerProfile, setup: ServerSetup) {
     match scenario {
         ServerProfile::Deployments => {
             Deployment::new(world, rng, setup.deployment, recovery_time).run();
-            calm::perform_drills(world);
         }
         ServerProfile::Clients | ServerProfile::Rights => clients::run(world, rng, setup),
         ServerProfile::Evenings => evenings::run(world, rng, setup),

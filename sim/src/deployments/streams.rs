@@ -94,6 +94,7 @@ impl Streams {
     }
 
     /// Returns the number of envelopes that were sent to a node.
+    #[cfg(test)]
     pub(super) fn sent_to(&self, id: NodeId) -> usize {
         self.sent.iter().filter(|((_, to), _)| *to == id).map(|(_, hashes)| hashes.len()).sum()
     }

@@ -17,7 +17,6 @@ use super::checks::Checks;
 use super::drawing::Drawing;
 use super::fleet_plan::FleetPlan;
 use super::folder::Folder;
-use super::journal::Journal;
 use super::network::{Accepted, Network};
 use super::pid::Pid;
 use super::process::Process;
@@ -63,8 +62,9 @@ pub struct World {
     pub(super) hash: Xxh3,
     /// Only if the run is recorded.
     pub(super) drawing: Option<Drawing>,
-    /// Only the world of a drill has one. The steps of its nodes reach no checker.
-    pub(super) journal: Option<Journal>,
+    /// Only the scripted tests of servers have one. The steps of their nodes reach no checker.
+    #[cfg(test)]
+    pub(super) journal: Option<super::journal::Journal>,
     /// A buffer that all steps reuse.
     outputs: Vec<Output>,
 }
@@ -142,6 +142,7 @@ impl World {
             is_verbose: false,
             hash: Xxh3::new(),
             drawing: None,
+            #[cfg(test)]
             journal: None,
             outputs: Vec::new(),
         }
@@ -363,6 +364,7 @@ impl World {
     }
 
     fn check_step(&mut self, pid: Pid, is_idle: bool) {
+        #[cfg(test)]
         if let Some(journal) = &mut self.journal {
             journal.steps += 1;
             if journal.has_unobserved_senders {

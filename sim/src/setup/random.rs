@@ -280,6 +280,11 @@ impl Rng {
         finish(self.state)
     }
 
+    /// Discards this number of draws.
+    pub(crate) fn skip(&mut self, draws: u64) {
+        self.state = self.state.wrapping_add(GOLDEN.wrapping_mul(draws));
+    }
+
     /// Returns an independent generator.
     pub(crate) fn fork(&mut self) -> Self {
         Self { state: self.raw() }

@@ -1,7 +1,5 @@
 //! Bounds the work of a gateway: in each step, and for each user by its limits.
 
-use std::time::Duration;
-
 use hamok::clients::GatewayStatus;
 
 /// The most work in one step, if no single call, update or change has more than 2 MiB.
@@ -10,9 +8,4 @@ pub(super) const STEP_WORK: u64 = 6 << 20;
 /// Returns the work since the start of a gateway, in bytes. An entry counts 256 bytes.
 pub(super) fn work(status: GatewayStatus) -> u64 {
     status.touched_bytes + 256 * status.touched_entries
-}
-
-/// Returns the most work for a user with this rate: 512 KiB for each call that the rate permits, with a burst of 10 s.
-pub(super) fn user_work(rate: u32, time: Duration) -> u64 {
-    (512 << 10) * u64::from(rate) * (time.as_secs() + 10)
 }

@@ -8,9 +8,8 @@
 //! | `checks.rs` | the rules that hold after every step |
 //! | `permits.rs`, `attempts.rs`, `forger.rs`, `users.rs` | limited clients: the model of their rights, their calls, their altered frames, and their rules |
 //! | `protocol/`, `gateways.rs` | what a client and a gateway may do with a connection, and when |
-//! | `drills/` | staged situations at each limit |
-//! | `journeys/` | staged minutes of one application, on a slow link |
 //! | `run.rs`, `calm.rs`, `faults.rs` | a random run, the rules that hold at its end, and its faults |
+//! | `scripted/` | tests at each limit, and of one application on a slow link |
 
 mod actor;
 mod attempts;
@@ -19,14 +18,12 @@ mod changes;
 mod checks;
 mod costs;
 mod cursors;
-mod drills;
 mod faults;
 mod fleet;
 mod forger;
 mod frames;
 mod gateways;
 mod guests;
-mod journeys;
 mod links;
 mod parcels;
 mod permits;
@@ -35,6 +32,8 @@ mod protocol;
 mod ranges;
 mod rules;
 mod run;
+#[cfg(test)]
+mod scripted;
 mod services;
 mod steps;
 mod users;

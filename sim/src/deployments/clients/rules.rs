@@ -49,9 +49,6 @@ pub(super) const PROMPT: Invariant = Invariant::new(
     "without faults, a client is served promptly, on one connection and with few frames",
 );
 
-pub(super) const DRILLS: Invariant =
-    Invariant::new("CD", "in a drill, each limit, timeout and right of clients holds exactly");
-
 pub(super) const SLOW_LINKS: Invariant = Invariant::new(
     "CK",
     "on a slow link, each disconnection and each lost lease has a cause, and a client returns within seconds",
@@ -77,9 +74,9 @@ pub(super) const SERVED: Invariant =
     Invariant::new("US", "a permitted call within the limits is not denied");
 
 /// The rules of both profiles with clients. All servers have a rule like [`BOUNDED`].
-pub(crate) const RULES_OF_CLIENTS: [Invariant; 13] = [
-    VIEWS, CONTINUES, FRESH, ONCE, POPPED, ANSWERED, EXCLUSIVE, KEEPS, CAUSES, PROMPT, DRILLS,
-    SLOW_LINKS, INFORMED,
+pub(crate) const RULES_OF_CLIENTS: [Invariant; 12] = [
+    VIEWS, CONTINUES, FRESH, ONCE, POPPED, ANSWERED, EXCLUSIVE, KEEPS, CAUSES, PROMPT, SLOW_LINKS,
+    INFORMED,
 ];
 
 /// The further rules of the profile `rights`.

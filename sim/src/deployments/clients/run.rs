@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use super::actor::{Actor, CALLS, Owner};
 use super::fleet::Fleet;
+use super::parcels;
 use super::permits::{FORGER, POLITE};
-use super::rules::{DRILLS, KEEPS, ONCE, POPPED};
+use super::rules::{KEEPS, ONCE, POPPED};
 use super::workload::ONLINE;
-use super::{drills, journeys, parcels};
 use crate::deployments::deployment::Deployment;
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::deployments::world::World;
@@ -18,11 +18,8 @@ use crate::setup::Rng;
 use crate::setup::servers::{Dialect, ServerProfile, ServerSetup};
 
 pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
-    let verdict = drills::make_some(&mut rng.fork());
-    world.judge(verdict.map_err(|text| DRILLS.violated(None, text)));
-    for verdict in journeys::make_some(&mut rng.fork()) {
-        world.judge(verdict);
-    }
+    // A seed keeps its run only if these draws remain.
+    rng.skip(2);
 
     let has_users = setup.scenario == Some(ServerProfile::Rights);
     let plan = FleetPlan::draw(&mut rng, setup);

@@ -129,6 +129,7 @@ impl FileSystem {
         }
     }
 
+    #[cfg(test)]
     pub(super) fn add_durably(&mut self, file: File, bytes: Vec<u8>) {
         let inode = self.inodes.last_key_value().map_or(0, |(last, _)| last + 1);
         self.inodes.insert(inode, Contents::durable(bytes));

@@ -172,6 +172,7 @@ impl Folder {
     }
 
     /// Replaces or removes a file while no process uses the folder.
+    #[cfg(test)]
     pub(crate) fn replace(&mut self, file: File, bytes: Option<Vec<u8>>) {
         assert!(!self.is_in_use(), "a process uses the folder");
         self.files.remove_durably(file);

@@ -34,12 +34,15 @@ pub(crate) const DONE_ANSWER: usize = 2;
 /// The only field of an answer such as `Session` or `Values`.
 pub(crate) const ANSWER_VALUE: usize = 1;
 pub(crate) const FAILURE_REASON: usize = 1;
+#[cfg(test)]
 pub(crate) const TOO_LARGE_BYTES: usize = 1;
+#[cfg(test)]
 pub(crate) const TOO_LARGE_LIMIT: usize = 2;
 
 // Structs.
 pub(crate) const CALL_ID: usize = 0;
 pub(crate) const CALL_SESSION: usize = 1;
+#[cfg(test)]
 pub(crate) const CALL_TIMEOUT: usize = 2;
 pub(crate) const CALL_METHOD: usize = 4;
 pub(crate) const SESSION_ID: usize = 0;

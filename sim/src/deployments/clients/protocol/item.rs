@@ -5,8 +5,6 @@
 use std::fmt;
 use std::ops::Index;
 
-use hamok::Bytes;
-
 use super::field;
 
 /// The part of CBOR that the protocol uses.
@@ -23,7 +21,8 @@ pub(crate) enum Item {
 }
 
 /// Encodes the messages in a notation.
-pub(crate) fn frame(mut notation: &str) -> Bytes {
+#[cfg(test)]
+pub(crate) fn frame(mut notation: &str) -> hamok::Bytes {
     let mut bytes = Vec::new();
     while let Some(message) = Item::parse(&mut notation) {
         message.encode(&mut bytes);
@@ -116,6 +115,7 @@ impl Item {
         })
     }
 
+    #[cfg(test)]
     fn encode(&self, out: &mut Vec<u8>) {
         let (major, number, bytes): (u8, u64, &[u8]) = match self {
             Self::Number(number) => (0, *number, &[]),

@@ -13,5 +13,7 @@ mod reports;
 mod sessions;
 
 pub(super) use self::client::ClientModel;
-pub(super) use self::item::{Item, find, frame};
+#[cfg(test)]
+pub(super) use self::item::frame;
+pub(super) use self::item::{Item, find};
 pub(super) use self::pieces::Pieces;
