@@ -304,11 +304,11 @@ impl Server {
             state.problem = running.watch.problem.clone();
         }
 
-        if let Some(player) = &running.player {
-            state.gets_no_vote = player.gets_no_vote;
-            state.hides_problem = player.has_left();
-            if state.lobby != player.status {
-                state.lobby = player.status.clone();
+        if let Some(lobby) = &running.lobby {
+            state.gets_no_vote = lobby.gets_no_vote;
+            state.hides_problem = lobby.player.has_left();
+            if state.lobby != lobby.status {
+                state.lobby = lobby.status.clone();
             }
         }
 

@@ -1,7 +1,6 @@
 //! Lobbies: groups that one player founds under a random name, and that others join with an invitation.
 //!
-//! `machine/lobby.rs` decides which group a player joins, and who recovers a lobby. `machine/player/` has the rules for
-//! votes, seats, leaving and the end.
+//! `machine/lobby/` has the rules for joining, votes, seats, leaving, the end and recoveries.
 //!
 //! This folder has the public types: `invitation.rs` with its `addresses.rs`, `ticket.rs`, `status.rs` and `error.rs`.
 

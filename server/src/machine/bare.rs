@@ -114,7 +114,7 @@ impl Machine {
     /// Returns the state of the lobby, from [`Output::Started`] on.
     #[must_use]
     pub fn lobby_status(&self) -> Option<LobbyStatus> {
-        Some(self.lifecycle.player()?.status.clone())
+        Some(self.lifecycle.lobby()?.status.clone())
     }
 
     /// Returns the last known address of a node.

@@ -72,7 +72,7 @@ pub enum Input {
 }
 
 /// What a player asks of its [lobby](hamok::manual::lobbies).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum LobbyCall {
     /// Waits until this player can leave. Make this call before you release what the process owns.

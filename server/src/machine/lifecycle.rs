@@ -19,7 +19,7 @@ use super::health::Checks;
 use super::identity::card::Progress;
 use super::identity::survey::Survey;
 use super::io::{Command, Input, Level, LobbyCall, Output, Rejection};
-use super::lobby::check_recovery;
+use super::lobby::{self, check_recovery};
 use super::network::{Endpoint, Network, Probes};
 use super::running::Running;
 use super::slot::Slot;
@@ -338,7 +338,7 @@ impl<S: Slot> Lifecycle<S> {
     fn stop_after_timeout(&mut self) {
         match (&self.phase, &self.running) {
             // A player that has not asked to join has nothing to leave.
-            (Phase::Running, Some(Running { player: Some(_), watch, .. }))
+            (Phase::Running, Some(Running { lobby: Some(_), watch, .. }))
                 if !watch.has_begun_to_join && self.slot.status().group.is_none() =>
             {
                 self.close(Ok(()))
@@ -353,8 +353,8 @@ impl<S: Slot> Lifecycle<S> {
 
     fn on_lobby_call(&mut self, id: RequestId, call: LobbyCall) {
         let error = match &mut self.running {
-            Some(Running { stepper: Some(_), player: Some(player), .. }) => {
-                return player.arrived.push((id, call));
+            Some(Running { stepper: Some(_), lobby: Some(lobby), .. }) => {
+                return lobby.events.push(lobby::Event::Call(id, call));
             }
             _ if self.settings.lobby.is_none() => LobbyError::NoLobby,
             Some(_) | None => LobbyError::Failed(Failure::NotExecuted(NotExecuted::Stopped)),
@@ -419,7 +419,7 @@ impl<S: Slot> Lifecycle<S> {
             }
             Phase::Running => {
                 self.flush();
-                if let Some(stops_at) = self.player().and_then(|player| player.stops_at) {
+                if let Some(stops_at) = self.lobby().and_then(|lobby| lobby.player.stops_at()) {
                     self.has_left = true;
                     if self.endpoint.network.context.is_due(stops_at) {
                         self.enter_leaving();
@@ -434,7 +434,7 @@ impl<S: Slot> Lifecycle<S> {
             }
             Phase::Leaving { until } => {
                 self.flush();
-                let has_ended = self.player().is_some_and(|player| player.status.has_ended);
+                let has_ended = self.lobby().is_some_and(|lobby| lobby.status.has_ended);
                 let is_done = (has_ended || self.slot.status().role != Role::Leader)
                     && self.endpoint.is_drained();
                 if is_done || self.endpoint.network.context.is_due(until) {

@@ -123,7 +123,7 @@ pub(crate) mod lobby;
 mod measurements;
 pub(crate) mod members;
 pub(crate) mod network;
-mod player;
+mod player_driver;
 mod problems;
 mod readings;
 mod replacement;

@@ -7,7 +7,7 @@ use super::finding::Finding;
 use super::health::Facts;
 use super::lifecycle::Lifecycle;
 use super::members::MemberReport;
-use super::player::Player;
+use super::player_driver::PlayerDriver;
 use super::running::{Running, member_reports};
 use super::slot::Slot;
 use crate::address::NO_ADDRESS;
@@ -19,8 +19,8 @@ impl<S: Slot> Lifecycle<S> {
         Some(self.running.as_ref()?.status(&self.slot))
     }
 
-    pub(crate) fn player(&self) -> Option<&Player> {
-        self.running.as_ref()?.player.as_ref()
+    pub(crate) fn lobby(&self) -> Option<&PlayerDriver> {
+        self.running.as_ref()?.lobby.as_ref()
     }
 
     pub(crate) fn ticket(&self) -> Option<Ticket> {

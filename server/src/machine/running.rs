@@ -18,10 +18,10 @@ use super::identity::card::{Card, Progress};
 use super::identity::seats::{Vacancies, Vacancy, is_replaced};
 use super::identity::survey::Survey;
 use super::io::Output;
-use super::lobby::Observer;
+use super::lobby::{self, Player};
 use super::members::{self, MemberReport};
 use super::network::{Endpoint, Network, Probes, Watch};
-use super::player::Player;
+use super::player_driver::PlayerDriver;
 use super::slot::Slot;
 use super::start::Claim;
 use super::stepper::Stepper;
@@ -37,7 +37,7 @@ pub(crate) struct Running {
     pub(crate) stepper: Option<Stepper>,
     pub(crate) watch: Watch,
     /// `None` outside a lobby.
-    pub(crate) player: Option<Player>,
+    pub(crate) lobby: Option<PlayerDriver>,
     /// The surveys that the program has requested.
     pub(crate) probes: VecDeque<Probes>,
     vacancies: Vacancies,
@@ -72,6 +72,7 @@ impl Running {
         }
         let mut stepper = Stepper::new(&mut node, &config, settings);
         let status = node.status();
+        let me = status.identity.peer;
         install(slot, node, &config, settings);
         stepper.tick(endpoint.network.context.clock, slot);
 
@@ -92,20 +93,17 @@ impl Running {
         let election_timeout = settings.duration(config.election_timeout);
         let mut watch = Watch::new(seeds, election_timeout, begun);
         watch.has_begun_to_join = has_begun_to_join;
-        let mut player = None;
-        if settings.lobby.is_some() {
-            player =
-                Some(Player::new(&config, settings, &mut stepper, endpoint.network.context.now));
-            let lock_timeout = settings.duration(config.lock_timeout);
-            watch.lobby = Some(Observer::new(election_timeout, lock_timeout, begun));
-        }
+        let now = endpoint.network.context.now;
+        let lobby = settings
+            .lobby
+            .map(|_| PlayerDriver::new(me, &config, settings, &mut stepper, begun, now));
 
         let mut running = Self {
             vacancies: Vacancies::new(&config),
             config,
             stepper: Some(stepper),
             watch,
-            player,
+            lobby,
             probes: VecDeque::new(),
             replaced: Vec::new(),
             has_remote_store: settings.has_remote_store,
@@ -114,7 +112,8 @@ impl Running {
             outputs: Vec::new(),
         };
         running.poll_player(slot, &mut endpoint.network);
-        let contacts = running.watch.on_survey(&mut endpoint.network, slot, survey);
+        let player = running.lobby.as_mut().map(|lobby| &mut lobby.player);
+        let contacts = running.watch.on_survey(&mut endpoint.network, slot, player, survey);
         running.on_surveyed(slot, endpoint, contacts);
         running
     }
@@ -129,8 +128,9 @@ impl Running {
         let now = endpoint.network.context.now;
         endpoint.greet(&|| progress(slot, storage, now));
         endpoint.receive(&mut |envelope| self.stepper().push(Input::Receive(envelope)));
-        if !self.player.as_ref().is_some_and(Player::has_left)
-            && let Some(contacts) = self.watch.poll(&mut endpoint.network, slot)
+        let player = self.lobby.as_mut().map(|lobby| &mut lobby.player);
+        if !player.as_deref().is_some_and(Player::has_left)
+            && let Some(contacts) = self.watch.poll(&mut endpoint.network, slot, player)
         {
             self.on_surveyed(slot, endpoint, contacts);
         }
@@ -208,10 +208,14 @@ impl Running {
     pub(crate) fn status(&self, slot: &impl Slot) -> Status {
         let mut status = slot.status();
         self.watch.problem.complete(&mut status);
-        if self.player.as_ref().is_some_and(Player::has_left) {
+        if self.player().is_some_and(Player::has_left) {
             status.problem = None;
         }
         status
+    }
+
+    pub(crate) fn player(&self) -> Option<&Player> {
+        Some(&self.lobby.as_ref()?.player)
     }
 
     pub(crate) fn stepper(&mut self) -> &mut Stepper {
@@ -271,16 +275,15 @@ impl Running {
     }
 
     fn poll_player(&mut self, slot: &mut impl Slot, network: &mut Network) {
-        if let Self { player: Some(player), stepper: Some(stepper), watch, .. } = self {
-            player.poll(slot, network, stepper);
-            watch.on_player(player.reach, player.problem.as_ref());
+        if let Self { lobby: Some(lobby), stepper: Some(stepper), watch, .. } = self {
+            lobby.poll(slot, network, stepper, &mut watch.problem);
         }
     }
 
     fn may_send(&self, envelope: &Envelope) -> bool {
         let greets_replaced =
             envelope.receiver().is_none() && self.replaced.contains(&envelope.to());
-        let is_superseded = self.watch.lobby.as_ref().is_some_and(|lobby| lobby.is_superseded);
+        let is_superseded = self.player().is_some_and(|player| player.observer.is_superseded);
         !greets_replaced && !is_superseded
     }
 
@@ -288,9 +291,9 @@ impl Running {
         if let Event::GroupFounded { group } | Event::GroupJoined { group } = event {
             network.own.profile.group = Some(*group);
         } else if let Event::JoinRefused { reason, .. } = event
-            && let Some(player) = &mut self.player
+            && let Some(lobby) = &mut self.lobby
         {
-            player.on_refused(*reason, network.context.now);
+            lobby.events.push(lobby::Event::Refused(*reason));
         } else if let Event::SnapshotTaken { bytes, .. } = event {
             self.is_oversized |= *bytes > self.config.max_snapshot_bytes;
         } else if let Event::GroupExists { .. } = event {
@@ -313,8 +316,8 @@ impl Running {
         if has_leader || network.own.profile.has_leader {
             self.watch.problem.on_leader();
         }
-        if has_leader && let Some(lobby) = &mut self.watch.lobby {
-            lobby.on_leader();
+        if has_leader && let Some(lobby) = &mut self.lobby {
+            lobby.player.observer.on_leader();
         }
 
         network.own.on_leader_changed(leader, network.context.now);
@@ -345,7 +348,7 @@ impl Running {
         for peer in members.peers() {
             // Servers of the first release do not report it. All usually run the same program.
             let has_disk = addresses.has_disk(peer.id).unwrap_or(own.profile.has_disk);
-            if self.player.is_some() && is_replaced(peer, members) {
+            if self.lobby.is_some() && is_replaced(peer, members) {
                 replaceable.push((peer, Ticks::ZERO));
             } else if !has_disk || addresses.is_displaced(peer.id) {
                 let vacancy = if has_disk { Vacancy::Displaced } else { Vacancy::NoDisk };

@@ -54,8 +54,14 @@ impl Players {
     }
 
     /// Whether one player has opened a connection to another one, and that connection responds.
-    pub(crate) fn has_dialed(&self, from: NodeId, to: NodeId) -> bool {
-        self.in_seat(from).any(|from| self.in_seat(to).any(|to| from.dialed.contains(&to.process)))
+    pub(super) fn has_dialed(&self, from: NodeId, to: NodeId) -> bool {
+        self.dialed_by(from).any(|id| id == to)
+    }
+
+    /// Returns the players to which one has opened a connection that responds.
+    pub(crate) fn dialed_by(&self, id: NodeId) -> impl Iterator<Item = NodeId> {
+        let processes = self.in_seat(id).flat_map(|presence| &presence.dialed);
+        processes.filter_map(|process| Some(self.get(*process)?.id))
     }
 
     /// Returns the players that `leader` reaches and this one does not, and that have not dialed `target`.

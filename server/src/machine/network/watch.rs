@@ -12,7 +12,7 @@ use crate::machine::identity::card::Card;
 use crate::machine::identity::survey::{Failure, Survey};
 use crate::machine::identity::{claims, diagnosis, founding, joining};
 use crate::machine::io::Level;
-use crate::machine::lobby::{self, Observer, Reach, Verdict};
+use crate::machine::lobby::{self, Player, Verdict};
 use crate::machine::problems::{Problems, Stage};
 use crate::machine::slot::Slot;
 use crate::machine::survey_problem::{SurveyProblem, unmeasured_problem};
@@ -38,9 +38,6 @@ pub(crate) struct Watch {
     abandoned_in: u64,
     /// Why seeds refuse this node. Each reason is logged once.
     refusals: BTreeMap<String, String>,
-    pub(crate) lobby: Option<Observer>,
-    /// Why the leader of a lobby refuses this player. It has precedence over what a survey finds.
-    of_player: Option<Problem>,
     /// How a lobby would recover after the last survey, until the server takes it.
     pub(crate) verdict: Verdict,
 }
@@ -86,8 +83,6 @@ impl Watch {
             doubts_since: None,
             abandoned_in: 0,
             refusals: BTreeMap::new(),
-            lobby: None,
-            of_player: None,
             verdict: Verdict::Undecided,
         }
     }
@@ -97,11 +92,12 @@ impl Watch {
         &mut self,
         network: &mut Network,
         slot: &mut impl Slot,
+        mut player: Option<&mut Player>,
     ) -> Option<Vec<NodeId>> {
         if network.own.profile.has_leader
-            && let Some(lobby) = &mut self.lobby
+            && let Some(player) = &mut player
         {
-            lobby.had_majority_at = network.context.now;
+            player.observer.had_majority_at = network.context.now;
         }
 
         if self.round.is_none() {
@@ -110,18 +106,7 @@ impl Watch {
 
         let survey = self.round.as_mut()?.poll(network)?;
         self.round = None;
-        Some(self.on_survey(network, slot, &survey))
-    }
-
-    /// Takes what a player has detected without a survey.
-    pub(crate) fn on_player(&mut self, reach: Reach, problem: Option<&Problem>) {
-        if let Some(lobby) = &mut self.lobby {
-            lobby.reach = reach;
-        }
-        if self.of_player.as_ref() != problem {
-            self.of_player = problem.cloned();
-            self.problem = SurveyProblem(problem.cloned());
-        }
+        Some(self.on_survey(network, slot, player, &survey))
     }
 
     /// One survey is not enough, since the handshakes of older servers have no checksum.
@@ -180,17 +165,21 @@ impl Watch {
         &mut self,
         network: &mut Network,
         slot: &mut impl Slot,
+        player: Option<&mut Player>,
         survey: &Survey,
     ) -> Vec<NodeId> {
         let me = network.card();
         let now = network.context.now;
         let status = slot.status();
 
+        let is_player = player.is_some();
+        let of_player = player.as_deref().and_then(Player::problem);
+
         let conflict = claims::conflict(&me, survey);
         let plan = if me.has_group {
-            self.plan_as_member(network, &me, &status, survey)
+            self.plan_as_member(network, &me, &status, player, survey)
         } else if conflict.is_none() {
-            self.plan_without_group(network, &me, survey)
+            self.plan_without_group(network, &me, is_player, survey)
         } else {
             Plan::default()
         };
@@ -217,11 +206,8 @@ impl Watch {
         let stage = if is_founding { Stage::Founding } else { Stage::InContact };
         let confirmed = self.problems.confirm(problem.clone(), stage, now);
         // A lobby has already waited for a lock timeout.
-        let is_certain = self.lobby.is_some() && profile.has_lost_majority;
-        self.problem = SurveyProblem(if is_certain { problem } else { confirmed });
-        if self.of_player.is_some() {
-            self.problem = SurveyProblem(self.of_player.clone());
-        }
+        let is_certain = is_player && profile.has_lost_majority;
+        self.problem = SurveyProblem(of_player.or(if is_certain { problem } else { confirmed }));
 
         self.log_refusals(network, survey);
         self.surveyed_at = now;
@@ -234,13 +220,15 @@ impl Watch {
         network: &mut Network,
         me: &Card,
         status: &Status,
+        player: Option<&mut Player>,
         survey: &Survey,
     ) -> Plan {
         let now = network.context.now;
         network.own.record_survey(me, survey, &status.configuration, now);
-        let problem = match &mut self.lobby {
-            Some(lobby) => {
-                let assessment = lobby.on_survey(me, status, survey, now);
+        let is_player = player.is_some();
+        let problem = match player {
+            Some(player) => {
+                let assessment = player.on_survey(me, status, survey, now);
                 self.verdict = assessment.verdict;
                 assessment.problem
             }
@@ -248,7 +236,7 @@ impl Watch {
         };
 
         // The players of a lobby decide themselves whether to join another group.
-        if self.lobby.is_none() && founding::is_abandoned(me, status, survey) {
+        if !is_player && founding::is_abandoned(me, status, survey) {
             self.abandoned_in += 1;
             network.has_news |= !self.is_abandoned();
         } else {
@@ -272,15 +260,20 @@ impl Watch {
         Plan { contacts, problem, ..Plan::default() }
     }
 
-    fn plan_without_group(&mut self, network: &mut Network, me: &Card, survey: &Survey) -> Plan {
-        let member = match self.lobby {
-            Some(_) => lobby::group_to_join(me, survey).map(Some),
-            None => joining::group_to_join(me, survey),
-        };
-        let plan = match member {
-            Ok(Some(member)) => self.plan_joining(network, me, member, survey),
-            Ok(None) => self.plan_founding(network, me, survey),
-            Err(problem) => Err(problem),
+    fn plan_without_group(
+        &mut self,
+        network: &mut Network,
+        me: &Card,
+        is_player: bool,
+        survey: &Survey,
+    ) -> Plan {
+        let plan = if is_player {
+            lobby::group_to_join(me, survey).map(|member| plan_contact(network, me, member, survey))
+        } else {
+            joining::group_to_join(me, survey).and_then(|member| match member {
+                Some(member) => self.plan_joining(network, me, member, survey),
+                None => self.plan_founding(network, me, survey),
+            })
         };
 
         plan.unwrap_or_else(|problem| {
@@ -297,7 +290,6 @@ impl Watch {
         survey: &Survey,
     ) -> Result<Plan, Problem> {
         if self.seeds.max_servers.is_some_and(|most| most > 1)
-            && self.lobby.is_none()
             && let Some(doubt) = joining::doubt(me, member, survey)
         {
             let now = network.context.now;
@@ -307,13 +299,7 @@ impl Watch {
             }
         }
 
-        let mut contacts = learn(network, survey, |card| card.is_in_group_of(member));
-        // The leader may not have replied in time.
-        contacts.extend(member.members.iter().map(|(id, _)| *id));
-
-        let problem = Some(diagnosis::of_applicant(me, member, survey));
-        let joins = joining::is_established(member, survey);
-        Ok(Plan { contacts, joins, problem, ..Plan::default() })
+        Ok(plan_contact(network, me, member, survey))
     }
 
     fn plan_founding(
@@ -368,6 +354,17 @@ impl Watch {
     }
 }
 
+/// Returns the plan to join the group of `member`.
+fn plan_contact(network: &mut Network, me: &Card, member: &Card, survey: &Survey) -> Plan {
+    let mut contacts = learn(network, survey, |card| card.is_in_group_of(member));
+    // The leader may not have replied in time.
+    contacts.extend(member.members.iter().map(|(id, _)| *id));
+
+    let problem = Some(diagnosis::of_applicant(me, member, survey));
+    let joins = joining::is_established(member, survey);
+    Plan { contacts, joins, problem, ..Plan::default() }
+}
+
 /// A node needs no contacts once it has a leader, and has published its address.
 fn is_settled(status: &Status, address: &str) -> bool {
     let member = status.configuration.member(status.identity.peer);
@@ -416,7 +413,8 @@ mod tests {
         ] {
             let network = &mut network(me);
             network.context.now = ms(now);
-            let plan = watch(most).plan_without_group(network, &card(me), &survey("ab", results));
+            let plan =
+                watch(most).plan_without_group(network, &card(me), false, &survey("ab", results));
             assert_eq!(
                 (plan.contacts.len(), plan.may_found),
                 (contacts, may_found),
@@ -435,7 +433,7 @@ mod tests {
             let network = &mut network("a");
             for now in [2_000, 16_999, 17_000] {
                 network.context.now = ms(now);
-                let plan = watch.plan_without_group(network, &card("a"), &survey);
+                let plan = watch.plan_without_group(network, &card("a"), false, &survey);
                 assert_eq!([plan.joins, plan.contacts.contains(&id('b'))], [now >= joins_at; 2]);
                 assert_problems(plan.problem, "Waiting", "");
             }
@@ -455,8 +453,13 @@ mod tests {
         ] {
             let me = "a group=1 members=abc";
             let network = &mut network(me);
-            let plan =
-                watch(None).plan_as_member(network, &card(me), &status(None), &survey("", results));
+            let plan = watch(None).plan_as_member(
+                network,
+                &card(me),
+                &status(None),
+                None,
+                &survey("", results),
+            );
             assert_eq!(plan.contacts.contains(&id('b')), is_contact, "{results}");
             assert_eq!(network.addresses.get(id('b')).is_some(), is_learned, "{results}");
             assert!(plan.problem.is_some(), "it has no leader");

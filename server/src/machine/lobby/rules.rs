@@ -2,9 +2,11 @@
 
 use hamok::{Call, Map, Node, NodeId, Ticks};
 
+use crate::settings::Settings;
+
 /// The content of the reserved map. A lobby has that map only after one of the calls below.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Rules {
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Rules {
     pub(super) max_players: Option<usize>,
     pub(super) is_closed: bool,
     pub(super) has_ended: bool,
@@ -28,8 +30,32 @@ const LEAVING: &str = "leaving/";
 const NO_LIMIT: u64 = u64::MAX;
 
 impl Rules {
+    /// Returns the rules that a host sets at its start. Other players set none.
+    pub(crate) fn of_host(settings: &Settings) -> Self {
+        if !settings.lobby.is_some_and(|lobby| lobby.is_new) {
+            return Self::default();
+        }
+        Self {
+            max_players: settings.max_players,
+            keeps_version: settings.keeps_format_version,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the requests that store the rules [of a host](Self::of_host).
+    pub(crate) fn requests(&self) -> Vec<hamok::Request> {
+        let mut writes = Vec::new();
+        if self.max_players.is_some() {
+            writes.push(set_max_players(self.max_players));
+        }
+        if self.keeps_version {
+            writes.push(RULES.set(KEEPS_VERSION, 1));
+        }
+        writes.into_iter().map(request_of).collect()
+    }
+
     /// Reads what the node has applied. The `first` rules hold until others are stored.
-    pub(super) fn read(node: &Node, first: &Self) -> Self {
+    pub(crate) fn read(node: &Node, first: &Self) -> Self {
         let mut rules = first.clone();
         for (key, value) in node.map(&RULES).iter().flatten() {
             match key.as_str() {
@@ -44,6 +70,11 @@ impl Rules {
         }
         rules
     }
+
+    /// Whether `one` has announced that it leaves, and `other` has done so later or not at all.
+    pub(super) fn leaves_before(&self, one: NodeId, other: NodeId) -> bool {
+        self.leaving.iter().take_while(|id| **id != other).any(|id| *id == one)
+    }
 }
 
 pub(super) fn set_max_players(limit: Option<usize>) -> Write {
@@ -52,10 +83,6 @@ pub(super) fn set_max_players(limit: Option<usize>) -> Write {
 
 pub(super) fn set_closed(is_closed: bool) -> Write {
     RULES.set(CLOSED, u64::from(is_closed))
-}
-
-pub(super) fn keep_version() -> Write {
-    RULES.set(KEEPS_VERSION, 1)
 }
 
 pub(super) fn end() -> Write {
@@ -69,4 +96,9 @@ pub(super) fn announce_leaving(id: NodeId, time: Ticks) -> Write {
 
 pub(super) fn withdraw_leaving(id: NodeId) -> Write {
     RULES.remove(format!("{LEAVING}{}", id.get()))
+}
+
+pub(super) fn request_of<R>(call: Call<R>) -> hamok::Request {
+    let (request, _) = call.into_parts().expect("texts and numbers can be encoded");
+    request
 }

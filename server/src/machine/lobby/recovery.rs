@@ -1,16 +1,19 @@
-//! What the surveys of a lobby show: which group to join, what to report, and who recovers.
+//! Whether a lobby has lost its majority, and who recovers it. Both follow from the surveys of a member.
 
 use std::time::Duration;
 
 use hamok::{Membership, NodeId, Peer, Problem, ProblemKind, Status};
 
+use super::connectivity::Reach;
+use super::joining::{has_leader, incompatible_seed};
+use super::legacy;
 use crate::lobby::RecoverError;
 use crate::machine::identity::card::{Card, LastEntry};
 use crate::machine::identity::diagnosis;
-use crate::machine::identity::survey::{Reason, Survey};
+use crate::machine::identity::survey::Survey;
 
 /// Follows the surveys of a member of a lobby.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Observer {
     election_timeout: Duration,
     lock_timeout: Duration,
@@ -20,7 +23,7 @@ pub(crate) struct Observer {
     disputed_since: Option<Duration>,
     /// Set if it had the highest rank in the survey before.
     lead: Option<Lead>,
-    pub(crate) reach: Reach,
+    pub(super) reach: Reach,
     /// Whether the node has had a leader since its start.
     had_leader: bool,
     /// Whether the player has returned to a lobby that was recovered without it. Its node then sends nothing,
@@ -29,18 +32,10 @@ pub(crate) struct Observer {
 }
 
 /// Since when a survivor has had the highest rank, with this number of replies.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Lead {
     since: Duration,
     replies: usize,
-}
-
-/// How many of the other players can connect to a player.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Reach {
-    Nobody,
-    Some,
-    All,
 }
 
 /// How a survivor continues.
@@ -75,11 +70,8 @@ struct Rank {
     id: NodeId,
 }
 
-/// The bit in the index of a [ranked entry](ranked_entry) that stands for [`Reach::Some`].
-const REACHED_BY_SOME: u64 = 1 << 63;
-
 impl Observer {
-    pub(crate) fn new(election_timeout: Duration, lock_timeout: Duration, now: Duration) -> Self {
+    pub(super) fn new(election_timeout: Duration, lock_timeout: Duration, now: Duration) -> Self {
         Self {
             election_timeout,
             lock_timeout,
@@ -99,7 +91,7 @@ impl Observer {
     }
 
     /// Returns the problem of a server that has a group, and how it would recover.
-    pub(crate) fn on_survey(
+    pub(super) fn on_survey(
         &mut self,
         me: &Card,
         status: &Status,
@@ -278,79 +270,6 @@ pub(crate) fn check_recovery(status: &Status) -> Result<(), RecoverError> {
     }
 }
 
-/// Returns a member of the group that a player without one joins. It never founds one.
-///
-/// It waits for a leader, since a group without one may be replaced by a recovery.
-pub(crate) fn group_to_join<'a>(me: &Card, survey: &'a Survey) -> Result<&'a Card, Problem> {
-    let led = survey.cards().filter(|card| has_leader(card));
-    led.max_by_key(|card| card.members.len()).ok_or_else(|| nothing_to_join(me, survey))
-}
-
-fn nothing_to_join(me: &Card, survey: &Survey) -> Problem {
-    if survey.cards().any(|card| card.reports(|profile| profile.has_lost_majority)) {
-        let text =
-            "the lobby has lost its majority; this player joins once the others call `recover`";
-        return Problem::new(ProblemKind::MajorityLost, text);
-    }
-    if survey.cards().any(|card| card.has_group) {
-        return Problem::new(ProblemKind::Waiting, "waiting for the lobby to elect a leader");
-    }
-
-    let seeds: Vec<&str> = survey.other_seeds(me).collect();
-    let is_foreign = |seed: &&str| survey.reason(seed) == Some(Reason::OtherCluster);
-    if !seeds.is_empty() && seeds.iter().all(is_foreign) {
-        let text = "only other lobbies run at the addresses of the invitation; ask for a new one";
-        return Problem::new(ProblemKind::WrongGroup, text);
-    }
-
-    if let Some(refusal) = incompatible_seed(me, survey) {
-        let advice =
-            "ask for a new invitation, and use the same version and encryption as the host";
-        // A private address may lead to the machine of a stranger, and a silent one to the lobby.
-        if seeds.iter().all(|seed| survey.reason(seed).is_some_and(Reason::is_refusal)) {
-            return Problem::new(ProblemKind::Incompatible, format!("{refusal}; {advice}"));
-        }
-        let text = format!(
-            "waiting for the other addresses of the invitation: {refusal}; if this lasts, {advice}"
-        );
-        return Problem::new(ProblemKind::Waiting, text);
-    }
-
-    let text = format!(
-        "waiting for a player of the lobby at {}; check that the host's port is forwarded, or ask for \
-         a new invitation; if it has ended, host a new one",
-        survey.seeds.join(", ")
-    );
-    Problem::new(ProblemKind::Waiting, text)
-}
-
-/// Describes the first address of the invitation that does not accept the key, the certificate or the protocol.
-fn incompatible_seed(me: &Card, survey: &Survey) -> Option<String> {
-    let seed =
-        survey.other_seeds(me).find(|seed| survey.reason(seed) == Some(Reason::Incompatible))?;
-    Some(format!("cannot connect to {seed} ({})", survey.failures[seed].text))
-}
-
-/// Returns the entry by which a player is ranked in a recovery.
-///
-/// The founder is the only voter, and a player gets a vote only if it can connect to the founder. So the reach
-/// counts more than the log. No entry has term 0, so players of release 0.1.2 arrive at the same order.
-pub(crate) fn ranked_entry(status: &Status, reach: Reach) -> LastEntry {
-    let last = last_entry_of(status);
-    match reach {
-        _ if last.index == 0 || status.membership == Membership::Removed => {
-            LastEntry { term: 0, index: 0 }
-        }
-        Reach::Nobody => LastEntry { term: 0, index: last.index },
-        Reach::Some => LastEntry { term: 0, index: last.index | REACHED_BY_SOME },
-        Reach::All => last,
-    }
-}
-
-pub(crate) fn last_entry_of(status: &Status) -> LastEntry {
-    LastEntry { term: status.last.term.get(), index: status.last.index.get() }
-}
-
 fn rank(card: &Card) -> Rank {
     let last_entry = card.profile.as_ref().and_then(|profile| profile.last_entry);
     Rank { has_group: card.has_group, last_entry, id: card.id }
@@ -360,12 +279,8 @@ fn rank(card: &Card) -> Rank {
 ///
 /// Only a longer log counts, so that two players do not keep each other's reports alive.
 fn disputes_majority(card: &Card, status: &Status) -> bool {
-    let is_longer = |last: LastEntry| last.index & !REACHED_BY_SOME > status.last.index.get();
+    let is_longer = |last: LastEntry| legacy::log_length(last) > status.last.index.get();
     card.reports(|profile| profile.has_lost_majority && profile.last_entry.is_some_and(is_longer))
-}
-
-fn has_leader(card: &Card) -> bool {
-    card.has_group && card.reports(|profile| profile.has_leader)
 }
 
 fn second_group(other: &Card) -> Problem {
@@ -494,26 +409,6 @@ mod tests {
             survey.round_trips = [(id('b'), ms(900)), (id('c'), ms(nearest))].into();
             let found = observer().on_survey(&card(ME), &status(Some('b')), &survey, ms(1_000));
             assert_problems(found.problem, expected, "");
-        }
-    }
-
-    #[test]
-    fn a_new_player_joins_the_largest_group_with_a_leader() {
-        let two = survey("", "b group=1 led members=bd, c group=2 led members=c");
-        assert_eq!(group_to_join(&card("a"), &two).map(|member| member.id), Ok(id('b')));
-
-        for (seeds, results, expected) in [
-            ("bc", "b group=1 lost", "MajorityLost"),
-            ("bc", "b group=1", "to elect a leader"),
-            ("bc", "b: foreign, c: foreign", "WrongGroup"),
-            ("bc", "b: foreign", "a player of the lobby at b, c;"),
-            ("a", "", "a player of the lobby at a;"),
-        ] {
-            assert_problems(
-                group_to_join(&card("a"), &survey(seeds, results)).err(),
-                expected,
-                results,
-            );
         }
     }
 }

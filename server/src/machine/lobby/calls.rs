@@ -1,0 +1,200 @@
+//! The calls of a player on its lobby. Each is a short sequence of requests with one deadline.
+//!
+//! | call | first stage | second stage |
+//! |---|---|---|
+//! | `End`, `SetMaxPlayers`, `SetClosed` | `Writing` | `Settling` |
+//! | `PrepareLeave`, `Leave` | `Announcing` | `Leaving` |
+
+use hamok::{Membership, NotExecuted, RequestId, Ticks};
+
+use super::io::{CallFailure, Request, RequestNumber};
+use super::leaving;
+use super::phase::{Exit, Phase};
+use super::view::View;
+use crate::machine::io::LobbyCall;
+
+/// A call that has had no reply yet.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Call {
+    pub(super) id: RequestId,
+    pub(super) kind: LobbyCall,
+    /// An uptime of the node.
+    pub(super) deadline: Ticks,
+    stage: Stage,
+    pub(super) wait: Wait,
+    /// The result if the deadline passes. Once it is `Unknown`, it remains.
+    failure: CallFailure,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Stage {
+    /// Stores a rule.
+    Writing(Request),
+    /// Waits for an admission that has begun under the former rule.
+    Settling,
+    /// Confirms that the lobby has a majority, with an announcement if the player needs one.
+    Announcing,
+    /// Waits for a way out. A call of `Leave` then takes it.
+    Leaving,
+    Done(Result<(), CallFailure>),
+    Removed,
+}
+
+/// What the next request of a sequence waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Wait {
+    Nothing,
+    Reply(RequestNumber),
+    Uptime(Ticks),
+}
+
+/// What a call does next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Progress {
+    Waits,
+    Requests(Request),
+    /// The call ends with this result, which does not decide the phase.
+    Ends(Result<(), CallFailure>),
+    /// A call of `PrepareLeave` succeeds.
+    Prepared(Exit),
+    /// A call of `Leave` succeeds.
+    Left(Exit),
+}
+
+/// What a call reads.
+pub(super) struct Situation<'a> {
+    pub(super) view: &'a View,
+    pub(super) phase: Phase,
+    /// Whether all other members have left, or have been silent for a while.
+    pub(super) is_alone: bool,
+    /// How long an announcement lasts.
+    pub(super) announcement: Ticks,
+}
+
+/// The ticks between two attempts.
+const PAUSE: u64 = 2;
+
+impl Call {
+    pub(super) fn new(id: RequestId, kind: LobbyCall, deadline: Ticks) -> Self {
+        let stage = match kind {
+            LobbyCall::End => Stage::Writing(Request::End),
+            LobbyCall::SetMaxPlayers(limit) => Stage::Writing(Request::SetMaxPlayers(limit)),
+            LobbyCall::SetClosed(is_closed) => Stage::Writing(Request::SetClosed(is_closed)),
+            LobbyCall::PrepareLeave | LobbyCall::Leave => Stage::Announcing,
+        };
+        let failure = CallFailure::NotExecuted(NotExecuted::TimedOut);
+        Self { id, kind, deadline, stage, wait: Wait::Nothing, failure }
+    }
+
+    pub(super) fn leaves(&self) -> bool {
+        matches!(self.kind, LobbyCall::PrepareLeave | LobbyCall::Leave)
+    }
+
+    /// Takes the reply to the request of this stage.
+    pub(super) fn on_reply(&mut self, result: Result<(), CallFailure>, uptime: Ticks) {
+        self.wait = Wait::Nothing;
+        match (self.stage, result) {
+            (Stage::Writing(_), Ok(())) => self.stage = Stage::Settling,
+            (Stage::Writing(_), Err(failure)) => self.stage = Stage::Done(Err(failure)),
+            // The rule is committed, whatever this reply is.
+            (Stage::Settling, _) => self.stage = Stage::Done(Ok(())),
+
+            // An announcement removes nobody, so the outcome of the call is still known.
+            (Stage::Announcing, Err(CallFailure::Unknown(_))) => self.wait = Wait::pause(uptime),
+            (Stage::Announcing, Err(failure)) if lacks_majority(failure) => {
+                self.retry(failure, uptime);
+            }
+            // A node that has halted, or whose state is full, can still leave.
+            (Stage::Announcing, _) => self.stage = Stage::Leaving,
+            (Stage::Leaving, Ok(())) => self.stage = Stage::Removed,
+            (Stage::Leaving, Err(failure)) => self.retry(failure, uptime),
+
+            (Stage::Done(_) | Stage::Removed, _) => unreachable!("the call has no request"),
+        }
+    }
+
+    pub(super) fn advance(&mut self, situation: &Situation<'_>) -> Progress {
+        let Situation { view, phase, .. } = *situation;
+        if self.stage == Stage::Removed {
+            return Progress::Left(Exit::Removal);
+        }
+        if self.leaves() && phase.ending().is_some()
+            || self.kind == LobbyCall::End && view.rules.has_ended
+        {
+            return Progress::Ends(Ok(()));
+        }
+
+        if self.stage == Stage::Announcing {
+            if view.membership == Membership::Removed {
+                self.stage = Stage::Leaving;
+                self.wait = Wait::Nothing;
+            } else if let Some(reason) = phase.final_refusal() {
+                return Progress::Ends(Err(CallFailure::NotAdmitted(reason)));
+            }
+        }
+
+        let is_late = view.uptime >= self.deadline;
+        match self.wait {
+            Wait::Reply(_) => return Progress::Waits,
+            Wait::Uptime(uptime) if view.uptime < uptime && !is_late => return Progress::Waits,
+            Wait::Uptime(_) | Wait::Nothing => {}
+        }
+
+        match self.stage {
+            Stage::Done(result) => Progress::Ends(result),
+            Stage::Removed => unreachable!("the call has ended above"),
+            Stage::Settling => Progress::Requests(Request::Settle),
+            Stage::Writing(_) | Stage::Announcing | Stage::Leaving if is_late => {
+                Progress::Ends(Err(self.failure))
+            }
+            Stage::Writing(request) => Progress::Requests(request),
+            Stage::Announcing if leaving::must_announce(view) => {
+                Progress::Requests(Request::Announce(view.me.id, situation.announcement))
+            }
+            Stage::Announcing => Progress::Requests(Request::Sync),
+            Stage::Leaving => self.try_to_leave(situation),
+        }
+    }
+
+    fn try_to_leave(&mut self, situation: &Situation<'_>) -> Progress {
+        match leaving::way_out(situation.view, situation.phase, situation.is_alone) {
+            Ok(exit) if self.kind == LobbyCall::PrepareLeave => Progress::Prepared(exit),
+            Ok(Exit::Removal) => Progress::Requests(Request::Leave),
+            Ok(Exit::Last) => Progress::Left(Exit::Last),
+            Err(reason) => {
+                self.record(CallFailure::NotExecuted(NotExecuted::Declined(reason)));
+                Progress::Waits
+            }
+        }
+    }
+
+    fn retry(&mut self, failure: CallFailure, uptime: Ticks) {
+        self.record(failure);
+        self.wait = Wait::pause(uptime);
+    }
+
+    fn record(&mut self, failure: CallFailure) {
+        if !matches!(self.failure, CallFailure::Unknown(_)) {
+            self.failure = failure;
+        }
+    }
+}
+
+impl Wait {
+    pub(super) fn pause(uptime: Ticks) -> Self {
+        Self::Uptime(Ticks::new(uptime.get() + PAUSE))
+    }
+
+    pub(super) fn is_over(self, uptime: Ticks) -> bool {
+        match self {
+            Self::Nothing => true,
+            Self::Reply(_) => false,
+            Self::Uptime(end) => end <= uptime,
+        }
+    }
+}
+
+fn lacks_majority(failure: CallFailure) -> bool {
+    use NotExecuted::{NoGroup, NoLeader, TimedOut};
+    matches!(failure, CallFailure::NotExecuted(NoGroup | NoLeader | TimedOut))
+}

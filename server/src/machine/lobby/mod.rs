@@ -1,0 +1,42 @@
+//! A player of a lobby, as one state machine. [The manual](hamok::manual::lobbies) states the rules.
+//!
+//! A [`Player`] reads a [`View`], takes [`Event`]s and returns [`Action`]s. It has no node and no network, so tests
+//! can clone and compare it. `../player_driver.rs` connects it to a server.
+//!
+//! | file | content |
+//! |---|---|
+//! | `player.rs`, `phase.rs` | the step, and what the player is doing |
+//! | `view.rs`, `io.rs` | what it reads, and its events and actions |
+//! | `calls.rs` | leaving, ending, limiting and closing, as sequences of requests |
+//! | `leaving.rs` | when a player may leave |
+//! | `policy.rs`, `versions.rs` | who gets a vote and a seat, who can take over, and the format version |
+//! | `connectivity.rs` | what follows from the connections of this player over time |
+//! | `rules.rs` | what the lobby stores about itself |
+//! | `joining.rs`, `recovery.rs` | what a survey shows: the group to join, a lost majority, and who recovers |
+//! | `legacy.rs` | players of release 0.1.2, and the encodings that were borrowed for them |
+
+mod calls;
+mod connectivity;
+mod io;
+mod joining;
+mod leaving;
+mod legacy;
+mod phase;
+mod player;
+mod policy;
+mod recovery;
+mod rules;
+#[cfg(test)]
+mod testing;
+#[cfg(test)]
+mod tests;
+mod versions;
+mod view;
+
+pub(crate) use self::io::{Action, CallFailure, Event, RequestNumber};
+pub(crate) use self::joining::group_to_join;
+pub(crate) use self::legacy::{last_entry_of, ranked_entry};
+pub(crate) use self::player::{Player, Timeouts};
+pub(crate) use self::recovery::{Recovery, Verdict, check_recovery};
+pub(crate) use self::rules::Rules;
+pub(crate) use self::view::{Absent, Member, Role, View};

@@ -1,0 +1,118 @@
+//! What a player is doing.
+//!
+//! ```text
+//! Refused <-> Joining -> Playing <-> Leaving: Checking -> WindingDown
+//!                           |                                 |
+//!                           +----> Over: Ended, or Left <-----+
+//! ```
+//!
+//! The end of the lobby leads from any phase to `Over`, which is final. A call can also begin to leave while the
+//! player joins. A player that was removed for its silence asks to join again, so it can be refused after it has played.
+
+use std::time::Duration;
+
+use hamok::{JoinRefusal, Problem, ProblemKind, Ticks};
+
+use super::legacy::{CLOSED, ENDED, FULL};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Phase {
+    /// The node has not been ready yet.
+    Joining,
+    /// The leader has refused the player at this time. Its node keeps asking.
+    Refused {
+        reason: JoinRefusal,
+        at: Duration,
+    },
+    Playing,
+    Leaving(Step),
+    /// The server stops at this time.
+    Over {
+        ending: Ending,
+        stops_at: Duration,
+    },
+}
+
+/// How far a player has come with leaving.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Step {
+    /// It finds out whether it can leave, and has released nothing.
+    Checking,
+    /// It has found a way out, and releases its entries. Without a call of `Leave`, it stays after this uptime.
+    WindingDown { exit: Exit, until: Ticks },
+}
+
+/// How a player can leave.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Exit {
+    /// The leader removes it.
+    Removal,
+    /// No other player remains, so the lobby ends.
+    Last,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Ending {
+    /// The player was removed at its own request.
+    Left,
+    /// The lobby has ended.
+    Ended,
+}
+
+impl Phase {
+    pub(super) fn ending(self) -> Option<Ending> {
+        if let Self::Over { ending, .. } = self { Some(ending) } else { None }
+    }
+
+    /// Returns the way out of a player that winds down.
+    pub(super) fn exit(self) -> Option<Exit> {
+        if let Self::Leaving(Step::WindingDown { exit, .. }) = self { Some(exit) } else { None }
+    }
+
+    /// Returns the reason of a refusal, unless the leader only lets the player wait.
+    pub(super) fn final_refusal(self) -> Option<JoinRefusal> {
+        let Self::Refused { reason, .. } = self else { return None };
+        refusal_problem(reason).kind().is_refusal().then_some(reason)
+    }
+
+    /// Returns the problem that has precedence over what a survey finds.
+    pub(super) fn problem(self) -> Option<Problem> {
+        match self {
+            Self::Refused { reason, .. } => Some(refusal_problem(reason)),
+            Self::Over { ending: Ending::Ended, .. } => Some(end_problem()),
+            Self::Joining | Self::Playing | Self::Leaving(_) | Self::Over { .. } => None,
+        }
+    }
+}
+
+/// Returns the problem of a player that the leader has refused.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the list of reasons is open")]
+pub(super) fn refusal_problem(reason: JoinRefusal) -> Problem {
+    match reason {
+        JoinRefusal::Change(ENDED) => end_problem(),
+        JoinRefusal::Change(CLOSED) => Problem::new(
+            ProblemKind::LobbyClosed,
+            "the lobby is closed to new and removed players; ask a player to open it, or return to \
+             your seat with its data folder or ticket",
+        ),
+        JoinRefusal::Change(FULL) => Problem::new(
+            ProblemKind::LobbyFull,
+            "the lobby is full; ask a player to raise its limit or to remove a missing player, or \
+             return to your seat with its data folder or ticket",
+        ),
+        JoinRefusal::Version(version) => Problem::new(
+            ProblemKind::WrongVersion,
+            format!("the lobby requires {version}, which this player lacks; update the game"),
+        ),
+        _ => Problem::new(
+            ProblemKind::Waiting,
+            format!(
+                "waiting for the leader, which replies: {reason}; ask a player to add this one"
+            ),
+        ),
+    }
+}
+
+fn end_problem() -> Problem {
+    Problem::new(ProblemKind::LobbyEnded, "the lobby has ended; host or join a new one")
+}

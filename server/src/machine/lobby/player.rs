@@ -1,0 +1,309 @@
+//! The step of a player, and the changes of its [phase](super::phase).
+
+use std::mem;
+use std::time::Duration;
+
+use hamok::{JoinRefusal, Membership, Problem, RequestId, Status, Ticks};
+
+use super::calls::{Call, Progress, Situation, Wait};
+use super::connectivity::Connectivity;
+use super::io::{Action, CallFailure, Event, Request, RequestNumber};
+use super::phase::{Ending, Exit, Phase, Step};
+use super::recovery::{Assessment, Observer};
+use super::view::View;
+use super::{leaving, legacy, policy};
+use crate::lobby::LobbyStatus;
+use crate::machine::identity::card::Card;
+use crate::machine::identity::survey::Survey;
+use crate::machine::io::LobbyCall;
+
+/// The state of one node in its lobby.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Player {
+    timeouts: Timeouts,
+    phase: Phase,
+    calls: Vec<Call>,
+    /// What the next request to withdraw an announcement waits for.
+    withdrawal: Wait,
+    next_request: RequestNumber,
+    connectivity: Connectivity,
+    pub(crate) observer: Observer,
+    /// Whether the last policy has let the node admit and promote players.
+    decides: bool,
+    /// The latest time of the next review. The view must be complete then.
+    pub(crate) next_review: Duration,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Timeouts {
+    pub(crate) election: Duration,
+    pub(crate) lock: Duration,
+    pub(crate) request: Ticks,
+}
+
+const REVIEW_INTERVAL: Duration = Duration::from_millis(200);
+/// The longest time between two steps while a call is pending.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// For how many request timeouts an announcement lasts: for preparing, for winding down, and for leaving.
+const ANNOUNCEMENT: u64 = 3;
+/// The election timeouts for which a player stays after the end. Another one may need the first to detect a silent
+/// connection. Stopping can take a further one, and the manual promises three in all.
+const END_TIME: f64 = 1.75;
+/// The election timeouts after which a refusal that was not repeated is over. A player asks once in each.
+const REFUSAL_TIME: u32 = 5;
+
+impl Player {
+    /// Returns the player of a node that starts now. Its server has looked for the lobby since `begun`.
+    pub(crate) fn new(timeouts: Timeouts, begun: Duration, now: Duration) -> Self {
+        Self {
+            timeouts,
+            phase: Phase::Joining,
+            calls: Vec::new(),
+            withdrawal: Wait::Nothing,
+            next_request: RequestNumber::default(),
+            connectivity: Connectivity::new(timeouts.election, now),
+            observer: Observer::new(timeouts.election, timeouts.lock, begun),
+            decides: false,
+            next_review: now,
+        }
+    }
+
+    /// Takes the events since the last step. Call it before the first step of the node, and after each.
+    pub(crate) fn step(&mut self, now: Duration, view: &View, events: &[Event]) -> Vec<Action> {
+        let former_problem = self.problem();
+        let mut actions = Vec::new();
+
+        for event in events {
+            match *event {
+                Event::ViewChanged => self.next_review = now,
+                Event::Call(id, call) => self.on_call(view, id, call),
+                Event::Reply(number, result) => self.on_reply(view, number, result),
+                Event::Refused(reason) => self.on_refused(now, reason),
+            }
+        }
+        if view.rules.has_ended && self.phase.ending().is_none() {
+            self.end(now, Ending::Ended);
+        }
+
+        self.advance_calls(now, view, &mut actions);
+        self.withdraw_announcement(view, &mut actions);
+
+        let decides = view.leads_with_latest_rules && !leaving::keeps_members(view, self.phase);
+        if decides != self.decides || now >= self.next_review {
+            self.decides = decides;
+            self.review(now, view, &mut actions);
+        }
+
+        let problem = self.problem();
+        if problem != former_problem {
+            actions.push(Action::SetProblem(problem));
+        }
+        actions
+    }
+
+    /// Returns the problem of a player that has a group, and how it would recover.
+    pub(crate) fn on_survey(
+        &mut self,
+        me: &Card,
+        status: &Status,
+        survey: &Survey,
+        now: Duration,
+    ) -> Assessment {
+        self.observer.reach = self.connectivity.reach;
+        self.observer.on_survey(me, status, survey, now)
+    }
+
+    /// Returns why the leader refuses this player, or that the lobby has ended.
+    pub(crate) fn problem(&self) -> Option<Problem> {
+        self.phase.problem()
+    }
+
+    /// Whether it was removed at its own request, which is no problem.
+    pub(crate) fn has_left(&self) -> bool {
+        self.phase.ending() == Some(Ending::Left)
+    }
+
+    /// Returns when the server stops, if the player has left or its lobby has ended.
+    pub(crate) fn stops_at(&self) -> Option<Duration> {
+        if let Phase::Over { stops_at, .. } = self.phase { Some(stops_at) } else { None }
+    }
+
+    fn on_call(&mut self, view: &View, id: RequestId, kind: LobbyCall) {
+        let deadline = view.uptime.get().saturating_add(self.timeouts.request.get());
+        let call = Call::new(id, kind, Ticks::new(deadline));
+
+        let begins_to_leave = match self.phase {
+            Phase::Joining | Phase::Playing => call.leaves(),
+            Phase::Refused { .. } => call.leaves() && self.phase.final_refusal().is_none(),
+            Phase::Leaving(_) => kind == LobbyCall::PrepareLeave,
+            Phase::Over { .. } => false,
+        };
+        if begins_to_leave {
+            self.phase = Phase::Leaving(Step::Checking);
+        }
+        self.calls.push(call);
+    }
+
+    fn on_reply(&mut self, view: &View, number: RequestNumber, result: Result<(), CallFailure>) {
+        let awaited = Wait::Reply(number);
+        if self.withdrawal == awaited {
+            self.withdrawal = Wait::pause(view.uptime);
+        } else if let Some(call) = self.calls.iter_mut().find(|call| call.wait == awaited) {
+            call.on_reply(result, view.uptime);
+        }
+    }
+
+    fn on_refused(&mut self, now: Duration, reason: JoinRefusal) {
+        let refused = Phase::Refused { reason, at: now };
+        let applies = match self.phase {
+            Phase::Joining | Phase::Refused { .. } | Phase::Playing => true,
+            Phase::Leaving(Step::Checking) => refused.final_refusal().is_some(),
+            Phase::Leaving(Step::WindingDown { .. }) | Phase::Over { .. } => false,
+        };
+        if applies {
+            self.phase = refused;
+        }
+    }
+
+    fn advance_calls(&mut self, now: Duration, view: &View, actions: &mut Vec<Action>) {
+        let is_alone = self.connectivity.observe_company(view, now);
+        let announcement = Ticks::new(self.timeouts.request.get().saturating_mul(ANNOUNCEMENT));
+
+        let mut has_failed_to_leave = false;
+        for mut call in mem::take(&mut self.calls) {
+            let situation = Situation { view, phase: self.phase, is_alone, announcement };
+            let progress = call.advance(&situation);
+            let Some(result) = self.follow(now, view, &mut call, progress, actions) else {
+                self.calls.push(call);
+                continue;
+            };
+
+            has_failed_to_leave |= call.leaves() && result.is_err();
+            actions.push(Action::Reply(call.id, result));
+            self.next_review = now;
+        }
+
+        let gives_up = match self.phase {
+            Phase::Leaving(Step::WindingDown { until, .. }) if view.uptime >= until => true,
+            Phase::Leaving(_) => has_failed_to_leave,
+            Phase::Joining | Phase::Refused { .. } | Phase::Playing | Phase::Over { .. } => false,
+        };
+        if gives_up && !self.calls.iter().any(Call::leaves) {
+            self.resume(view);
+        }
+        if !self.calls.is_empty() {
+            actions.push(Action::WakeAt(now + POLL_INTERVAL));
+        }
+    }
+
+    /// Does what a call has decided. Returns its result if it has ended.
+    fn follow(
+        &mut self,
+        now: Duration,
+        view: &View,
+        call: &mut Call,
+        progress: Progress,
+        actions: &mut Vec<Action>,
+    ) -> Option<Result<(), CallFailure>> {
+        match progress {
+            Progress::Waits => return None,
+            Progress::Requests(request) => {
+                let time_left = Ticks::new(call.deadline.get().saturating_sub(view.uptime.get()));
+                call.wait = self.request(request, Some(time_left), actions);
+                return None;
+            }
+            Progress::Ends(result) => return Some(result),
+            Progress::Prepared(exit) => {
+                let rest = self.timeouts.request.get().saturating_mul(ANNOUNCEMENT - 1);
+                let until = Ticks::new(call.deadline.get().saturating_add(rest));
+                self.phase = Phase::Leaving(Step::WindingDown { exit, until });
+            }
+            Progress::Left(Exit::Removal) => self.end(now, Ending::Left),
+            Progress::Left(Exit::Last) => {
+                self.phase = Phase::Over { ending: Ending::Ended, stops_at: now };
+            }
+        }
+        Some(Ok(()))
+    }
+
+    /// The announcement may also be that of an earlier process.
+    fn withdraw_announcement(&mut self, view: &View, actions: &mut Vec<Action>) {
+        let stays = !matches!(self.phase, Phase::Leaving(_) | Phase::Over { .. });
+        if stays && self.withdrawal.is_over(view.uptime) && view.rules.leaving.contains(&view.me.id)
+        {
+            self.withdrawal = self.request(Request::Withdraw(view.me.id), None, actions);
+        }
+    }
+
+    fn request(
+        &mut self,
+        request: Request,
+        timeout: Option<Ticks>,
+        actions: &mut Vec<Action>,
+    ) -> Wait {
+        let number = self.next_request;
+        self.next_request = number.next();
+        actions.push(Action::Request { number, request, timeout });
+        Wait::Reply(number)
+    }
+
+    /// Applies the rules that depend on time, and on all rows of the view.
+    fn review(&mut self, now: Duration, view: &View, actions: &mut Vec<Action>) {
+        self.next_review = now + REVIEW_INTERVAL;
+        self.review_phase(now, view);
+
+        let has_ended = view.rules.has_ended || self.phase.ending() == Some(Ending::Ended);
+        let status = LobbyStatus {
+            successors: policy::successors(view),
+            is_closed: view.rules.is_closed,
+            max_players: view.rules.max_players,
+            has_ended,
+        };
+        let had_dial_time = self.connectivity.observe_dial_time(view, now);
+        let may_vote = || view.own_row().is_some_and(|me| policy::may_vote(view, me));
+        let gets_no_vote = !view.has_address || had_dial_time && !may_vote();
+        self.connectivity.observe_reach(view, now);
+
+        actions.push(Action::SetStatus { status, gets_no_vote });
+        actions.push(Action::SetPolicy(policy::policy(view, self.decides, has_ended)));
+        actions.push(Action::SetReach(self.connectivity.reach));
+    }
+
+    fn review_phase(&mut self, now: Duration, view: &View) {
+        match self.phase {
+            Phase::Joining if view.is_ready => self.phase = Phase::Playing,
+            Phase::Refused { reason, at } => {
+                let has_expired = reason != JoinRefusal::Change(legacy::ENDED)
+                    && now - at >= self.timeouts.election * REFUSAL_TIME;
+                if view.leader.is_some() || has_expired {
+                    self.resume(view);
+                }
+            }
+            Phase::Over { ending, .. } if view.others().next().is_none() => {
+                self.phase = Phase::Over { ending, stops_at: now };
+            }
+            Phase::Joining | Phase::Playing | Phase::Leaving(_) | Phase::Over { .. } => {}
+        }
+    }
+
+    /// Continues after a refusal, or after an attempt to leave.
+    fn resume(&mut self, view: &View) {
+        self.phase = if self.calls.iter().any(Call::leaves) {
+            Phase::Leaving(Step::Checking)
+        } else if matches!(view.membership, Membership::Voter | Membership::Learner) {
+            Phase::Playing
+        } else {
+            Phase::Joining
+        };
+    }
+
+    fn end(&mut self, now: Duration, ending: Ending) {
+        let stops_at = match ending {
+            Ending::Left => now,
+            // The others need the leader, its majority and their relays until they have applied the end.
+            Ending::Ended => now + self.timeouts.election.mul_f64(END_TIME),
+        };
+        self.phase = Phase::Over { ending, stops_at };
+        self.next_review = now;
+    }
+}

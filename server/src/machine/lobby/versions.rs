@@ -1,0 +1,43 @@
+//! Which format version a lobby may have. It keeps a low one, so that players of earlier releases can join.
+//!
+//! `decides` is true if this player leads, and has applied the latest rules.
+
+use hamok::Config;
+
+use super::view::View;
+
+/// The latest format version of release 0.1.2, the first one with lobbies.
+const OPEN_VERSION: u8 = 4;
+/// That of release 0.1.3, the first one with keys and trunks. Clients need this version for some calls.
+const TRUNKS_VERSION: u8 = 5;
+
+/// Returns the version to which the leader switches without a call.
+pub(super) fn default_version(view: &View, decides: bool) -> u8 {
+    let switches_for_clients = view.has_clients && decides && !view.rules.keeps_version;
+    if view.has_key || switches_for_clients { TRUNKS_VERSION } else { OPEN_VERSION }
+}
+
+/// Returns the latest version that the host allows, and that all players with a seat may support.
+///
+/// The core of the leader checks the members. Absent players report nothing, so the leader must have met them.
+pub(super) fn max_version(view: &View, decides: bool) -> u8 {
+    let has_old_player = view.members.iter().any(|member| member.is_old)
+        || view.absent.iter().any(|absent| absent.is_old);
+
+    if view.rules.keeps_version {
+        default_version(view, decides)
+    } else if has_old_player {
+        OPEN_VERSION
+    } else if !decides || view.absent.is_empty() {
+        Config::LATEST_VERSION
+    } else if view.absent.iter().all(|absent| absent.was_met) {
+        TRUNKS_VERSION
+    } else {
+        OPEN_VERSION
+    }
+}
+
+/// A leader of release 0.1.3 ignores the rule of the host, but waits for a member that reports an earlier version.
+pub(super) fn hides_later_versions(view: &View) -> bool {
+    view.rules.keeps_version || view.may_lack_rules
+}

@@ -1,0 +1,243 @@
+//! Connects the [`Player`] of a lobby to the node and the network: builds its view, and carries out its actions.
+
+use std::collections::BTreeMap;
+use std::mem;
+use std::time::Duration;
+
+use hamok::{
+    Config, Failure, Index, Input, LobbyPolicy, MemberRole, Outcome, Peer, Reply, RequestId,
+    Status, Ticks, Unknown,
+};
+
+use super::identity::card::Card;
+use super::identity::seats::is_replaced;
+use super::io::Output;
+use super::lobby::{
+    Absent, Action, CallFailure, Event, Member, Player, RequestNumber, Role, Rules, Timeouts, View,
+    ranked_entry,
+};
+use super::network::Network;
+use super::slot::Slot;
+use super::stepper::Stepper;
+use super::survey_problem::SurveyProblem;
+use crate::address::NO_ADDRESS;
+use crate::lobby::{LobbyError, LobbyStatus};
+use crate::settings::Settings;
+
+/// What a server has for one node of a lobby.
+pub(crate) struct PlayerDriver {
+    pub(crate) player: Player,
+    /// What has arrived in this step. The timeouts of calls begin after its ticks.
+    pub(crate) events: Vec<Event>,
+    pub(crate) status: LobbyStatus,
+    /// Whether `ready` need not wait for a promotion.
+    pub(crate) gets_no_vote: bool,
+    /// Its rows take long to build, so they are only built for a review.
+    view: View,
+    /// The version of the connections in the view, and the entry up to which its rules were read.
+    connections: u64,
+    applied: Option<Index>,
+    /// The rules in the settings of a host. They hold until others are stored.
+    first_rules: Rules,
+    serves_clients: bool,
+    /// The requests of the player that have had no reply yet.
+    requests: BTreeMap<RequestId, RequestNumber>,
+    /// The policy that the node has.
+    policy: Option<LobbyPolicy>,
+}
+
+impl PlayerDriver {
+    /// Returns the driver of a node that starts now. Its server has looked for the lobby since `begun`.
+    pub(crate) fn new(
+        me: Peer,
+        config: &Config,
+        settings: &Settings,
+        stepper: &mut Stepper,
+        begun: Duration,
+        now: Duration,
+    ) -> Self {
+        let first_rules = Rules::of_host(settings);
+        for request in first_rules.requests() {
+            stepper.own_request(request.until_known());
+        }
+
+        let timeouts = Timeouts {
+            election: settings.duration(config.election_timeout),
+            lock: settings.duration(config.lock_timeout),
+            request: config.request_timeout,
+        };
+        Self {
+            player: Player::new(timeouts, begun, now),
+            events: Vec::new(),
+            status: LobbyStatus::default(),
+            gets_no_vote: false,
+            view: View { has_key: settings.lobby_key.is_some(), ..View::new(me) },
+            connections: 0,
+            applied: None,
+            first_rules,
+            serves_clients: settings.clients.is_some(),
+            requests: BTreeMap::new(),
+            policy: None,
+        }
+    }
+
+    /// Steps the player. Call it before the first step of the node, and after each.
+    pub(crate) fn poll(
+        &mut self,
+        slot: &mut impl Slot,
+        network: &mut Network,
+        stepper: &mut Stepper,
+        problem: &mut SurveyProblem,
+    ) {
+        let status = slot.status();
+        self.view.uptime = stepper.uptime;
+        self.update_view(slot, &status, network);
+        for reply in mem::take(&mut stepper.own_replies) {
+            if let Some(number) = self.requests.remove(&reply.id()) {
+                self.events.push(Event::Reply(number, result_of(&reply)));
+            }
+        }
+
+        let events = mem::take(&mut self.events);
+        for action in self.player.step(network.context.now, &self.view, &events) {
+            match action {
+                Action::Request { number, request, timeout } => {
+                    self.requests.insert(stepper.own_request(request.encode(timeout)), number);
+                }
+                Action::Reply(id, result) => {
+                    let result =
+                        result.map_err(|failure| LobbyError::Failed(Failure::from(failure)));
+                    network.context.outputs.push(Output::LobbyReply(id, result));
+                }
+                Action::WakeAt(time) => network.context.wake_at(time),
+                Action::SetPolicy(policy) => self.set_policy(slot, stepper, &status, policy),
+                Action::SetStatus { status, gets_no_vote } => {
+                    self.status = status;
+                    self.gets_no_vote = gets_no_vote;
+                }
+                Action::SetReach(reach) => {
+                    network.own.profile.last_entry = Some(ranked_entry(&status, reach));
+                }
+                Action::SetProblem(found) => *problem = SurveyProblem(found),
+            }
+        }
+    }
+
+    fn update_view(&mut self, slot: &impl Slot, status: &Status, network: &Network) {
+        let view = &mut self.view;
+        let mut has_changed = self.connections != network.players.version
+            || view.members_index != status.configuration_index
+            || view.leader != status.leader;
+        if self.applied.replace(status.applied) != Some(status.applied) {
+            let rules = Rules::read(&slot.node(), &self.first_rules);
+            has_changed |= rules != view.rules;
+            view.rules = rules;
+        }
+
+        self.connections = network.players.version;
+        view.has_address = network.address != NO_ADDRESS;
+        view.membership = status.membership;
+        view.is_ready = status.ready;
+        view.leader = status.leader;
+        view.leads_with_latest_rules = status.fence.is_some_and(|it| it.index() <= status.applied);
+        view.members_index = status.configuration_index;
+        view.are_members_committed = status.configuration_index <= status.committed;
+        view.may_lack_rules =
+            status.applied == Index::ZERO && status.configuration_index > Index::ZERO;
+
+        if has_changed {
+            self.events.push(Event::ViewChanged);
+        }
+        if has_changed || network.context.now >= self.player.next_review {
+            view.members = members(status, network);
+            view.absent = absent(status, network);
+            let mut conditions = network.own.survey.cards().filter_map(Card::condition);
+            view.has_clients =
+                self.serves_clients || conditions.any(|condition| condition.clients.is_some());
+        }
+    }
+
+    fn set_policy(
+        &mut self,
+        slot: &mut impl Slot,
+        stepper: &mut Stepper,
+        status: &Status,
+        policy: LobbyPolicy,
+    ) {
+        if self.policy.as_ref() == Some(&policy) {
+            return;
+        }
+        slot.node_mut().set_lobby_policy(policy.clone());
+
+        // A leader only begins a change in a step.
+        let raises_version = policy.index > Index::ZERO && policy.default_version > status.version;
+        if raises_version || !policy.promotable.is_empty() {
+            stepper.push(Input::Tick(Ticks::ZERO));
+        }
+        self.policy = Some(policy);
+    }
+}
+
+fn members(status: &Status, network: &Network) -> Vec<Member> {
+    let Network { players, own, .. } = network;
+    let configuration = &status.configuration;
+
+    let mut members = Vec::new();
+    for (peer, member) in configuration.members() {
+        let is_old = is_old(network, peer);
+        let is_replaced = is_replaced(peer, configuration);
+        let responds = if is_old {
+            !own.missing_since.contains_key(&peer)
+        } else {
+            peer == status.identity.peer || players.contains(peer.id) && !is_replaced
+        };
+
+        let is_missed_by_hidden_member = status.leader.is_some_and(|leader| {
+            let mut hidden = players.hidden_without_way_to(peer.id, leader);
+            hidden.any(|id| configuration.incarnations(id).next().is_some())
+        });
+        members.push(Member {
+            peer,
+            role: role_of(member.role),
+            responds,
+            is_replaced,
+            is_old,
+            dialed: players.dialed_by(peer.id).collect(),
+            is_missed_by_hidden_member,
+        });
+    }
+    members
+}
+
+fn absent(status: &Status, network: &Network) -> Vec<Absent> {
+    let row = |peer: Peer| Absent {
+        id: peer.id,
+        is_old: is_old(network, peer),
+        was_met: network.players.has_met(peer.id),
+    };
+    status.configuration.absent().map(row).collect()
+}
+
+fn is_old(network: &Network, peer: Peer) -> bool {
+    network.addresses.lacks_trunks(peer.id) && !network.players.contains(peer.id)
+}
+
+fn role_of(role: MemberRole) -> Role {
+    match role {
+        MemberRole::Voter | MemberRole::Incoming => Role::Voter,
+        MemberRole::Outgoing { .. } => Role::Outgoing,
+        MemberRole::Learner { promote, .. } => Role::Learner { wants_vote: promote },
+        _ => unreachable!("the core has no other role"),
+    }
+}
+
+fn result_of(reply: &Reply) -> Result<(), CallFailure> {
+    match reply.outcome() {
+        Outcome::Done { .. } => Ok(()),
+        Outcome::Refused { reason, .. } => Err(CallFailure::Refused(*reason)),
+        Outcome::NotExecuted(reason) => Err(CallFailure::NotExecuted(*reason)),
+        Outcome::Unknown(reason) => Err(CallFailure::Unknown(*reason)),
+        // Only bulk calls and remote maps have other outcomes.
+        _ => Err(CallFailure::Unknown(Unknown::ResultUnavailable)),
+    }
+}
