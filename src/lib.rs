@@ -34,11 +34,12 @@ pub use crate::collections::{
     JobStatus, Jobs, JobsEvent, JobsView, LeaseEvent, Leases, LeasesView, Lock, LockEvent,
     LockHolder, LockRequest, LockView, Map, MapEvent, MapPrefix, MapRange, MapView, Page, Part,
     Postcard, PrefixPage, Queue, QueueEvent, QueueView, RangePage, RangeView, Record, RecordEvent,
-    RecordView, RemoteMap, RemoteMapEvent, RemoteMapView, Results, Schedule, ScheduleEvent,
-    ScheduleView, Service, SortedCodec, SortedKey, SortedNumber, StoredValue, Ticket, Transaction,
-    TupleCodec, Unreadable, ValueError, ViewError, cancel, change_members, clear_collection,
-    drop_collection, end_process, join, leave, open_session, ready, remove_owned_entries,
-    set_state_limit, stop, submit, sync, take_snapshot, transfer_leadership,
+    RecordView, RemoteMap, RemoteMapEvent, RemoteMapView, RequestState, Results, Schedule,
+    ScheduleEvent, ScheduleView, Service, ServiceLimits, SortedCodec, SortedKey, SortedNumber,
+    StoredValue, Ticket, Transaction, TupleCodec, Unreadable, ValueError, ViewError, cancel,
+    change_members, clear_collection, drop_collection, end_process, join, leave, open_session,
+    ready, remove_owned_entries, set_state_limit, stop, submit, sync, take_snapshot,
+    transfer_leadership,
 };
 pub use crate::commands::{
     Answer, Change, CollectionKind, JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState,

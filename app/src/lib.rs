@@ -11,6 +11,7 @@
 //! - To control its ticks, too, implement [`Host`], and connect a [`Backend`] to the node.
 
 mod acquisitions;
+mod asking;
 mod backend;
 mod caller;
 mod calls;
@@ -29,11 +30,14 @@ mod node;
 #[doc(hidden)]
 pub mod observation;
 mod pending;
+mod places;
 mod platform;
 mod ready;
+mod requests;
 mod retry;
 mod runner;
 mod services;
+mod serving;
 mod shared;
 mod subscribers;
 #[cfg(test)]
@@ -53,6 +57,7 @@ pub use crate::locks::LockGuard;
 pub use crate::node::AppNode;
 pub use crate::pending::Pending;
 pub use crate::platform::Platform;
+pub use crate::requests::RequestError;
 pub use crate::runner::{NodeGuard, Runner};
 pub use crate::services::AskError;
 pub use crate::workers::Job;

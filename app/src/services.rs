@@ -1,16 +1,13 @@
 //! Asks for the result of a job, and answers with one.
 
 use std::fmt::{self, Display};
-use std::future::{pending, poll_fn};
+use std::future::pending;
 use std::time::Duration;
 
-use hamok::{
-    Codec, Collection, Denial, EncodeAs, Failure, JobResult, JobTicket, NotExecuted, Service,
-};
+use hamok::{Codec, Collection, EncodeAs, Failure, JobResult, JobTicket, Refusal, Service};
 use hamok_future::future;
 
 use crate::node::AppNode;
-use crate::watch::locked;
 use crate::workers::Job;
 
 /// Why [`ask`](AppNode::ask) returns no result.
@@ -30,10 +27,13 @@ pub enum AskError {
 }
 
 impl AppNode {
-    /// Pushes a job, and waits for its [result](hamok::manual::jobs#ask-for-a-result), also across reconnections and
+    /// Pushes a job, and waits for its [result](hamok::manual::jobs#results-that-outlast-their-caller), also across reconnections and
     /// restarts of servers. The job is pushed at most once.
     ///
     /// There is no limit of time; use [`timeout`](AppNode::timeout) to set one. If the future is dropped, the job remains.
+    /// While the results of this user leave no [room](Service#results), the push waits.
+    ///
+    /// If somebody is waiting for the result, use [`request`](AppNode::request) instead.
     ///
     /// # Errors
     /// See [`AskError`].
@@ -45,7 +45,16 @@ impl AppNode {
         let push = service.ask(value);
         let service = service.clone();
         async move {
-            let ticket = self.retry(push).await.map_err(AskError::Push)?;
+            let lacks_room = |failure: &Failure| {
+                matches!(failure, Failure::Refused(Refusal::ResultsFull { .. }))
+            };
+            let pushed = self.push_when_there_is_room(
+                service.jobs().name(),
+                Duration::MAX,
+                lacks_room,
+                || self.retry(push.clone()),
+            );
+            let ticket = pushed.await.expect("it has no deadline").map_err(AskError::Push)?;
             self.await_result(service, ticket).await
         }
     }
@@ -67,38 +76,26 @@ impl AppNode {
         service: Service<T, R, C>,
         ticket: JobTicket,
     ) -> Result<R, AskError> {
-        // The read of a client waits in its gateway. A member waits for a change instead.
-        let ends = {
-            let mut subscribers = locked(&self.shared().subscribers);
-            (!subscribers.is_client)
-                .then(|| subscribers.job_ends(service.jobs().name(), ticket.job()))
-        };
+        let is_pending = |result: &JobResult<R>| matches!(result, JobResult::Pending);
+        let read = |wait| service.read_result(ticket, wait);
+        let ended = self.read_until_ended(service.jobs().name(), ticket, is_pending, read).await;
 
-        loop {
-            let read =
-                service.read_result(ticket, self.ticks(WAIT)).with_timeout(self.ticks(2 * WAIT));
-            let is_too_fast = match self.retry(read).await {
-                Ok(JobResult::Answered(result)) => return Ok(result),
-                Ok(JobResult::Unanswered) => return Err(AskError::Unanswered),
-                Ok(JobResult::Failed(reason)) => return Err(AskError::Failed(reason)),
-                Ok(JobResult::Gone) => return Err(AskError::Gone),
-                Ok(JobResult::Pending) => false,
-                Err(Failure::NotExecuted(NotExecuted::Denied(Denial::TooFast))) => true,
-                Err(failure) => return Err(AskError::Read(ticket, failure)),
-            };
-
-            if is_too_fast {
-                self.shared().sleep(PAUSE_FOR_RATE).await;
-            } else if let Some(ends) = &ends {
-                self.timeout(WAIT, poll_fn(|context| ends.poll(context))).await;
-            }
+        match ended.map_err(|failure| AskError::Read(ticket, failure))? {
+            JobResult::Answered(result) => Ok(result),
+            JobResult::Unanswered => Err(AskError::Unanswered),
+            JobResult::Failed(reason) => Err(AskError::Failed(reason)),
+            JobResult::Gone => Err(AskError::Gone),
+            JobResult::Pending => unreachable!("the job has ended"),
         }
     }
 
     /// Executes jobs like [`work`](AppNode::work), and completes each with the result that `execute` returns.
     ///
     /// After an error, the job is tried again. So make the refusal of a request a result, with a type such as
-    /// `Result<Receipt, Refused>`. A result that cannot be stored also fails the attempt.
+    /// `Result<Receipt, Refused>`. If the group has no [room](Service#results) for a result, only the storing is repeated.
+    /// A result that can never be stored fails the attempt.
+    ///
+    /// It runs one job at a time, without a limit of time. For requests, use [`serve`](AppNode::serve).
     ///
     /// ```
     /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
@@ -163,7 +160,7 @@ impl AppNode {
             async move {
                 let result = executed.await.map_err(|error| error.to_string())?;
                 if is_asked {
-                    let completed = self.retry(service.complete(receipt, result)).await;
+                    let completed = self.store_result(service.complete(receipt, result)).await;
                     completed.map_err(|failure| format!("cannot store the result: {failure}"))?;
                 }
                 Ok::<(), String>(())
@@ -191,6 +188,3 @@ impl Display for AskError {
 }
 
 impl std::error::Error for AskError {}
-
-const WAIT: Duration = Duration::from_secs(10);
-const PAUSE_FOR_RATE: Duration = Duration::from_millis(500);

@@ -18,6 +18,7 @@ use hamok::{
 };
 
 use crate::acquisitions::Acquisitions;
+use crate::asking::Waits;
 use crate::holding::{Holding, StoppedWorkers};
 use crate::host::{Host, Settings};
 use crate::inbox::{Inbox, Submitted};
@@ -36,6 +37,7 @@ pub(crate) struct Shared {
     pub(crate) acquisitions: Watch<Acquisitions>,
     pub(crate) process: Watch<Process>,
     pub(crate) stopped_workers: Arc<StoppedWorkers>,
+    pub(crate) waits: Waits,
     /// The checks for a stuck application since its last sign of life.
     pub(crate) silent_rounds: AtomicU32,
     pub(crate) is_unused: AtomicBool,
@@ -85,6 +87,7 @@ impl Shared {
     pub(crate) fn new(host: Arc<dyn Host>, settings: Settings) -> Self {
         Self {
             subscribers: Mutex::new(Subscribers::new(settings.stream_items, settings.stream_bytes)),
+            waits: Waits::new(&settings.config),
             host,
             settings,
             inbox: Mutex::default(),

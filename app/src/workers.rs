@@ -220,7 +220,7 @@ fn time_left(shared: &Shared, holding: &Holding) -> Duration {
     valid_until.saturating_sub(shared.host.now()).min(shared.host.confirmed_for())
 }
 
-fn text_of(panic: &dyn Any) -> &str {
+pub(crate) fn text_of(panic: &dyn Any) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message")
 }

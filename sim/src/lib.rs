@@ -96,6 +96,7 @@ mod world;
 
 pub use hamok_app::{
     AppNode, AskError, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe,
+    RequestError,
 };
 
 pub use check::{check, check_with};

@@ -79,7 +79,7 @@ pub use self::group_calls::{
     remove_owned_entries, stop, submit, sync, transfer_leadership,
 };
 pub use self::jobs::handle::{Jobs, JobsEvent};
-pub use self::jobs::service::{JobResult, Service};
+pub use self::jobs::service::{JobResult, RequestState, Service, ServiceLimits};
 pub use self::jobs::view::{ClaimedJob, JobStatus, JobsView};
 pub use self::lease::handle::{LeaseEvent, Leases};
 pub use self::lease::view::LeasesView;

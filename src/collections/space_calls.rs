@@ -26,6 +26,8 @@ use crate::types::{Index, NameTooLong};
 /// group has refused any call since a job was claimed, a failure that its worker reports does not count. One
 /// command can exceed the limit, since the group checks the size before each command.
 ///
+/// The [results of jobs](crate::Service#results) have their own budget beside the limit.
+///
 /// A new group starts with the [limit of its founder](crate::Config::state_limit). A group that was upgraded
 /// has none. Keep it at most three quarters of the [`max_snapshot_bytes`](crate::Config::max_snapshot_bytes) of
 /// every member, so that new members can catch up.

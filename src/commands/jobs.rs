@@ -8,6 +8,7 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::origin::Pusher;
+use super::ticket::JobTicket;
 use crate::types::{Bytes, Identity, Index, Name};
 
 /// An operation on a job queue.
@@ -60,6 +61,18 @@ pub(crate) enum JobsCommand {
         receipt: JobReceipt,
         result: Bytes,
     },
+    /// Like `Ask`, with the rules in `collections/jobs/requests.rs`. No worker gets the job after `deadline` ticks.
+    Request {
+        value: Bytes,
+        options: Box<JobOptions>,
+        deadline: u64,
+        pusher: Option<Box<Pusher>>,
+    },
+    /// Removes a request or its outcome, since its pusher no longer waits. A gateway adds the pusher.
+    Forget {
+        ticket: JobTicket,
+        pusher: Option<Box<Pusher>>,
+    },
 }
 
 /// What the handle determines for the jobs that it pushes.
@@ -102,7 +115,8 @@ pub enum JobState {
     Ready,
     /// Its delay has not passed.
     Delayed,
-    /// It waits for an earlier job with the same [ordering key](crate::Jobs::with_ordering_key).
+    /// It waits for an earlier job with the same [ordering key](crate::Jobs::with_ordering_key), or for an earlier
+    /// [request](crate::Service#requests) of its user.
     Blocked,
     /// A worker has it.
     Claimed(JobClaim),
@@ -118,7 +132,7 @@ pub struct JobCounts {
     pub ready: usize,
     /// The jobs whose delay has not passed.
     pub delayed: usize,
-    /// The jobs that wait for an earlier job with the same ordering key, even if they also have a delay.
+    /// The jobs that [wait for an earlier one](JobState::Blocked), even if they also have a delay.
     pub blocked: usize,
     /// The jobs that workers have.
     pub claimed: usize,
@@ -142,6 +156,16 @@ impl JobCounts {
             JobState::Failed(_) => &mut self.failed,
         }
     }
+}
+
+/// The sums over the slots of a job queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct JobTotals {
+    pub(crate) counts: JobCounts,
+    /// How many of the jobs are requests.
+    pub(crate) requests: u64,
+    /// The size of the slots that keep results.
+    pub(crate) result_bytes: u64,
 }
 
 /// Why an attempt at a job has failed.
@@ -204,10 +228,15 @@ impl JobsCommand {
         match self {
             Self::Push { value, options } => value.len_u64() + options.size(),
             Self::PushAs { value, options, pusher }
-            | Self::Ask { value, options, pusher: Some(pusher) } => {
+            | Self::Ask { value, options, pusher: Some(pusher) }
+            | Self::Request { value, options, pusher: Some(pusher), .. } => {
                 value.len_u64() + options.size() + pusher.size()
             }
-            Self::Ask { value, options, pusher: None } => value.len_u64() + options.size(),
+            Self::Ask { value, options, pusher: None }
+            | Self::Request { value, options, pusher: None, .. } => {
+                value.len_u64() + options.size()
+            }
+            Self::Forget { pusher, .. } => pusher.as_deref().map_or(0, Pusher::size),
             Self::Answer { result, .. } => result.len_u64(),
             Self::Retry { reason, .. } => reason.len() as u64,
             Self::Claim { .. }

@@ -35,7 +35,7 @@ pub(crate) use self::change::ChangeKind;
 pub(crate) use self::collection_command::{CollectionCommand, Contents};
 pub(crate) use self::command::{Command, CommandError, Operation, ProcessCommand};
 pub(crate) use self::emitter::{EmitterChange, EmitterQuery, SubscriptionChange};
-pub(crate) use self::jobs::{JobOptions, JobsChange, JobsCommand, MAX_CLAIMED};
+pub(crate) use self::jobs::{JobOptions, JobTotals, JobsChange, JobsCommand, MAX_CLAIMED};
 pub(crate) use self::lease::{CLIENT_LEASES, LeaseChange, LeaseCommand};
 pub(crate) use self::lock::{LockChange, LockCommand};
 pub(crate) use self::map::{EntryChange, Expiry, MapCommand, MapQuery, PrefixCommand};
@@ -52,7 +52,7 @@ pub(crate) use self::transaction::{
 };
 pub(crate) use self::versions::{
     BATCHES_FROM_VERSION, CLIENTS_FROM_VERSION, LIMIT_FROM_VERSION, ORIGINS_FROM_VERSION,
-    RANGE_FOLLOWS_FROM_VERSION, RESULT_LIMITS_FROM_VERSION,
+    RANGE_FOLLOWS_FROM_VERSION, REQUESTS_FROM_VERSION, RESULT_LIMITS_FROM_VERSION,
 };
 
 pub use self::answer::Answer;

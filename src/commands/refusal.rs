@@ -74,6 +74,14 @@ pub enum Refusal {
     /// The collection contains the leases of [clients](crate::manual::clients), which only the group opens
     /// and ends.
     ReservedName,
+    /// The results that the group keeps for this user leave no [room](crate::Service#results) for another one. The same
+    /// call succeeds once some of them were forgotten or have expired.
+    ResultsFull {
+        /// The budget for the results of all users, or else the limit for those of this user, in bytes.
+        limit: u64,
+    },
+    /// The user has 1,024 [requests](crate::Service#requests) in this queue. The same call succeeds once one has ended.
+    TooManyRequests,
 }
 
 impl fmt::Display for Refusal {
@@ -112,6 +120,13 @@ impl fmt::Display for Refusal {
                  the limit"
             ),
             Self::ReservedName => f.write_str("the name is reserved for the leases of clients"),
+            Self::ResultsFull { limit } => write!(
+                f,
+                "the results of this user leave no room within {limit} bytes; wait until some have ended"
+            ),
+            Self::TooManyRequests => {
+                f.write_str("this user has too many requests in the queue; wait until one has ended")
+            }
             Self::LeasesOpen => f.write_str("some leases are open"),
         }
     }

@@ -165,7 +165,11 @@ impl CollectionCommand {
             | Self::Prefix(PrefixCommand::Delete { .. }) => Some(CollectionKind::Map),
             Self::Queue(_) => Some(CollectionKind::Queue),
             Self::Record(_) => Some(CollectionKind::Record),
-            Self::Jobs(JobsCommand::Claim { .. }) => None,
+            Self::Jobs(
+                JobsCommand::Claim { .. }
+                | JobsCommand::Request { .. }
+                | JobsCommand::Forget { .. },
+            ) => None,
             Self::Jobs(_) => Some(CollectionKind::Jobs),
             Self::Schedule(_) => Some(CollectionKind::Schedule),
             Self::Lease(LeaseCommand::End(_)) => Some(CollectionKind::Leases),

@@ -26,6 +26,9 @@ pub(crate) const RANGE_FOLLOWS_FROM_VERSION: u8 = 5;
 /// The first format version in which members announce their stores, and the row of a remote map can hold a batch.
 pub(crate) const BATCHES_FROM_VERSION: u8 = 6;
 
+/// The first format version in which job queues have requests, and results have their own budget.
+pub(crate) const REQUESTS_FROM_VERSION: u8 = 6;
+
 impl Operation {
     /// Returns the first format version that has this operation and all of its parts.
     pub(crate) fn first_version(&self) -> u8 {
@@ -61,6 +64,9 @@ impl CollectionCommand {
             Self::Jobs(
                 JobsCommand::PushAs { .. } | JobsCommand::Ask { .. } | JobsCommand::Answer { .. },
             ) => ORIGINS_FROM_VERSION,
+            Self::Jobs(JobsCommand::Request { .. } | JobsCommand::Forget { .. }) => {
+                REQUESTS_FROM_VERSION
+            }
             Self::Map(_)
             | Self::Queue(_)
             | Self::Record(_)

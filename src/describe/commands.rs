@@ -27,7 +27,10 @@ impl Catalog {
             (CollectionCommand::Jobs(JobsCommand::Push { .. }), Some(AnswerData::Count(job))) => {
                 printer.job(JobId(*job))
             }
-            (CollectionCommand::Jobs(JobsCommand::Ask { .. }), Some(AnswerData::Keys(tickets))) => {
+            (
+                CollectionCommand::Jobs(JobsCommand::Ask { .. } | JobsCommand::Request { .. }),
+                Some(AnswerData::Keys(tickets)),
+            ) => {
                 let ticket = tickets.first().and_then(|ticket| JobTicket::from_bytes(ticket));
                 ticket.map(|ticket| printer.job(ticket.job)).unwrap_or_default()
             }
@@ -272,6 +275,10 @@ impl Printer<'_> {
                 format!("push({})", self.item(value))
             }
             JobsCommand::Ask { value, .. } => format!("ask({})", self.item(value)),
+            JobsCommand::Request { value, deadline, .. } => {
+                format!("request({}, {deadline} ticks)", self.item(value))
+            }
+            JobsCommand::Forget { ticket, .. } => format!("forget({})", self.job(ticket.job)),
             JobsCommand::Answer { receipt, result } => {
                 format!("complete({}, {result})", self.job(receipt.job))
             }

@@ -116,7 +116,7 @@ pub struct CollectionStatus<'a> {
     /// The number of entries, values, fields or subscriptions. For a remote map, the number of
     /// operations that are queued for the external store.
     pub len: u64,
-    /// Its part of [`Load::data_bytes`].
+    /// Its part of [`Load::data_bytes`] and [`Load::job_result_bytes`].
     pub bytes: u64,
     /// Whether the collection is closed on this node.
     pub closed: bool,
@@ -174,6 +174,8 @@ pub struct Load {
     /// Bytes of all collections, as of the last applied entry: their encoded keys and values, plus 64 per
     /// entry and 512 per collection. Limit: `state_limit`.
     pub data_bytes: u64,
+    /// Bytes of the [results of jobs](crate::Service#results) that `data_bytes` omits. Limit: a fifth of `state_limit`.
+    pub job_result_bytes: u64,
     /// The [limit](crate::set_state_limit) of `data_bytes`, as of the last applied entry.
     pub state_limit: Option<u64>,
     /// Bytes received of a snapshot that the leader is sending. Limit:

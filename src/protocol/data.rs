@@ -107,7 +107,8 @@ enums! {
     JobsCommand {
         Push { value, options }, Claim { limit, ticks, waits; owner }, Release(claim), Complete(receipt),
         Retry { receipt, delay, reason }, Extend { receipt, ticks }, Remove(job), RetryFailed(job),
-        Ask { value, options; pusher }, Answer { receipt, result };
+        Ask { value, options; pusher }, Answer { receipt, result },
+        Request { value, options, deadline; pusher }, Forget { ticket; pusher };
         except Self::PushAs { .. }
     }
     ScheduleCommand { Set { key, expiry, period, transaction as Scheduled }, Cancel(key) }
@@ -153,7 +154,8 @@ enums! {
     Refusal {
         OutsideWindow { window }, WrongKind { actual }, NotAMember, RemoteQueueFull { operations },
         OperationsQueued { operations }, LockHeld, OtherPermits { actual }, NotTransactional, ScheduleFull,
-        OtherShape, ProcessEnded, LeaseEnded, TooManyLeases, LeasesOpen, NoIndex, StateFull { limit }, ReservedName
+        OtherShape, ProcessEnded, LeaseEnded, TooManyLeases, LeasesOpen, NoIndex, StateFull { limit }, ReservedName,
+        ResultsFull { limit }, TooManyRequests
     }
     NotExecuted {
         NoGroup, NoLeader, TimedOut, Busy, Halted, Closed, Stopped, TooManyItems { count, limit },

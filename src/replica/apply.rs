@@ -10,7 +10,7 @@ use super::sessions::OpenResult;
 use super::state::ReplicatedState;
 use crate::collections;
 use crate::collections::emitter::state::{self as emitter, Transition};
-use crate::collections::jobs::state as jobs;
+use crate::collections::jobs::{results, state as jobs};
 use crate::collections::lease::state as lease;
 use crate::collections::lock::state as lock;
 use crate::collections::map::state as map;
@@ -20,7 +20,7 @@ use crate::collections::remote_map::state as remote_map;
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionCommand, CollectionKind, Command, Contents,
     JobsCommand, LeaseCommand, LockCommand, MapCommand, ORIGINS_FROM_VERSION, Operation, PopBound,
-    PrefixCommand, ProcessCommand, Refusal, RemoteCommand, RemoteOutcome,
+    PrefixCommand, ProcessCommand, Pusher, Refusal, RemoteCommand, RemoteOutcome,
 };
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionMut, CollectionRef, Edit};
@@ -245,7 +245,7 @@ impl Executor<'_> {
             {
                 self.edit_map(name, command)
             }
-            Operation::Collection { name, command } => self.edit_collection(name, command),
+            Operation::Collection { name, command } => self.run_command(name, command),
             Operation::Transaction(transaction) => self.run_transaction(transaction).map(Answer),
             Operation::Process { process, command } => process
                 .map(|process| self.edit_process(process, *command))
@@ -278,6 +278,35 @@ impl Executor<'_> {
                 AnswerData::Flag(self.state.remove_map_entries(self.index, process.into(), changes))
             }
         })
+    }
+
+    fn run_command(&mut self, name: &Name, command: &CollectionCommand) -> Result<Answer, Refusal> {
+        self.check_room_for_result(name, command)?;
+        self.edit_collection(name, command)
+    }
+
+    /// Refuses a command that leads to a result without room. A scheduled one passes, since nobody could repeat it.
+    pub(super) fn check_room_for_result(
+        &mut self,
+        name: &Name,
+        command: &CollectionCommand,
+    ) -> Result<(), Refusal> {
+        let (CollectionCommand::Jobs(command), Some(_)) = (command, self.session) else {
+            return Ok(());
+        };
+        let Some(budget) = self.state.result_budget() else { return Ok(()) };
+
+        let jobs = self.state.collection(name.as_str());
+        if jobs.is_some_and(|found| found.kind() != CollectionKind::Jobs) {
+            return Ok(());
+        }
+        let unnamed =
+            if self.is_trusted() { Pusher::Trusted { user: None } } else { Pusher::Unknown };
+        let checked = results::check_room(jobs, command, unnamed, budget);
+        if checked.is_err() && matches!(command, JobsCommand::Answer { .. }) {
+            self.state.on_refused(self.index);
+        }
+        checked
     }
 
     pub(super) fn edit_collection(
@@ -347,14 +376,19 @@ impl Executor<'_> {
             command,
             JobsCommand::Retry { receipt, .. } if self.state.has_refused_since(*receipt)
         );
-        // A gateway that has not applied the new version yet adds no pusher, even for a limited client.
-        let is_trusted = self.state.members.version() >= ORIGINS_FROM_VERSION
-            && !self.session.is_some_and(|session| self.state.is_client_session(session));
+        let is_trusted = self.is_trusted();
         let first_id = self.state.first_job_id(self.index);
         self.edit(name, CollectionKind::Jobs, |jobs| {
             jobs.skip_to(first_id);
             jobs::apply(jobs, command, jobs::Context { is_excused, is_trusted })
         })
+    }
+
+    /// Returns whether a job whose command names no pusher records a trusted one.
+    fn is_trusted(&self) -> bool {
+        // A gateway that has not applied the new version yet adds no pusher, even for a limited client.
+        self.state.members.version() >= ORIGINS_FROM_VERSION
+            && !self.session.is_some_and(|session| self.state.is_client_session(session))
     }
 
     fn edit_prefix(&mut self, name: &Name, command: &PrefixCommand) -> Result<Answer, Refusal> {

@@ -9,10 +9,11 @@ use alloc::vec::Vec;
 
 use super::snapshot_items::StateLimit;
 use super::state::ReplicatedState;
+use crate::collections::jobs::results::Budget;
 use crate::commands::{
     CollectionCommand, ConditionKind, JobReceipt, JobsCommand, LeaseCommand, MapCommand, Operation,
-    PrefixCommand, QueueCommand, RecordCommand, Refusal, ScheduleCommand, ScheduledTransaction,
-    SubscriptionChange, TransactionCommand,
+    PrefixCommand, QueueCommand, REQUESTS_FROM_VERSION, RecordCommand, Refusal, ScheduleCommand,
+    ScheduledTransaction, SubscriptionChange, TransactionCommand,
 };
 use crate::interface::Event;
 use crate::types::{Index, KeyValue, Name};
@@ -27,9 +28,28 @@ enum Allowance {
 }
 
 impl ReplicatedState {
-    /// Returns the size that the limit counts.
+    /// Returns the size of all collections, with the results of jobs.
     pub(crate) fn data_bytes(&self) -> u64 {
         self.collections.bytes()
+    }
+
+    /// Returns the size that the limit counts.
+    pub(crate) fn limited_bytes(&self) -> u64 {
+        self.data_bytes() - self.result_budget().map_or(0, |budget| budget.used)
+    }
+
+    /// Returns the room for the results of jobs, unless they count as part of the state.
+    pub(crate) fn result_budget(&self) -> Option<Budget> {
+        let limit = self.limit().map_or(u64::MAX, |limit| limit / PARTS_PER_RESULT_BUDGET);
+        let budget = Budget { limit, used: self.collections.result_bytes() };
+        (self.members.version() >= REQUESTS_FROM_VERSION).then_some(budget)
+    }
+
+    /// Records a refusal that may cause an attempt at a job to fail.
+    pub(super) fn on_refused(&mut self, index: Index) {
+        if let Some(limit) = &mut self.limit {
+            limit.last_refusal = index;
+        }
     }
 
     pub(crate) fn limit(&self) -> Option<u64> {
@@ -55,7 +75,7 @@ impl ReplicatedState {
     pub(crate) fn report_if_full(&self, index: Index) -> Option<Event> {
         let StateLimit { bytes, last_refusal } = self.limit.filter(|_| self.is_full())?;
         let refused = last_refusal == index;
-        Some(Event::StateFull { bytes: self.data_bytes(), limit: bytes?, refused })
+        Some(Event::StateFull { bytes: self.limited_bytes(), limit: bytes?, refused })
     }
 
     /// Checks an operation while the state is full.
@@ -75,7 +95,7 @@ impl ReplicatedState {
             | Operation::OpenClientLease(..) => Allowance::Any,
         };
         let Some(limit) = self.limit().filter(|_| self.exceeds(allowance)) else { return Ok(()) };
-        self.limit = Some(StateLimit { bytes: Some(limit), last_refusal: index });
+        self.on_refused(index);
         Err(Refusal::StateFull { limit })
     }
 
@@ -123,8 +143,9 @@ impl ReplicatedState {
     #[inline(always)]
     fn exceeds(&self, allowance: Allowance) -> bool {
         self.limit().is_some_and(|limit| match allowance {
-            Allowance::Limit => self.data_bytes() > limit,
-            Allowance::Reserve => self.data_bytes() > limit.saturating_add(limit / 10),
+            // Most states are far below their limit, and the first comparison is cheaper.
+            Allowance::Limit => self.data_bytes() > limit && self.limited_bytes() > limit,
+            Allowance::Reserve => self.limited_bytes() > limit.saturating_add(limit / 10),
             Allowance::Any => false,
         })
     }
@@ -160,13 +181,16 @@ impl ReplicatedState {
             }
             Command::Create(_) | Command::Prefix(PrefixCommand::BuildIndex) => if_new(Limit),
             Command::RemoteMap(_) => if_new(Reserve),
-            Command::Jobs(JobsCommand::Answer { .. }) => Reserve,
+            Command::Jobs(JobsCommand::Answer { .. }) if self.result_budget().is_none() => Reserve,
             Command::Queue(QueueCommand::Push(_))
             | Command::Record(
                 RecordCommand::Set(_) | RecordCommand::Insert(_) | RecordCommand::UpdateIf { .. },
             )
             | Command::Jobs(
-                JobsCommand::Push { .. } | JobsCommand::PushAs { .. } | JobsCommand::Ask { .. },
+                JobsCommand::Push { .. }
+                | JobsCommand::PushAs { .. }
+                | JobsCommand::Ask { .. }
+                | JobsCommand::Request { .. },
             )
             | Command::Lease(LeaseCommand::Open { .. })
             | Command::Import { .. } => Limit,
@@ -203,3 +227,7 @@ fn belongs_to_job(transaction: &TransactionCommand) -> bool {
 
 /// The most waiting schedules that another one can overtake. Changing it requires a new format version.
 const MAX_WAITING_SCHEDULES: usize = 64;
+
+/// With a fifth for results and a tenth in reserve, the default limit still fits into `max_snapshot_bytes`. Changing it
+/// requires a new format version.
+const PARTS_PER_RESULT_BUDGET: u64 = 5;

@@ -172,10 +172,14 @@ fn accepts_slot(
         | CollectionKind::Emitter
         | CollectionKind::RemoteMap => slot.lifetime == Lifetime::Unlimited,
     };
-    is_valid_slot(kind, &slot.into())
+    let is_valid = is_valid_slot(kind, &slot.into())
         && has_valid_lifetime
-        && (kind != CollectionKind::RemoteMap || queued.insert(slot.version, name.clone()))
-        && (kind != CollectionKind::Jobs || jobs::count_loaded(collections, &slot.entry).is_some())
+        && (kind != CollectionKind::RemoteMap || queued.insert(slot.version, name.clone()));
+
+    if is_valid && kind == CollectionKind::Jobs {
+        collections.count_loaded(|totals| jobs::count(totals, &slot.entry));
+    }
+    is_valid
 }
 
 #[cfg(test)]

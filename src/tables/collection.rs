@@ -12,7 +12,7 @@ use super::metadata::{Metadata, RemoteProgress};
 use super::owners::Owners;
 use super::pages::Place;
 use super::snapshot_slot::SnapshotSlot;
-use crate::commands::{Change, ChangeKind, CollectionKind, Expiry, JobCounts};
+use crate::commands::{Change, ChangeKind, CollectionKind, Expiry, JobTotals};
 use crate::types::{
     Bytes, Digest, Identity, Index, KeyValue, Lifetime, Name, Owner, SetDigest, Shape, SortedSet,
 };
@@ -40,7 +40,7 @@ pub(super) struct Collection {
     /// The frozen state, if it is needed.
     pub(super) frozen: Option<Box<FrozenCollection>>,
     /// Only job queues have them. They follow from the slots, so digests and snapshots omit them.
-    pub(super) job_counts: Option<Box<JobCounts>>,
+    pub(super) job_totals: Option<Box<JobTotals>>,
 }
 
 /// Read access to one collection.
@@ -88,7 +88,7 @@ impl Collection {
             edited: None,
             created_after,
             frozen: None,
-            job_counts: None,
+            job_totals: None,
         }
     }
 
@@ -101,6 +101,11 @@ impl Collection {
     pub(super) fn bytes(&self) -> u64 {
         let shape = self.shape.as_ref().map_or(0, |shape| shape.as_str().len() as u64);
         COLLECTION_BYTES + shape + self.slot_bytes
+    }
+
+    /// Returns the part of its size that keeps the results of jobs.
+    pub(super) fn result_bytes(&self) -> u64 {
+        self.job_totals.as_ref().map_or(0, |totals| totals.result_bytes)
     }
 
     /// Saves what is needed of the state at the freeze, before the first change since.
@@ -271,6 +276,11 @@ impl CollectionMut<'_> {
     /// Returns the index of the log entry that contains the command.
     pub(crate) fn index(&self) -> Index {
         self.edit.index
+    }
+
+    /// Returns the committed time.
+    pub(crate) fn time(&self) -> u64 {
+        self.edit.time
     }
 
     /// Returns whether the group removes what a process run owns.
@@ -456,7 +466,7 @@ impl CollectionMut<'_> {
         let empty = Contents::new(kind, next, collection.hash_seed);
         let contents = core::mem::replace(&mut collection.contents, empty);
         (collection.slots, collection.slot_bytes) = (SetDigest::default(), 0);
-        collection.job_counts = None;
+        collection.job_totals = None;
         if collection.metadata.indexed_from.is_some() {
             collection.begin_index(0);
         }

@@ -13,7 +13,7 @@ use super::journal::{Journal, TableEdit};
 use super::metadata::Metadata;
 use super::owners::Owners;
 use super::snapshot_slot::SnapshotSlot;
-use crate::commands::{CollectionKind, JobCounts};
+use crate::commands::{CollectionKind, JobTotals};
 use crate::types::{Index, Lifetime, Name, SetDigest, Shape, SortedMap};
 
 /// All collections.
@@ -27,6 +27,8 @@ pub(crate) struct Collections {
     digest: SetDigest,
     /// The sum of their sizes.
     bytes: u64,
+    /// The part of `bytes` that keeps the results of jobs.
+    result_bytes: u64,
     deadlines: Deadlines,
     owners: Owners,
     pub(crate) journal: Journal,
@@ -63,6 +65,7 @@ impl Collections {
             hash_seed,
             digest: SetDigest::default(),
             bytes: 0,
+            result_bytes: 0,
             deadlines: Deadlines::default(),
             owners: Owners::default(),
             journal: Journal::default(),
@@ -98,6 +101,10 @@ impl Collections {
     /// Returns the sum of the sizes of all collections.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
+    }
+
+    pub(crate) fn result_bytes(&self) -> u64 {
+        self.result_bytes
     }
 
     pub(crate) fn deadlines(&self) -> &Deadlines {
@@ -152,9 +159,15 @@ impl Collections {
         digest.remove(collection.edited.unwrap_or_else(|| collection.digest()));
         let deadline = collection.contents.first_deadline();
         *bytes -= collection.bytes();
+        if kind == CollectionKind::Jobs {
+            self.result_bytes -= collection.result_bytes();
+        }
         let result =
             execute(&mut CollectionMut { collection, discarded, owners, journal, name, edit });
         *bytes += collection.bytes();
+        if kind == CollectionKind::Jobs {
+            self.result_bytes += collection.result_bytes();
+        }
         let edited = collection.digest();
         digest.add(*collection.edited.insert(edited));
         if collection.contents.first_deadline() != deadline {
@@ -169,6 +182,7 @@ impl Collections {
         self.journal.add(name, collection.metadata.kind, || TableEdit::Emptied);
         self.digest.remove(collection.digest());
         self.bytes -= collection.bytes();
+        self.result_bytes -= collection.result_bytes();
         let deadline = collection.contents.first_deadline();
         self.deadlines.replace(collection.metadata.kind, name, deadline, None);
         for owner in collection.contents.owners() {
@@ -310,9 +324,12 @@ impl Collections {
         self.directory.last().map(|(name, found)| (name, found.metadata.kind))
     }
 
-    /// Returns the job counts of the collection that was loaded last.
-    pub(crate) fn loaded_job_counts(&mut self) -> Option<&mut JobCounts> {
-        self.directory.last_mut().map(|(_, found)| &mut **found.job_counts.get_or_insert_default())
+    /// Adds to the totals of the job queue that was loaded last.
+    pub(crate) fn count_loaded(&mut self, count: impl FnOnce(&mut JobTotals)) {
+        let Some((_, queue)) = self.directory.last_mut() else { return };
+        self.result_bytes -= queue.result_bytes();
+        count(queue.job_totals.get_or_insert_default());
+        self.result_bytes += queue.result_bytes();
     }
 
     /// Sets the shape of the collection that was loaded last, which has no slots yet. Returns whether
@@ -402,6 +419,8 @@ impl Collections {
                 owners.on_changed(collection.metadata.kind, name, Lifetime::Unlimited, lifetime);
             }
         }
+        let result_bytes = self.directory.after(None).map(|(_, found)| found.0.result_bytes());
+        assert_eq!(self.result_bytes, result_bytes.sum());
         assert_eq!(self.digest, digest);
         assert_eq!(self.deadlines, deadlines);
         assert_eq!(self.owners, owners);

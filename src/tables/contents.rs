@@ -198,6 +198,6 @@ pub(super) fn digest(contents: &[u8], version: Index, position: u64, lifetime: L
 /// It is at least what the slot takes in a snapshot, and about what it takes in memory. Changing it requires a
 /// new format version.
 #[inline(always)]
-pub(super) fn size_of(contents: &[u8]) -> u64 {
+pub(crate) fn size_of(contents: &[u8]) -> u64 {
     contents.len() as u64 + 64
 }

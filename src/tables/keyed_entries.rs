@@ -2,7 +2,7 @@
 
 use super::collection::{CollectionMut, CollectionRef};
 use super::contents::{Contents, Slot};
-use crate::commands::{ChangeKind, CollectionKind, EntryChange, Expiry, JobCounts};
+use crate::commands::{ChangeKind, CollectionKind, EntryChange, Expiry, JobTotals};
 use crate::types::Owner;
 use crate::types::{KeyValue, List};
 
@@ -28,14 +28,14 @@ impl<'a> CollectionRef<'a> {
         self.0.metadata.indexed_from == Some(0)
     }
 
-    pub(crate) fn job_counts(self) -> JobCounts {
-        self.0.job_counts.as_deref().copied().unwrap_or_default()
+    pub(crate) fn job_totals(self) -> JobTotals {
+        self.0.job_totals.as_deref().copied().unwrap_or_default()
     }
 }
 
 impl CollectionMut<'_> {
-    pub(crate) fn job_counts_mut(&mut self) -> &mut JobCounts {
-        self.collection.job_counts.get_or_insert_default()
+    pub(crate) fn job_totals_mut(&mut self) -> &mut JobTotals {
+        self.collection.job_totals.get_or_insert_default()
     }
 
     /// Adds up to `limit` keys to the index of prefixes, which is created if it does not exist.

@@ -43,7 +43,7 @@ pub(crate) mod testing;
 
 pub(crate) use self::collection::{CollectionMut, CollectionRef, Edit};
 pub(crate) use self::collections::{Collections, FrozenHeader};
-pub(crate) use self::contents::{Cursor, Slot};
+pub(crate) use self::contents::{Cursor, Slot, size_of as size_of_slot};
 pub(crate) use self::directory::Directory;
 pub(crate) use self::discarded::Discarded;
 pub(crate) use self::frozen::Next;

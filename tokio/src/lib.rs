@@ -151,6 +151,7 @@ pub use hamok::{
 };
 pub use hamok_app::{
     AppNode, AskError, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe, Pending,
+    RequestError,
 };
 pub use hamok_server::os::folder_name;
 pub use hamok_server::{

@@ -425,7 +425,8 @@ impl Calls {
         outbox: &mut Outbox,
     ) -> Sending {
         let Some(id) = self.first_unnumbered() else { return Sending::Stops };
-        if let Some(reason) = self.too_large(id, terms.max_entry_bytes) {
+        let too_new = self.pending.get(&id).and_then(|call| call.too_new_for(moment.version));
+        if let Some(reason) = too_new.or_else(|| self.too_large(id, terms.max_entry_bytes)) {
             self.finish(id, Outcome::NotExecuted(reason), outbox);
             return Sending::Continues;
         }

@@ -6,7 +6,10 @@ use core::time::Duration;
 use super::comparison::Comparison;
 use super::request::Class;
 use crate::clients::ids::CallId;
-use crate::commands::{ProcessCommand, RANGE_FOLLOWS_FROM_VERSION};
+use crate::commands::{
+    CollectionCommand, JobsCommand, ProcessCommand, RANGE_FOLLOWS_FROM_VERSION,
+    REQUESTS_FROM_VERSION,
+};
 use crate::interface::{Follow, NotExecuted};
 use crate::protocol::{Call, Lenient, Method};
 use crate::replica::Expected;
@@ -73,11 +76,19 @@ impl Pending {
     }
 
     /// Returns why it must not be sent to a group with this format version.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "older gateways refuse the other calls themselves"
+    )]
     pub(super) fn too_new_for(&self, version: u8) -> Option<NotExecuted> {
-        let Some(Method::Follow { follow, .. }) = &self.call.method.0 else { return None };
-        let needed = RANGE_FOLLOWS_FROM_VERSION;
-        (follow.bounds.is_some() && version < needed)
-            .then_some(NotExecuted::GroupTooOld { version, needed })
+        let needed = match self.call.method.0.as_ref()? {
+            Method::Follow { follow, .. } if follow.bounds.is_some() => RANGE_FOLLOWS_FROM_VERSION,
+            Method::Command(_, CollectionCommand::Jobs(JobsCommand::Request { .. })) => {
+                REQUESTS_FROM_VERSION
+            }
+            _ => return None,
+        };
+        (version < needed).then_some(NotExecuted::GroupTooOld { version, needed })
     }
 
     pub(super) fn closes_session(&self) -> bool {

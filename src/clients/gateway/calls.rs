@@ -8,7 +8,7 @@ use super::inbox::{Read, WaitingCall};
 use super::pops::Reservation;
 use super::requests::{CallKind, PendingCall, Purpose};
 use crate::clients::ids::{CallId, ConnectionId};
-use crate::commands::Operation;
+use crate::commands::{Operation, Refusal};
 use crate::interface::{
     Input, NodeRequest, NotExecuted, Outcome, Request, RequestKind, Unknown, WaitsFor,
 };
@@ -63,7 +63,7 @@ impl Gateway {
     }
 
     /// Adds a reply to the next update. If this node cannot serve calls, the client must try another member.
-    pub(super) fn reply(&mut self, id: ConnectionId, call: CallId, outcome: Outcome) {
+    pub(super) fn reply(&mut self, id: ConnectionId, call: CallId, mut outcome: Outcome) {
         use NotExecuted::{DiskStalled, Halted, Stopped};
 
         let is_unavailable = matches!(
@@ -73,9 +73,17 @@ impl Gateway {
         );
         if is_unavailable {
             self.close(id, Goodbye::Unavailable);
-        } else {
-            self.add_reply(id, &ToClient::Reply(call.0, Lenient(Some(outcome))));
+            return;
         }
+
+        // A client that takes no parts of holdings is also too old to decode this refusal.
+        if let Outcome::Refused { reason, .. } = &mut outcome
+            && let Refusal::ResultsFull { limit } = *reason
+            && self.connections.get(&id).is_some_and(|connection| !connection.holdings.takes_parts)
+        {
+            *reason = Refusal::StateFull { limit };
+        }
+        self.add_reply(id, &ToClient::Reply(call.0, Lenient(Some(outcome))));
     }
 
     /// Makes the next calls of a connection. Lists it for another turn if it has more.

@@ -39,7 +39,10 @@ impl Connection {
 
     fn add_pusher(&self, user: &[u8], command: &mut CollectionCommand, is_for_pushes: bool) {
         let CollectionCommand::Jobs(command) = command else { return };
-        if let JobsCommand::Ask { pusher, .. } = command {
+        if let JobsCommand::Ask { pusher, .. }
+        | JobsCommand::Request { pusher, .. }
+        | JobsCommand::Forget { pusher, .. } = command
+        {
             *pusher = Some(self.pusher(user));
         } else if is_for_pushes && let JobsCommand::Push { value, options } = command {
             let options = Box::new(options.clone());

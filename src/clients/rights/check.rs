@@ -3,6 +3,7 @@
 //!
 //! Each key and each value needs one grant that permits it. The other grants do not matter.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::slice::from_ref;
@@ -11,12 +12,13 @@ use super::grant::{Grant, Right};
 use super::objection::Objection::{self, Lacks, NoKeys, OnlyTrusted};
 use super::quotas::Quotas;
 use crate::collections::jobs::held::owner_of;
+use crate::collections::jobs::requests;
 use crate::collections::len;
 use crate::collections::lock::state as lock;
 use crate::commands::CollectionKind::{self, Emitter, Jobs, Lock, Map, Queue, Record, RemoteMap};
 use crate::commands::{
     CLIENT_LEASES, CollectionCommand, ConditionKind, Expiry, JobClaim, JobOptions, JobsCommand,
-    KeyRange, LockCommand, MapCommand, MapQuery, NamedCondition, PrefixCommand, Query,
+    KeyRange, LockCommand, MapCommand, MapQuery, NamedCondition, PrefixCommand, Pusher, Query,
     QueueCommand, RecordQuery, RemoteQuery, TransactionCommand,
 };
 use crate::interface::{Publish, RemoteRead};
@@ -29,6 +31,7 @@ pub(crate) type Verdict = Result<(), Objection>;
 
 /// The check of one call.
 pub(crate) struct Check<'a> {
+    user: &'a [u8],
     grants: &'a [Grant],
     node: &'a Serving<'a>,
     /// The owner of what the client owns, while it has a lease.
@@ -54,8 +57,14 @@ enum Addition<'b> {
 }
 
 impl<'a> Check<'a> {
-    pub(super) fn new(grants: &'a [Grant], node: &'a Serving<'a>, owner: Option<Identity>) -> Self {
+    pub(super) fn new(
+        user: &'a [u8],
+        grants: &'a [Grant],
+        node: &'a Serving<'a>,
+        owner: Option<Identity>,
+    ) -> Self {
         Self {
+            user,
             grants,
             node,
             owner,
@@ -233,8 +242,9 @@ impl<'a> Check<'a> {
         values: &[Bytes],
     ) -> Result<&'a Grant, Objection> {
         let grants = self.candidates(name, kind, &[], |right| matches!(right, Right::Push(_)));
-        let addition =
-            Addition::Items { values, new: values.len() as u64, existing: self.len_of(name) };
+        let requests = self.collection(name).map_or(0, |queue| queue.job_totals().requests);
+        let existing = self.len_of(name).saturating_sub(requests);
+        let addition = Addition::Items { values, new: values.len() as u64, existing };
         self.add(&grants, addition, Lacks("push"))
     }
 
@@ -264,6 +274,11 @@ impl<'a> Check<'a> {
         match command {
             JobsCommand::Push { value, options } => self.push_job(name, value, options),
             JobsCommand::Ask { value, options, .. } => self.push_job(name, value, options),
+            JobsCommand::Request { value, options, .. } => self.request(name, value, options),
+            // The group removes only the requests of this user.
+            JobsCommand::Forget { .. } => {
+                self.use_first(&self.grants_to_request(name), Lacks("request"))
+            }
             JobsCommand::Claim { limit, .. } => {
                 let grants = self.grants_to_work(name);
                 let most = grants.iter().map(|grant| grant.at_most).max().ok_or(Lacks("work"))?;
@@ -287,6 +302,19 @@ impl<'a> Check<'a> {
 
     fn push_job(&mut self, name: &Name, value: &Bytes, options: &mut JobOptions) -> Verdict {
         if let Right::Push(Some(own)) = &self.push(name, Jobs, from_ref(value))?.right {
+            options.clone_from(own);
+        }
+        Ok(())
+    }
+
+    fn request(&mut self, name: &Name, value: &Bytes, options: &mut JobOptions) -> Verdict {
+        let pusher = Pusher::Limited { user: String::from_utf8_lossy(self.user).into() };
+        let jobs = self.collection(name).filter(|found| found.kind() == Jobs);
+        let existing = jobs.map_or(0, |jobs| requests::count_of(jobs, &pusher));
+
+        let addition = Addition::Items { values: from_ref(value), new: 1, existing };
+        let grant = self.add(&self.grants_to_request(name), addition, Lacks("request"))?;
+        if let Right::Request(own) = &grant.right {
             options.clone_from(own);
         }
         Ok(())
@@ -344,7 +372,8 @@ impl<'a> Check<'a> {
             Query::Emitter { name, .. } => self.reads(name, Emitter, &[]),
             // The read finds only the jobs of this user.
             Query::JobResult { name, .. } => permitted(
-                self.covering(name, Jobs, &[]).any(|grant| matches!(grant.right, Right::Push(_))),
+                self.covering(name, Jobs, &[])
+                    .any(|grant| matches!(grant.right, Right::Push(_) | Right::Request(_))),
                 Lacks("push"),
             ),
             // It would renew the lease.
@@ -436,6 +465,10 @@ impl<'a> Check<'a> {
             }
         }
         Ok(grants)
+    }
+
+    fn grants_to_request(&self, name: &Name) -> Vec<&'a Grant> {
+        self.candidates(name, Jobs, &[], |right| matches!(right, Right::Request(_)))
     }
 
     fn grants_to_work(&self, name: &Name) -> Vec<&'a Grant> {

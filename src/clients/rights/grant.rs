@@ -8,7 +8,7 @@ use crate::collections::{Codec, Collection, Jobs, Map, MapPrefix, Purpose, Queue
 use crate::commands::{CollectionKind, Expiry, JobOptions};
 use crate::types::{Bytes, HandleTypes, Name, Shape};
 
-/// The most entries, values, jobs, claims or lock requests that a right lets a client create.
+/// The most entries, values, jobs, requests, claims or lock requests that a right lets a client create.
 ///
 /// A member compares it with the state that it has applied. So calls that are pending together can exceed it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +46,7 @@ pub(super) enum Right {
         is_cbor: bool,
     },
     Push(Option<JobOptions>),
+    Request(JobOptions),
     Pop,
     Publish,
     /// With the number of permits.

@@ -47,7 +47,7 @@ impl LimitedRights {
 
     /// Begins the check of a call, for a client with this lease.
     pub(crate) fn check<'a>(&'a self, node: &'a Serving<'a>, lease: Option<Index>) -> Check<'a> {
-        Check::new(&self.grants, node, lease.map(Identity::of_client))
+        Check::new(&self.user, &self.grants, node, lease.map(Identity::of_client))
     }
 }
 

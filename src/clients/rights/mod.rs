@@ -21,7 +21,7 @@ pub(super) use self::objection::{Objection, Rejection};
 use super::limits::MAX_FRAME_BYTES;
 use crate::collections::{
     Codec, Collection, CounterCodec, Emitter, EncodeAs, EncodeError, Jobs, Lock, Map, Purpose,
-    Queue, TupleCodec, types_of_map,
+    Queue, Service, TupleCodec, types_of_map,
 };
 use crate::types::Bytes;
 
@@ -147,6 +147,14 @@ impl Rights {
     pub fn push<T, C: Codec<T>>(self, queue: &impl Pushable<T, C>, at_most: AtMost) -> Self {
         let right = Right::Push(queue.jobs().map(|jobs| jobs.options.clone()));
         self.with(Grant::new(queue, right, Types::of_queue::<T, C>(), at_most))
+    }
+
+    /// Permits to make [requests](Service#requests), while this user has `at_most` of them in the queue.
+    ///
+    /// The requests of other users do not count. Requests get the priority and the other options of the service's queue.
+    pub fn request<T, R, C: Codec<T>>(self, service: &Service<T, R, C>, at_most: AtMost) -> Self {
+        let right = Right::Request(service.jobs().options.clone());
+        self.with(Grant::new(service.jobs(), right, Types::of_queue::<T, C>(), at_most))
     }
 
     /// Permits to pop values from a queue.

@@ -18,7 +18,11 @@ pub(crate) fn release_all(jobs: &mut CollectionMut<'_>) {
         | Key::Turn(_)
         | Key::Failed(_)
         | Key::Result(_)
-        | Key::Kept(..) => None,
+        | Key::Kept(..)
+        | Key::Request(_)
+        | Key::Line(..)
+        | Key::Account(_)
+        | Key::Outcome(_) => None,
     });
     // A waiting claim that gets a released job keeps its id, and is released in its turn.
     for claim in claims.collect::<Vec<_>>() {

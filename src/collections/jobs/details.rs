@@ -50,7 +50,11 @@ pub(crate) fn claim_in(entry: &KeyValue) -> Option<(JobClaim, Vec<JobId>)> {
         | Key::Turn(_)
         | Key::Failed(_)
         | Key::Result(_)
-        | Key::Kept(..) => None,
+        | Key::Kept(..)
+        | Key::Request(_)
+        | Key::Line(..)
+        | Key::Account(_)
+        | Key::Outcome(_) => None,
     }
 }
 

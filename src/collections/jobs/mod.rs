@@ -2,7 +2,7 @@
 //!
 //! - `handle.rs` has the calls, and `service.rs` those for jobs with results. `view.rs` has the local reads.
 //! - `state.rs` applies commands to the jobs and claims in `slots.rs`. `results.rs` keeps results for their pushers,
-//!   and `backup.rs` has what a restore does to jobs.
+//!   `requests.rs` has what a request adds to a job, and `backup.rs` what a restore does to jobs.
 //! - A client gets its own claims through `held.rs`, and all jobs through `details.rs`.
 //! - `model.rs` is a simple model for tests.
 
@@ -12,6 +12,7 @@ pub(crate) mod handle;
 pub(crate) mod held;
 #[cfg(test)]
 mod model;
+pub(crate) mod requests;
 pub(crate) mod results;
 pub(crate) mod service;
 pub(crate) mod slots;

@@ -262,7 +262,7 @@ fn random_operations_match_the_model() {
             assert_eq!(jobs.len(), model.slots() as u64, "{action:?} at {now}");
             let mut counts = JobCounts::default();
             model.jobs.values().for_each(|job| *counts.of(&job.state) += 1);
-            assert_eq!(jobs.job_counts(), counts, "{action:?} at {now}");
+            assert_eq!(jobs.job_totals().counts, counts, "{action:?} at {now}");
         }
     }
 }

@@ -3,16 +3,104 @@
 //! Each result has an *offset*: the size of the earlier results of its pusher. A slot `Kept(pusher, offset)` contains its
 //! job, and `Kept(pusher, END)` the next offset. So the size of a pusher's results is a difference, and each of these slots
 //! can expire by itself. A failed job needs none of them, since it stays in the queue.
+//!
+//! The outcomes of requests end in any order, so `requests.rs` counts them in an account instead.
 
 use alloc::string::ToString;
 
-use super::slots::{Job, KeptResult, Key, first_kept, read, remove, write};
-use crate::commands::{AnswerData, Expiry, JobId, JobState, Origin, Pusher, ResultQuery};
+use super::requests::{self, MAX_REQUESTS, account_of};
+use super::slots::{
+    Ending, Job, KeptOutcome, KeptResult, Key, encode_pusher, first_kept, read, remove, write,
+};
+use crate::commands::{
+    AnswerData, Expiry, JobId, JobState, JobTicket, JobsCommand, Origin, Pusher, Refusal,
+    ResultQuery,
+};
 use crate::tables::{CollectionMut, CollectionRef};
 use crate::types::Bytes;
 
 /// The answer while the job has not ended.
 pub(crate) const PENDING: AnswerData = AnswerData::Flag(true);
+/// The answer for a request that no worker has got before its deadline.
+pub(super) const EXPIRED: AnswerData = AnswerData::Flag(false);
+
+/// The room for the results of all queues.
+#[derive(Clone, Copy)]
+pub(crate) struct Budget {
+    pub(crate) limit: u64,
+    pub(crate) used: u64,
+}
+
+/// Refuses a command that leads to a result, if its user has no room for one. `unnamed` is the pusher if it names none.
+///
+/// A user has room while its results are smaller than a multiple of the free budget. So the more users there are, the less
+/// each gets, and some room remains for a new one. Network switches share their buffers in this way (Choudhury and Hahne,
+/// "Dynamic queue length thresholds for shared-memory packet switches", 1998).
+pub(crate) fn check_room(
+    jobs: Option<CollectionRef<'_>>,
+    command: &JobsCommand,
+    unnamed: Pusher,
+    budget: Budget,
+) -> Result<(), Refusal> {
+    let Some(Demand { pusher, is_request }) = demand(jobs, command, unnamed) else { return Ok(()) };
+    let user = encode_pusher(&pusher);
+    let account = jobs.map(|jobs| account_of(jobs, &user)).unwrap_or_default();
+
+    if matches!(command, JobsCommand::Request { .. }) && account.requests >= MAX_REQUESTS {
+        return Err(Refusal::TooManyRequests);
+    }
+    if is_request && account.outcome_bytes >= limit_of(&pusher) {
+        return Err(Refusal::ResultsFull { limit: limit_of(&pusher) });
+    }
+
+    let own = jobs.map_or(0, |jobs| {
+        // The offsets count more than the slots take.
+        let counted = kept_bytes(jobs, &user).saturating_add(account.outcome_bytes);
+        counted.min(jobs.job_totals().result_bytes)
+    });
+    if own >= budget.limit.saturating_sub(budget.used).saturating_mul(SHARE_OF_FREE) {
+        return Err(Refusal::ResultsFull { limit: budget.limit });
+    }
+    Ok(())
+}
+
+/// For whom a command needs room.
+struct Demand {
+    pusher: Pusher,
+    is_request: bool,
+}
+
+fn demand(
+    jobs: Option<CollectionRef<'_>>,
+    command: &JobsCommand,
+    unnamed: Pusher,
+) -> Option<Demand> {
+    if let JobsCommand::Ask { pusher, .. } | JobsCommand::Request { pusher, .. } = command {
+        let pusher = pusher.as_deref().cloned().unwrap_or(unnamed);
+        return Some(Demand { pusher, is_request: matches!(command, JobsCommand::Request { .. }) });
+    }
+
+    let JobsCommand::Answer { receipt, .. } = command else { return None };
+    let job: Job = read(jobs?, &Key::Job(receipt.job))?;
+    let request = requests::find(jobs?, receipt.job);
+    let is_kept = job.is_asked()
+        && job.state == JobState::Claimed(receipt.claim)
+        && !request.is_some_and(|request| request.is_forgotten);
+    is_kept.then(|| Demand { pusher: job.pusher(), is_request: request.is_some() })
+}
+
+/// Returns the size of the results of an encoded pusher's asked jobs.
+fn kept_bytes(jobs: CollectionRef<'_>, pusher: &Bytes) -> u64 {
+    let end: u64 = read(jobs, &Key::Kept(pusher.clone(), END)).unwrap_or(0);
+    end.saturating_sub(first_kept(jobs, pusher).unwrap_or(END))
+}
+
+fn limit_of(pusher: &Pusher) -> u64 {
+    match pusher {
+        Pusher::Trusted { .. } => MAX_TRUSTED_BYTES,
+        Pusher::Limited { .. } | Pusher::Unknown => MAX_LIMITED_BYTES,
+    }
+}
 
 /// Stores a result. It removes the oldest ones of the same pusher that exceed the limit together with it.
 pub(super) fn keep(
@@ -21,13 +109,9 @@ pub(super) fn keep(
     origin: Origin,
     result: Option<Bytes>,
 ) {
-    let pusher =
-        Bytes::from(postcard::to_allocvec(&origin.pusher).expect("it serialises into memory"));
+    let pusher = encode_pusher(&origin.pusher);
     let kept = |offset| Key::Kept(pusher.clone(), offset);
-    let limit = match origin.pusher {
-        Pusher::Trusted { .. } => MAX_TRUSTED_BYTES,
-        Pusher::Limited { .. } | Pusher::Unknown => MAX_LIMITED_BYTES,
-    };
+    let limit = limit_of(&origin.pusher);
 
     let offset: u64 = read(jobs.as_ref(), &kept(END)).unwrap_or(0);
     let end = offset.saturating_add(RESULT_OVERHEAD + result.as_ref().map_or(0, Bytes::len_u64));
@@ -49,35 +133,49 @@ pub(super) fn keep(
 pub(crate) fn query(jobs: Option<CollectionRef<'_>>, query: &ResultQuery) -> AnswerData {
     let Some(jobs) = jobs else { return AnswerData::Nothing };
     let id = query.ticket.job;
+    let may_read = |origin: &Origin| may_read(query.ticket, query.user.as_deref(), origin);
+    let failed = |reason: &str| AnswerData::Keys([Bytes::copy_from(reason.as_bytes())].into());
 
     if let Some(KeptResult { origin, result }) = read(jobs, &Key::Result(id))
-        && may_read(query, &origin)
+        && may_read(&origin)
     {
         return AnswerData::Values(result.into_iter().collect());
     }
 
+    if let Some(KeptOutcome { origin, ending }) = read(jobs, &Key::Outcome(id))
+        && may_read(&origin)
+    {
+        return match ending {
+            Ending::Completed(result) => AnswerData::Values(result.into_iter().collect()),
+            Ending::Failed => failed(""),
+            Ending::Expired => EXPIRED,
+        };
+    }
+
     if let Some(Job { origin: Some(origin), state, .. }) = read::<Job>(jobs, &Key::Job(id))
-        && may_read(query, &origin)
+        && may_read(&origin)
     {
         let JobState::Failed(failure) = state else { return PENDING };
-        return AnswerData::Keys([Bytes::from(failure.to_string().into_bytes())].into());
+        return failed(&failure.to_string());
     }
     AnswerData::Nothing
 }
 
-fn may_read(query: &ResultQuery, origin: &Origin) -> bool {
-    let is_permitted = match (&query.user, &origin.pusher) {
+/// Returns whether a ticket belongs to a job with this origin, and whether its reader may see that job.
+pub(super) fn may_read(ticket: JobTicket, limited_user: Option<&[u8]>, origin: &Origin) -> bool {
+    let is_permitted = match (limited_user, &origin.pusher) {
         (None, _) => true,
-        (Some(reader), Pusher::Limited { user }) => **reader == *user.as_bytes(),
+        (Some(reader), Pusher::Limited { user }) => reader == user.as_bytes(),
         (Some(_), Pusher::Trusted { .. } | Pusher::Unknown) => false,
     };
-    is_permitted && origin.asked_at == Some(query.ticket.asked_at)
+    is_permitted && origin.asked_at == Some(ticket.asked_at)
 }
 
 const END: u64 = u64::MAX;
 
 // These numbers are part of the meaning of a command, so changing one requires a new format version.
-const KEPT_TICKS: u64 = 12_000;
+pub(super) const KEPT_TICKS: u64 = 12_000;
+const SHARE_OF_FREE: u64 = 4;
 const RESULT_OVERHEAD: u64 = 1 << 10;
 const MAX_LIMITED_BYTES: u64 = 4 << 20;
 const MAX_TRUSTED_BYTES: u64 = 64 << 20;

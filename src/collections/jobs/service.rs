@@ -4,35 +4,57 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use core::fmt;
 use core::marker::PhantomData;
+use core::time::Duration;
 
 use super::handle::Jobs;
-use super::results::PENDING;
-use crate::collections::call::{Call, Failure};
+use super::results::{EXPIRED, PENDING};
+use crate::collections::call::{Call, Decode, Failure};
 use crate::collections::codec::{Codec, Postcard, types_of_queue};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::encode_as::{EncodeAs, encode};
 use crate::collections::results::flag;
-use crate::commands::{Answer, AnswerData, JobReceipt, JobTicket, JobsCommand, Query, ResultQuery};
+use crate::commands::{
+    Answer, AnswerData, CollectionCommand, JobReceipt, JobTicket, JobsCommand, Operation, Query,
+    ResultQuery,
+};
 use crate::interface::RequestKind;
 use crate::types::Ticks;
 
 /// A queue of jobs of the type `T`, whose pushers await results of the type `R`.
 ///
-/// On servers and clients, `ask` and `answer` of the node make these calls for you. The
-/// [manual](crate::manual::jobs#ask-for-a-result) shows them. The commands need
-/// [format version 5](crate::NotExecuted::GroupTooOld).
+/// On servers and clients, `request` and `serve` of the node make these calls for you. The
+/// [manual](crate::manual::jobs#answer-requests) shows them. The commands of a request need
+/// [format version 6](crate::NotExecuted::GroupTooOld), and the others version 5.
+///
+/// A *user* is a limited client's user, a trusted client's user, or all members together.
+///
+/// # Requests
+///
+/// A [request](Service::request) is a job whose caller is waiting. An [asked](Service::ask) job is meant to outlast its caller.
+///
+/// | | request | asked job |
+/// |---|---|---|
+/// | A worker reports an error. | It ends at once, without the reason. | It is tried again, and then stays in the queue as failed. |
+/// | Its worker crashes. | It is tried again, until its deadline. | It is tried again. |
+/// | No worker is free. | It ends at its deadline. | It waits. |
+/// | One user has many. | Workers get 8 of a limited user at once, and 256 of a trusted one. A user can have 1,024. | Workers get them in their order. |
+/// | A limited client needs | [`Rights::request`](crate::clients::Rights::request), with a quota for each user | [`Rights::push`](crate::clients::Rights::push), with one quota for all users |
+/// | Its result is kept | until it is [forgotten](Service::forget), at most for 12,000 ticks | for 12,000 ticks |
+/// | It costs | four commits | three commits |
+///
+/// # Results
 ///
 /// - **Storage.** One command completes the job and stores its result. If a transaction of the job contains
 ///   [`complete`](Service::complete), the worker's own completion does nothing. Only members and trusted clients store
 ///   results. The group does not compare the type of results.
-/// - **Time.** A result is kept for 12,000 ticks. Reading does not remove it.
-/// - **Size.** Each queue keeps 4 MiB of results for a limited user, 64 MiB for a trusted one, and 64 MiB for all members.
-///   A result counts 1 KiB more than its size. A new result removes the oldest ones of its user.
-/// - **A full state.** Results are still stored while the state is up to a tenth above [its limit](crate::set_state_limit).
-/// - **Privacy.** A limited client reads only the results and reasons of the jobs that its user has asked. The events of an
-///   asked job have its value, but an empty reason.
-/// - **Cost.** An answered job costs two commits after its push. A client awaits 256 results on its server, and polls for
-///   further ones.
+/// - **The budget.** The results of all queues may take a fifth of the [limit of the state](crate::set_state_limit), and do not
+///   count against that limit. A user has room in a queue while its results there are smaller than four times the free
+///   budget. So one user can take four fifths of the budget. Without room, `request`, `ask` and `complete` fail with
+///   [`ResultsFull`](crate::Refusal::ResultsFull). Before format version 6, results count as part of the state instead.
+/// - **The limit of a user.** Each queue keeps 4 MiB of results for a limited user, and 64 MiB for a trusted one. Beyond that,
+///   a request has no room. The result of an asked job removes the oldest ones of its user, and counts 1 KiB more than its size.
+/// - **Privacy.** A limited client reads only the results and reasons of its own user. The events of a job have its value, but
+///   an empty reason.
 ///
 /// ```
 /// use hamok::{Cluster, JobResult, Jobs, Service, Ticks};
@@ -53,7 +75,35 @@ use crate::types::Ticks;
 /// ```
 pub struct Service<T, R, C = Postcard> {
     jobs: Jobs<T, C>,
+    limits: ServiceLimits,
     result: PhantomData<fn() -> R>,
+}
+
+/// The limits of a [`Service`]. Only for `hamok-app`.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct ServiceLimits {
+    pub deadline: Duration,
+    pub time_limit: Duration,
+    pub concurrency: usize,
+}
+
+/// What has become of a [request](Service::request).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RequestState<R> {
+    /// It waits for a worker, or a worker has it.
+    Pending,
+    /// A worker has completed it with this result.
+    Answered(R),
+    /// A worker has completed it without a result.
+    Unanswered,
+    /// Its worker has reported an error.
+    Failed,
+    /// No worker has got it before its deadline, and none will.
+    Expired,
+    /// It may have run, and does not run again. Or it is forgotten, or belongs to another user.
+    Unknown,
 }
 
 /// What has become of an [asked](Service::ask) job.
@@ -75,7 +125,52 @@ impl<T, R, C> Service<T, R, C> {
     /// Returns a handle of this queue. Its jobs get the options of `jobs`.
     #[must_use]
     pub const fn new(jobs: Jobs<T, C>) -> Self {
-        Self { jobs, result: PhantomData }
+        let limits = ServiceLimits {
+            deadline: Duration::from_secs(30),
+            time_limit: Duration::from_secs(30),
+            concurrency: 64,
+        };
+        Self { jobs, limits, result: PhantomData }
+    }
+
+    /// Returns a handle with which `request` of a node lets a request wait this long for a worker. The default is 30 s.
+    #[must_use]
+    pub const fn with_deadline(mut self, deadline: Duration) -> Self {
+        self.limits.deadline = deadline;
+        self
+    }
+
+    /// Returns a handle with which `serve` of a node gives its function this long for a request. The default is 30 s.
+    #[must_use]
+    pub const fn with_time_limit(mut self, time_limit: Duration) -> Self {
+        self.limits.time_limit = time_limit;
+        self
+    }
+
+    /// Returns a handle with which `serve` of a node runs at most this many requests at once. The default is 64.
+    ///
+    /// With 8 or fewer, the hanging requests of one limited user can delay the other users.
+    ///
+    /// # Panics
+    /// If the number is 0. For a constant, this is a compile-time error.
+    #[must_use]
+    pub const fn with_concurrency(mut self, requests: usize) -> Self {
+        assert!(requests > 0, "a service runs at least one request at a time");
+        self.limits.concurrency = requests;
+        self
+    }
+
+    /// Only for `hamok-app`.
+    #[doc(hidden)]
+    pub const fn limits(&self) -> ServiceLimits {
+        self.limits
+    }
+
+    /// Removes a request or its outcome, since its caller has read it or has given up. Returns whether there was one. O(log n).
+    ///
+    /// If a worker has the request, it may finish, but its result is not kept. The call does nothing to an asked job.
+    pub fn forget(&self, ticket: JobTicket) -> Call<bool> {
+        self.jobs.command(Ok(JobsCommand::Forget { ticket, pusher: None }), flag)
     }
 
     /// Returns the queue, for claims, views and rights.
@@ -86,6 +181,25 @@ impl<T, R, C> Service<T, R, C> {
 }
 
 impl<T, R, C: Codec<T> + Codec<R>> Service<T, R, C> {
+    /// Adds a [request](Service#requests), which no worker gets after `deadline`. O(log n).
+    ///
+    /// The deadline counts from the commit of this call. The call cannot be part of a transaction.
+    pub fn request(&self, value: impl EncodeAs<T, C>, deadline: Ticks) -> Call<JobTicket> {
+        let options = Box::new(self.jobs.options.clone());
+        let command = encode::<T, C>(value).map(|value| JobsCommand::Request {
+            value,
+            options,
+            deadline: deadline.get(),
+            pusher: None,
+        });
+        self.jobs.command(command, ticket).with_types(types_of_queue::<T, C>())
+    }
+
+    /// Reads the state of a request, and waits like [`read_result`](Service::read_result). O(log n).
+    pub fn read_request(&self, ticket: JobTicket, wait: Ticks) -> Call<RequestState<R>> {
+        self.read(ticket, wait, request_state::<R, C>)
+    }
+
     /// Adds a job like [`Jobs::push`], and lets the group keep its result. O(log n).
     pub fn ask(&self, value: impl EncodeAs<T, C>) -> Call<JobTicket> {
         let options = Box::new(self.jobs.options.clone());
@@ -107,16 +221,35 @@ impl<T, R, C: Codec<T> + Codec<R>> Service<T, R, C> {
     /// On a client, the call waits for the end of the job for about `wait`, and at most 30 s. Give it a longer timeout than
     /// that. On a member, it never waits; the [events](Jobs::event) of the queue show when to read again.
     pub fn read_result(&self, ticket: JobTicket, wait: Ticks) -> Call<JobResult<R>> {
+        self.read(ticket, wait, job_result::<R, C>)
+    }
+
+    fn read<S>(&self, ticket: JobTicket, wait: Ticks, decode: Decode<S>) -> Call<S> {
         let handle = self.jobs.handle();
         let query = Box::new(ResultQuery { ticket, wait, user: None });
         let read = RequestKind::Read(Query::JobResult { name: handle.to_name(), query });
-        Call::new(handle.request(read), job_result::<R, C>)
+        Call::new(handle.request(read), decode)
+    }
+}
+
+impl Call<JobTicket> {
+    /// Replaces the deadline of a request, for a later attempt. Only for `hamok-app`.
+    #[doc(hidden)]
+    pub fn with_deadline(mut self, left: Ticks) -> Self {
+        if let Ok(request) = &mut self.request
+            && let RequestKind::Command { operation, .. } = &mut *request.kind
+            && let Operation::Collection { command, .. } = operation
+            && let CollectionCommand::Jobs(JobsCommand::Request { deadline, .. }) = command
+        {
+            *deadline = left.get();
+        }
+        self
     }
 }
 
 impl<T, R, C> Clone for Service<T, R, C> {
     fn clone(&self) -> Self {
-        Self::new(self.jobs.clone())
+        Self { jobs: self.jobs.clone(), ..*self }
     }
 }
 
@@ -144,6 +277,20 @@ fn job_result<R, C: Codec<R>>(answer: Answer) -> Result<JobResult<R>, Failure> {
         }
         AnswerData::Nothing => Ok(JobResult::Gone),
         other if other == PENDING => Ok(JobResult::Pending),
+        other if other == EXPIRED => Ok(JobResult::Gone),
         _ => Err(Failure::WrongReply),
     }
+}
+
+fn request_state<R, C: Codec<R>>(answer: Answer) -> Result<RequestState<R>, Failure> {
+    if answer.0 == EXPIRED {
+        return Ok(RequestState::Expired);
+    }
+    Ok(match job_result::<R, C>(answer)? {
+        JobResult::Pending => RequestState::Pending,
+        JobResult::Answered(result) => RequestState::Answered(result),
+        JobResult::Unanswered => RequestState::Unanswered,
+        JobResult::Failed(_) => RequestState::Failed,
+        JobResult::Gone => RequestState::Unknown,
+    })
 }

@@ -8,8 +8,8 @@ use alloc::vec::Vec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::commands::{Expiry, JobClaim, JobId, JobState, Origin, Pusher};
-use crate::tables::{CollectionMut, CollectionRef, Collections, Slot};
+use crate::commands::{Expiry, JobClaim, JobId, JobState, JobTotals, Origin, Pusher};
+use crate::tables::{CollectionMut, CollectionRef, Slot, size_of_slot};
 use crate::types::{Bytes, Index, KeyValue, Lifetime, Name, Writer};
 
 /// A job and its progress.
@@ -53,28 +53,43 @@ pub(crate) struct WaitingClaim {
     pub(crate) ticks: u64,
 }
 
-/// The value of a slot.
-pub(super) trait SlotValue: Serialize {
-    fn job_state(&self) -> Option<&JobState> {
-        None
-    }
+/// What a request records besides its job.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Request {
+    /// Whether it has one of the places of its user.
+    pub(super) has_place: bool,
+    /// Whether a worker has had it, and has not ended it.
+    pub(super) may_have_run: bool,
+    /// Whether no further worker may get it.
+    pub(super) is_last_attempt: bool,
+    /// Whether its pusher no longer waits.
+    pub(super) is_forgotten: bool,
 }
 
-impl SlotValue for Job {
-    fn job_state(&self) -> Option<&JobState> {
-        Some(&self.state)
-    }
+/// How a request has ended. If that is unknown, nothing is kept.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum Ending {
+    /// The worker has completed it, with or without a result.
+    Completed(Option<Bytes>),
+    Failed,
+    Expired,
 }
 
-impl SlotValue for WaitingClaim {}
+#[derive(Serialize, Deserialize)]
+pub(super) struct KeptOutcome {
+    pub(super) origin: Origin,
+    pub(super) ending: Ending,
+}
 
-impl SlotValue for Vec<JobId> {}
-
-impl SlotValue for () {}
-
-impl SlotValue for KeptResult {}
-
-impl SlotValue for u64 {}
+/// What one user has in a queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Account {
+    pub(super) requests: u64,
+    /// How many of the requests have a place.
+    pub(super) places: u64,
+    /// The size of the slots with the outcomes of its requests.
+    pub(super) outcome_bytes: u64,
+}
 
 /// What a slot is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,6 +112,14 @@ pub(super) enum Key {
     Result(JobId),
     /// Orders the results of an encoded pusher; see `results.rs`.
     Kept(Bytes, u64),
+    /// A job that is a request, until its deadline; see `requests.rs`.
+    Request(JobId),
+    /// A request that waits for a place of its encoded pusher.
+    Line(Bytes, JobId),
+    /// The account of an encoded pusher.
+    Account(Bytes),
+    /// The outcome of a request, until its deadline.
+    Outcome(JobId),
 }
 
 impl Key {
@@ -111,6 +134,10 @@ impl Key {
             Self::Failed(job) => encoded(FAILED, &[], job.0),
             Self::Result(job) => encoded(RESULT, &[], job.0),
             Self::Kept(pusher, offset) => encoded(KEPT, pusher, *offset),
+            Self::Request(job) => encoded(REQUEST, &[], job.0),
+            Self::Line(pusher, job) => encoded(LINE, pusher, job.0),
+            Self::Account(pusher) => [&[ACCOUNT], &**pusher].concat(),
+            Self::Outcome(job) => encoded(OUTCOME, &[], job.0),
         }
     }
 
@@ -118,6 +145,9 @@ impl Key {
         let (kind, rest) = bytes.split_first()?;
         if *kind == TURN {
             return Some(Self::Turn(name(rest)?));
+        }
+        if *kind == ACCOUNT {
+            return Some(Self::Account(rest.into()));
         }
         let (middle, number) = rest.split_last_chunk()?;
         let number = u64::from_be_bytes(*number);
@@ -133,6 +163,9 @@ impl Key {
             (FAILED, []) => Some(Self::Failed(JobId(number))),
             (RESULT, []) => Some(Self::Result(JobId(number))),
             (KEPT, pusher) => Some(Self::Kept(pusher.into(), number)),
+            (REQUEST, []) => Some(Self::Request(JobId(number))),
+            (LINE, pusher) => Some(Self::Line(pusher.into(), JobId(number))),
+            (OUTCOME, []) => Some(Self::Outcome(JobId(number))),
             _ => None,
         }
     }
@@ -144,11 +177,14 @@ pub(crate) fn is_valid(slot: &Slot) -> bool {
         Some(Key::Job(_)) => decode::<Job>(&slot.value).is_some(),
         Some(Key::Waiting(_)) => decode::<WaitingClaim>(&slot.value).is_some(),
         Some(Key::Claim(_)) => decode::<Vec<JobId>>(&slot.value).is_some(),
-        Some(Key::Ready(..) | Key::Blocked(..) | Key::Turn(_) | Key::Failed(_)) => {
+        Some(Key::Ready(..) | Key::Blocked(..) | Key::Turn(_) | Key::Failed(_) | Key::Line(..)) => {
             slot.value.is_empty()
         }
         Some(Key::Result(_)) => decode::<KeptResult>(&slot.value).is_some(),
         Some(Key::Kept(..)) => decode::<u64>(&slot.value).is_some(),
+        Some(Key::Request(_)) => decode::<Request>(&slot.value).is_some(),
+        Some(Key::Account(_)) => decode::<Account>(&slot.value).is_some(),
+        Some(Key::Outcome(_)) => decode::<KeptOutcome>(&slot.value).is_some(),
         None => false,
     }
 }
@@ -156,7 +192,9 @@ pub(crate) fn is_valid(slot: &Slot) -> bool {
 /// Returns whether the slot with this key can have this lifetime.
 pub(crate) fn is_valid_lifetime(key: &[u8], lifetime: Lifetime) -> bool {
     match Key::decode(key) {
-        Some(Key::Job(_) | Key::Result(_) | Key::Kept(..)) => lifetime.owner().is_none(),
+        Some(Key::Job(_) | Key::Result(_) | Key::Kept(..) | Key::Request(_) | Key::Outcome(_)) => {
+            lifetime.owner().is_none()
+        }
         Some(Key::Waiting(_) | Key::Claim(_)) => lifetime.process().is_some(),
         Some(_) | None => lifetime == Lifetime::Unlimited,
     }
@@ -187,17 +225,28 @@ pub(super) fn first_kept(jobs: CollectionRef<'_>, pusher: &[u8]) -> Option<u64> 
     }
 }
 
-/// Returns the number of jobs. O(1).
-pub(crate) fn len(jobs: CollectionRef<'_>) -> u64 {
-    jobs.job_counts().total() as u64
+/// Returns the first request that waits for a place of an encoded pusher.
+pub(super) fn first_in_line(jobs: CollectionRef<'_>, pusher: &[u8]) -> Option<JobId> {
+    if let Key::Line(_, job) = first(jobs, &[&[LINE], pusher].concat())? { Some(job) } else { None }
 }
 
-/// Counts the job in a slot of a snapshot, if it contains one. Returns `None` if no collection was loaded.
-pub(crate) fn count_loaded(collections: &mut Collections, entry: &KeyValue) -> Option<()> {
-    if let Some(state) = state_in(entry) {
-        *collections.loaded_job_counts()?.of(&state) += 1;
+/// Returns the bytes that stand for a pusher in keys. Those of no other pusher begin with them.
+pub(super) fn encode_pusher(pusher: &Pusher) -> Bytes {
+    Bytes::from(postcard::to_allocvec(pusher).expect("it serialises into memory"))
+}
+
+/// Returns the number of jobs. O(1).
+pub(crate) fn len(jobs: CollectionRef<'_>) -> u64 {
+    jobs.job_totals().counts.total() as u64
+}
+
+/// Adds a slot to the totals of its queue.
+pub(crate) fn count(totals: &mut JobTotals, added: &KeyValue) {
+    if let Some(state) = state_in(added) {
+        *totals.counts.of(&state) += 1;
     }
-    Some(())
+    totals.requests += u64::from(added.key().starts_with(&[REQUEST]));
+    totals.result_bytes += result_bytes(added);
 }
 
 /// Returns all jobs, ordered by their id.
@@ -223,29 +272,36 @@ pub(super) fn read<T: DeserializeOwned>(jobs: CollectionRef<'_>, key: &Key) -> O
     decode(jobs.entry(&key.encode())?.value())
 }
 
-/// Writes a slot. The slots of jobs only change here and in [`remove`], which keep the counts.
+/// Writes a slot. The slots of jobs only change here and in [`remove`], which keep the totals.
 pub(super) fn write(
     jobs: &mut CollectionMut<'_>,
     key: &Key,
-    value: &impl SlotValue,
+    value: &impl Serialize,
     expiry: Expiry,
 ) {
     let mut encoded = Vec::with_capacity(USUAL_BYTES);
     Writer(&mut encoded).data(value);
-    let old = jobs.write(KeyValue::new(&key.encode(), &encoded), expiry);
-    if let Some(state) = value.job_state() {
-        *jobs.job_counts_mut().of(state) += 1;
-    }
-    if let Some(old) = old {
-        uncount(jobs, &old);
+    let entry = KeyValue::new(&key.encode(), &encoded);
+
+    count(jobs.job_totals_mut(), &entry);
+    if let Some(old) = jobs.write(entry, expiry) {
+        uncount(jobs.job_totals_mut(), &old);
     }
 }
 
 /// Removes a slot. Returns whether it existed.
 pub(super) fn remove(jobs: &mut CollectionMut<'_>, key: &Key) -> bool {
     let Some(old) = jobs.remove(&key.encode()) else { return false };
-    uncount(jobs, &old);
+    uncount(jobs.job_totals_mut(), &old);
     true
+}
+
+/// Returns the size of a slot if it belongs to a result, and otherwise 0.
+pub(super) fn result_bytes(entry: &KeyValue) -> u64 {
+    match entry.key().first() {
+        Some(&(RESULT | KEPT | OUTCOME)) => size_of_slot(entry.encoded()),
+        Some(_) | None => 0,
+    }
 }
 
 /// Decodes the value of a slot.
@@ -263,10 +319,12 @@ pub(super) fn state_in(entry: &KeyValue) -> Option<JobState> {
     postcard::from_bytes::<Job<&[u8]>>(value).ok().map(|job| job.state)
 }
 
-fn uncount(jobs: &mut CollectionMut<'_>, removed: &KeyValue) {
+fn uncount(totals: &mut JobTotals, removed: &KeyValue) {
     if let Some(state) = state_in(removed) {
-        *jobs.job_counts_mut().of(&state) -= 1;
+        *totals.counts.of(&state) -= 1;
     }
+    totals.requests -= u64::from(removed.key().starts_with(&[REQUEST]));
+    totals.result_bytes -= result_bytes(removed);
 }
 
 fn first(jobs: CollectionRef<'_>, prefix: &[u8]) -> Option<Key> {
@@ -304,3 +362,7 @@ const CLAIM: u8 = b'c';
 const FAILED: u8 = b'f';
 const RESULT: u8 = b'a';
 const KEPT: u8 = b'k';
+const REQUEST: u8 = b'q';
+const LINE: u8 = b'l';
+const ACCOUNT: u8 = b'u';
+const OUTCOME: u8 = b'o';

@@ -1,15 +1,16 @@
 //! The replicated state of a job queue.
 //!
 //! Ready jobs and waiting claims never exist at the same time: after each change, the first jobs go
-//! to the first claims.
+//! to the first claims. Only a request that is about to expire delays that.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::results;
 use super::slots::{
-    Job, Key, WaitingClaim, decode, first_blocked, first_ready, first_waiting, read, remove, write,
+    Ending, Job, Key, Request, WaitingClaim, decode, first_blocked, first_ready, first_waiting,
+    read, remove, write,
 };
+use super::{requests, results};
 use crate::commands::{
     Answer, AnswerData, ChangeKind, Expiry, JobClaim, JobFailure, JobId, JobOptions, JobReceipt,
     JobState, JobTicket, JobsChange, JobsCommand, MAX_CLAIMED, Origin, Pusher,
@@ -38,21 +39,24 @@ pub(crate) fn apply(
     let answer = match command {
         JobsCommand::Push { value, options } => {
             let origin = unnamed.map(|pusher| Origin { pusher, asked_at: None });
-            AnswerData::Count(push(jobs, value, options, origin).0)
+            AnswerData::Count(push(jobs, value, options, origin, None).0)
         }
         JobsCommand::PushAs { value, options, pusher } => {
             let origin = Origin { pusher: Pusher::clone(pusher), asked_at: None };
-            AnswerData::Count(push(jobs, value, options, Some(origin)).0)
+            AnswerData::Count(push(jobs, value, options, Some(origin), None).0)
         }
         JobsCommand::Ask { value, options, pusher } => {
-            let pusher = pusher.as_deref().cloned().or(unnamed).unwrap_or_default();
-            let asked_at = jobs.index();
-            let job = push(jobs, value, options, Some(Origin { pusher, asked_at: Some(asked_at) }));
-            AnswerData::Keys([Bytes::copy_from(&JobTicket { job, asked_at }.to_bytes())].into())
+            ask(jobs, value, options, pusher.as_deref().cloned().or(unnamed), None)
+        }
+        JobsCommand::Request { value, options, deadline, pusher } => {
+            ask(jobs, value, options, pusher.as_deref().cloned().or(unnamed), Some(*deadline))
+        }
+        JobsCommand::Forget { ticket, pusher } => {
+            AnswerData::Flag(forget(jobs, *ticket, pusher.as_deref()))
         }
         JobsCommand::Claim { owner, limit, ticks, waits } => {
             let request = WaitingClaim { limit: (*limit).clamp(1, MAX_CLAIMED), ticks: *ticks };
-            if *waits || first_ready(jobs.as_ref()).is_some() {
+            if *waits || next_job(jobs).is_some() {
                 let claim = Key::Waiting(JobClaim(jobs.index()));
                 write(jobs, &claim, &request, Expiry::WithOwner(owner.map(Owner::from)));
                 AnswerData::Index(jobs.index())
@@ -75,35 +79,28 @@ pub(crate) fn apply(
             }
             AnswerData::Flag(found.is_some())
         }
-        JobsCommand::Remove(id) => AnswerData::Flag(remove_job(jobs, *id)),
+        JobsCommand::Remove(id) => AnswerData::Flag(remove_job(jobs, *id, None)),
         JobsCommand::RetryFailed(id) => AnswerData::Flag(retry_failed(jobs, *id)),
     };
     serve_claims(jobs);
     Answer(answer)
 }
 
-/// Ends up to `limit` delays, attempts and slots of results whose deadline has passed. Returns how many.
+/// Ends up to `limit` delays, attempts, requests and slots of results whose deadline has passed. Returns how many.
 pub(crate) fn expire(jobs: &mut CollectionMut<'_>, limit: u64) -> u64 {
     let mut expired = 0;
     while expired < limit
         && let Some(key) = jobs.first_expired().and_then(|entry| Key::decode(entry.key()))
     {
         expired += 1;
-        let Key::Job(id) = key else {
+        if let Key::Job(id) = key {
+            expire_job(jobs, id);
+        } else if let Key::Request(id) = key {
+            expire_request(jobs, id);
+        } else if let Key::Outcome(id) = key {
+            requests::remove_outcome(jobs, id);
+        } else {
             remove(jobs, &key);
-            continue;
-        };
-
-        let job: Job = read(jobs.as_ref(), &Key::Job(id)).expect("the slots of jobs are valid");
-        match job.state {
-            JobState::Claimed(claim) => {
-                leave_claim(jobs, claim, id);
-                end_attempt(jobs, id, job, JobFailure::TimedOut, 0);
-            }
-            JobState::Delayed => admit(jobs, id, job, Expiry::Never),
-            JobState::Ready | JobState::Blocked | JobState::Failed(_) => {
-                write(jobs, &Key::Job(id), &job, Expiry::Never);
-            }
         }
     }
     serve_claims(jobs);
@@ -131,11 +128,73 @@ pub(crate) fn remove_owned(jobs: &mut CollectionMut<'_>, owner: Identity, limit:
     removed.min(limit)
 }
 
+fn expire_job(jobs: &mut CollectionMut<'_>, id: JobId) {
+    let job: Job = read(jobs.as_ref(), &Key::Job(id)).expect("the slots of jobs are valid");
+    match job.state {
+        JobState::Claimed(claim) => {
+            leave_claim(jobs, claim, id);
+            end_attempt(jobs, id, job, JobFailure::TimedOut, 0);
+        }
+        JobState::Delayed => admit(jobs, id, job, Expiry::Never),
+        JobState::Ready | JobState::Blocked | JobState::Failed(_) => {
+            write(jobs, &Key::Job(id), &job, Expiry::Never);
+        }
+    }
+}
+
+fn expire_request(jobs: &mut CollectionMut<'_>, id: JobId) {
+    let request = requests::find(jobs.as_ref(), id).expect("the slots of jobs are valid");
+    stop_request(jobs, id, request);
+}
+
+/// Removes a request or its outcome, unless it belongs to another user than a limited pusher.
+fn forget(jobs: &mut CollectionMut<'_>, ticket: JobTicket, pusher: Option<&Pusher>) -> bool {
+    let limited_user = match pusher {
+        Some(Pusher::Limited { user }) => Some(user.as_bytes()),
+        Some(Pusher::Trusted { .. }) | None => None,
+        Some(Pusher::Unknown) => return false,
+    };
+
+    let origin = read::<Job>(jobs.as_ref(), &Key::Job(ticket.job)).and_then(|job| job.origin);
+    if origin.is_some_and(|origin| results::may_read(ticket, limited_user, &origin))
+        && let Some(request) = requests::find(jobs.as_ref(), ticket.job)
+    {
+        stop_request(jobs, ticket.job, Request { is_forgotten: true, ..request });
+        return true;
+    }
+    requests::forget_outcome(jobs, ticket, limited_user)
+}
+
+/// Lets no further worker get a request. One that has it may finish.
+fn stop_request(jobs: &mut CollectionMut<'_>, id: JobId, request: Request) {
+    write(jobs, &Key::Request(id), &Request { is_last_attempt: true, ..request }, Expiry::Never);
+
+    let job = read::<Job>(jobs.as_ref(), &Key::Job(id));
+    if !job.is_some_and(|job| matches!(job.state, JobState::Claimed(_))) {
+        remove_job(jobs, id, (!request.may_have_run).then_some(Ending::Expired));
+    }
+}
+
+fn ask(
+    jobs: &mut CollectionMut<'_>,
+    value: &Bytes,
+    options: &JobOptions,
+    pusher: Option<Pusher>,
+    deadline: Option<u64>,
+) -> AnswerData {
+    let asked_at = jobs.index();
+    let origin = Origin { pusher: pusher.unwrap_or_default(), asked_at: Some(asked_at) };
+    let job = push(jobs, value, options, Some(origin), deadline);
+    AnswerData::Keys([Bytes::copy_from(&JobTicket { job, asked_at }.to_bytes())].into())
+}
+
+/// Adds a job. With a deadline, it is a request.
 fn push(
     jobs: &mut CollectionMut<'_>,
     value: &Bytes,
     options: &JobOptions,
     origin: Option<Origin>,
+    deadline: Option<u64>,
 ) -> JobId {
     let id = JobId(jobs.next_position());
     let job = Job {
@@ -148,6 +207,9 @@ fn push(
         origin,
     };
     report(jobs, JobsChange::Pushed { job: id, value: value.clone() });
+    if let Some(deadline) = deadline {
+        requests::open(jobs, id, &job.pusher(), deadline);
+    }
     enqueue(jobs, id, job, options.delay);
     id
 }
@@ -166,9 +228,15 @@ fn enqueue(jobs: &mut CollectionMut<'_>, id: JobId, mut job: Job, delay: u64) {
     admit(jobs, id, job, after(delay));
 }
 
-/// Makes a job ready, or lets it wait until its deadline. No earlier job with its ordering key is left.
+/// Makes a job ready, or lets it wait until its deadline or for a place. No earlier job with its ordering key is left.
 fn admit(jobs: &mut CollectionMut<'_>, id: JobId, mut job: Job, expiry: Expiry) {
-    job.state = if expiry == Expiry::Never { JobState::Ready } else { JobState::Delayed };
+    job.state = if expiry != Expiry::Never {
+        JobState::Delayed
+    } else if requests::take_place(jobs, id, &job) {
+        JobState::Ready
+    } else {
+        JobState::Blocked
+    };
     write(jobs, &Key::Job(id), &job, expiry);
     if job.state == JobState::Ready {
         write(jobs, &Key::Ready(job.priority, id), &(), Expiry::Never);
@@ -178,7 +246,7 @@ fn admit(jobs: &mut CollectionMut<'_>, id: JobId, mut job: Job, expiry: Expiry) 
 /// Gives the first jobs to the first claims, and removes those of processes that have ended.
 fn serve_claims(jobs: &mut CollectionMut<'_>) {
     while let Some(claim) = first_waiting(jobs.as_ref())
-        && first_ready(jobs.as_ref()).is_some()
+        && next_job(jobs).is_some()
     {
         let key = Key::Waiting(claim).encode();
         let owner = jobs.as_ref().lifetime(&key).and_then(Lifetime::process);
@@ -191,10 +259,15 @@ fn serve_claims(jobs: &mut CollectionMut<'_>) {
     }
 }
 
+/// Returns the first ready job and the slot that lists it. If that is a late request, `expire` must remove it first.
+fn next_job(jobs: &CollectionMut<'_>) -> Option<(Key, JobId)> {
+    first_ready(jobs.as_ref()).filter(|(_, id)| !requests::is_late(jobs, *id))
+}
+
 fn serve(jobs: &mut CollectionMut<'_>, claim: JobClaim, owner: Identity, request: WaitingClaim) {
     let mut claimed = Vec::new();
     while (claimed.len() as u64) < request.limit
-        && let Some((ready, id)) = first_ready(jobs.as_ref())
+        && let Some((ready, id)) = next_job(jobs)
     {
         remove(jobs, &ready);
         let Some(mut job) = read::<Job>(jobs.as_ref(), &Key::Job(id)) else { continue };
@@ -211,7 +284,9 @@ fn complete(jobs: &mut CollectionMut<'_>, receipt: JobReceipt, result: Option<&B
     let Some(job) = job_of(jobs.as_ref(), receipt) else { return false };
     leave_claim(jobs, receipt.claim, receipt.job);
     remove(jobs, &Key::Job(receipt.job));
-    if let Some(origin) = job.origin.filter(|origin| origin.asked_at.is_some()) {
+    if requests::find(jobs.as_ref(), receipt.job).is_some() {
+        close_request(jobs, receipt.job, &job, Some(Ending::Completed(result.cloned())));
+    } else if let Some(origin) = job.origin.filter(|origin| origin.asked_at.is_some()) {
         results::keep(jobs, receipt.job, origin, result.cloned());
     }
     report(jobs, JobsChange::Completed { job: receipt.job });
@@ -242,18 +317,43 @@ fn end_attempt(
     delay: u64,
 ) {
     // Limited clients may follow the changes, and the reason is only for the user who has asked.
-    let is_private = job.is_asked() && matches!(failure, JobFailure::Reported(_));
+    let is_reported = matches!(failure, JobFailure::Reported(_));
+    let is_private = job.is_asked() && is_reported;
     let public = if is_private { JobFailure::Reported(String::new()) } else { failure.clone() };
 
-    if job.attempts < job.max_attempts {
+    // A request only runs again after a fault of its worker.
+    let is_request = requests::find(jobs.as_ref(), id).is_some();
+    let may_repeat = !(is_request && is_reported) && job.attempts < job.max_attempts;
+    if may_repeat && may_return(jobs, id) {
         report(jobs, JobsChange::Returned { job: id, failure: public });
         return admit(jobs, id, job, after(delay));
     }
+
     job.state = JobState::Failed(failure);
     write(jobs, &Key::Job(id), &job, Expiry::Never);
     write(jobs, &Key::Failed(id), &(), Expiry::Never);
     report(jobs, JobsChange::Failed { job: id, value: job.value, failure: public });
     pass_turn(jobs, job.ordering_key.as_ref());
+    if is_request {
+        remove_job(jobs, id, is_reported.then_some(Ending::Failed));
+    }
+}
+
+/// Returns whether a job that a worker has had may go to another one. A request records that it may have run.
+fn may_return(jobs: &mut CollectionMut<'_>, id: JobId) -> bool {
+    let Some(request) = requests::find(jobs.as_ref(), id) else { return true };
+    write(jobs, &Key::Request(id), &Request { may_have_run: true, ..request }, Expiry::Unchanged);
+    !request.is_last_attempt
+}
+
+/// Ends a job's request, if it is one, and gives its place to the next request of the same user.
+fn close_request(jobs: &mut CollectionMut<'_>, id: JobId, job: &Job, ending: Option<Ending>) {
+    if let Some(request) = requests::find(jobs.as_ref(), id)
+        && let Some(next) = requests::close(jobs, id, job, request, ending)
+        && let Some(job) = read(jobs.as_ref(), &Key::Job(next))
+    {
+        admit(jobs, next, job, Expiry::Never);
+    }
 }
 
 fn release(jobs: &mut CollectionMut<'_>, claim: JobClaim) -> bool {
@@ -266,29 +366,39 @@ fn release(jobs: &mut CollectionMut<'_>, claim: JobClaim) -> bool {
         if let Some(mut job) = read::<Job>(jobs.as_ref(), &Key::Job(id)) {
             job.attempts = job.attempts.saturating_sub(1);
             admit(jobs, id, job, Expiry::Never);
+            if !may_return(jobs, id) {
+                remove_job(jobs, id, None);
+            }
         }
     }
     true
 }
 
-fn remove_job(jobs: &mut CollectionMut<'_>, id: JobId) -> bool {
+/// Removes a job in any state. If it is a request, its pusher can then read `ending`.
+fn remove_job(jobs: &mut CollectionMut<'_>, id: JobId, ending: Option<Ending>) -> bool {
     let Some(job) = read::<Job>(jobs.as_ref(), &Key::Job(id)) else { return false };
     remove(jobs, &Key::Job(id));
     report(jobs, JobsChange::Removed { job: id });
+
+    let mut has_turn = true;
     match (&job.state, &job.ordering_key) {
+        // A request that waits for a place already has its turn.
         (JobState::Blocked, Some(name)) => {
-            remove(jobs, &Key::Blocked(name.clone(), id));
-            return true;
+            has_turn = !remove(jobs, &Key::Blocked(name.clone(), id))
         }
         (JobState::Failed(_), _) => {
             remove(jobs, &Key::Failed(id));
-            return true;
+            has_turn = false;
         }
         (JobState::Ready, _) => drop(remove(jobs, &Key::Ready(job.priority, id))),
         (JobState::Claimed(claim), _) => leave_claim(jobs, *claim, id),
         (JobState::Delayed | JobState::Blocked, _) => {}
     }
-    pass_turn(jobs, job.ordering_key.as_ref());
+
+    close_request(jobs, id, &job, ending);
+    if has_turn {
+        pass_turn(jobs, job.ordering_key.as_ref());
+    }
     true
 }
 

@@ -66,7 +66,7 @@ impl<'a, T, C> JobsView<'a, T, C> {
     /// Returns the number of jobs in each state. O(1).
     #[must_use]
     pub fn counts(&self) -> JobCounts {
-        self.jobs.map(CollectionRef::job_counts).unwrap_or_default()
+        self.jobs.map(|jobs| jobs.job_totals().counts).unwrap_or_default()
     }
 
     /// Returns the claims of this process that wait or have jobs. O(n).

@@ -75,6 +75,7 @@ pub(super) fn of_limits(status: &Status, config: &Config) {
         "The results that the group keeps for clients.",
         load.client_result_bytes,
     );
+    set("hamok_job_result_bytes", "The size of the kept results of jobs.", load.job_result_bytes);
     set("hamok_data_bytes", "The size of the state, as its limit counts it.", load.data_bytes);
     describe_gauge!("hamok_limit_usage_ratio", "The used part of each limit.");
     for (name, used, limit) in [

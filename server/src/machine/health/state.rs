@@ -110,7 +110,7 @@ fn of_limit(facts: &Facts, accepted: u64) -> Option<Case> {
 
 /// Estimates the size of the next snapshot. The limit counts more for a small entry than a snapshot needs.
 fn next_snapshot(load: &Load) -> u64 {
-    load.data_bytes.min(load.state_bytes.saturating_add(load.log_bytes))
+    (load.data_bytes + load.job_result_bytes).min(load.state_bytes.saturating_add(load.log_bytes))
 }
 
 fn raise_limit(facts: &Facts) -> String {

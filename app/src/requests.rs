@@ -1,0 +1,138 @@
+//! Makes a request, and waits for its outcome.
+
+use std::fmt::{self, Display};
+use std::sync::Arc;
+
+use hamok::{
+    Call, Codec, Collection, Denial, EncodeAs, Failure, JobTicket, NotExecuted, Refusal,
+    RequestState, Service, Ticks,
+};
+
+use crate::node::AppNode;
+use crate::retry::{Persistence, is_temporary};
+use crate::shared::Shared;
+
+/// Why [`request`](AppNode::request) returns no result.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum RequestError {
+    /// The request was not accepted, for example because the user has no right to it. It has not run.
+    Rejected(Failure),
+    /// No worker has got the request before its deadline. It has not run, and never will.
+    Expired,
+    /// The worker's function has returned an error or panicked. The worker's log has the reason.
+    Failed,
+    /// A worker has completed the request without a result.
+    Unanswered,
+    /// The request may have run. It has exceeded its time limit, its workers have crashed, or it was removed.
+    Unknown,
+    /// The request may run, or may have run, but this process cannot learn its outcome.
+    Interrupted(Failure),
+}
+
+/// Lets the group forget a request when its caller has read the outcome, or has given up.
+struct Forget {
+    shared: Arc<Shared>,
+    call: Call<bool>,
+}
+
+impl AppNode {
+    /// Makes a [request](hamok::manual::jobs#answer-requests), and waits for the result that [`serve`](AppNode::serve) returns.
+    ///
+    /// The request is pushed at most once. If its user has too many requests or results, it waits for room. It ends if no
+    /// worker has got it by its [deadline](Service::with_deadline), which counts from the first poll. A push that the network
+    /// delays moves that deadline by the same time, but by at most its length.
+    ///
+    /// Once the request is pushed, the call waits for its outcome across reconnections and restarts of servers. If the future
+    /// is dropped then, a request that has not begun is removed.
+    ///
+    /// # Errors
+    /// See [`RequestError`].
+    pub fn request<'a, T: 'a, R: 'a, C: Codec<T> + Codec<R> + 'a, V: EncodeAs<T, C>>(
+        &'a self,
+        service: &Service<T, R, C>,
+        value: V,
+    ) -> impl Future<Output = Result<R, RequestError>> + use<'a, T, R, C, V> {
+        let push = service.request(value, Ticks::ZERO);
+        let service = service.clone();
+        async move {
+            let ticket = self.push_request(&service, push).await?;
+            let _forget =
+                Forget { shared: Arc::clone(self.shared()), call: service.forget(ticket) };
+
+            let is_pending = |state: &RequestState<R>| matches!(state, RequestState::Pending);
+            let read = |wait| service.read_request(ticket, wait);
+            let ended =
+                self.read_until_ended(service.jobs().name(), ticket, is_pending, read).await;
+
+            match ended.map_err(RequestError::Interrupted)? {
+                RequestState::Answered(result) => Ok(result),
+                RequestState::Unanswered => Err(RequestError::Unanswered),
+                RequestState::Failed => Err(RequestError::Failed),
+                RequestState::Expired => Err(RequestError::Expired),
+                RequestState::Pending => unreachable!("the request has ended"),
+                RequestState::Unknown | _ => Err(RequestError::Unknown),
+            }
+        }
+    }
+
+    async fn push_request<T, R, C>(
+        &self,
+        service: &Service<T, R, C>,
+        push: Call<JobTicket>,
+    ) -> Result<JobTicket, RequestError> {
+        let host = &self.shared().host;
+        let until = host.now().saturating_add(service.limits().deadline);
+        let attempt = || {
+            let left = self.ticks(until.saturating_sub(host.now()));
+            self.call(push.clone().with_deadline(left).with_timeout(left))
+        };
+
+        match self.push_when_there_is_room(service.jobs().name(), until, must_wait, attempt).await {
+            None => Err(RequestError::Expired),
+            Some(Ok(ticket)) => Ok(ticket),
+            Some(Err(failure @ Failure::Unknown(_))) => Err(RequestError::Interrupted(failure)),
+            Some(Err(failure)) => Err(RequestError::Rejected(failure)),
+        }
+    }
+}
+
+/// Returns whether a push has not run, and a later one may.
+fn must_wait(failure: &Failure) -> bool {
+    match failure {
+        Failure::Refused(Refusal::ResultsFull { .. } | Refusal::TooManyRequests)
+        | Failure::NotExecuted(NotExecuted::Denied(Denial::Full { .. } | Denial::TooFast)) => true,
+        other => matches!(other, Failure::NotExecuted(reason) if is_temporary(*reason)),
+    }
+}
+
+impl Drop for Forget {
+    fn drop(&mut self) {
+        // If this fails, the request or its outcome expires.
+        if let Ok((request, _)) = self.call.clone().into_parts() {
+            let reply = self.shared.request(request, Persistence::Retry);
+            self.shared.spawn(async move { drop(reply.await) });
+        }
+    }
+}
+
+impl Display for RequestError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Rejected(failure) => write!(f, "cannot make the request: {failure}"),
+            Self::Expired => f.write_str("no worker has got the request before its deadline"),
+            Self::Failed => f.write_str("the request has failed; the worker's log has the reason"),
+            Self::Unanswered => f.write_str(
+                "the request was completed without a result; let its workers call `serve`",
+            ),
+            Self::Unknown => {
+                f.write_str("the request has ended without an outcome, and may have run")
+            }
+            Self::Interrupted(failure) => {
+                write!(f, "cannot learn the outcome of the request: {failure}")
+            }
+        }
+    }
+}
+
+impl std::error::Error for RequestError {}
