@@ -2,47 +2,18 @@
 //!
 //! A caller waits here between its calls, so it takes no place from a call that can run.
 
-use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::maybe_done;
-use hamok::{Call, Config, Denial, Failure, JobTicket, NotExecuted, Refusal, Ticks};
+use hamok::{Call, Denial, Failure, JobTicket, NotExecuted, Refusal, Ticks};
 
 use crate::node::AppNode;
-use crate::places::Places;
 use crate::retry::delay;
 use crate::watch::locked;
-
-/// What limits the calls of all waiting callers of a process.
-pub(crate) struct Waits {
-    /// For the reads that a gateway delays until their jobs end. They are pending calls for all that time.
-    long_reads: Arc<Places>,
-    /// By queue: for the refused pushes that are being repeated.
-    lines: Mutex<BTreeMap<String, Weak<Places>>>,
-}
-
-impl Waits {
-    pub(crate) fn new(config: &Config) -> Self {
-        let long_reads = Places::new(MAX_LONG_READS.min(config.max_pending_requests / 4));
-        Self { long_reads, lines: Mutex::default() }
-    }
-
-    fn line_of(&self, queue: &str) -> Arc<Places> {
-        let mut lines = locked(&self.lines);
-        if let Some(line) = lines.get(queue).and_then(Weak::upgrade) {
-            return line;
-        }
-
-        lines.retain(|_, line| line.strong_count() > 0);
-        let line = Places::new(MAX_REPEATED_PUSHES);
-        lines.insert(queue.to_owned(), Arc::downgrade(&line));
-        line
-    }
-}
 
 impl AppNode {
     /// Repeats a push while its failure is one that `must_wait`. Returns `None` if the node's clock has reached `until`.
@@ -94,13 +65,18 @@ impl AppNode {
 
         loop {
             let has_place = ends.is_none() && place.as_mut().now_or_never().is_some();
-            let wait = if has_place { self.ticks(WAIT) } else { Ticks::ZERO };
+            let (wait, short_place) = if has_place {
+                (self.ticks(WAIT), None)
+            } else {
+                (Ticks::ZERO, Some(Arc::clone(&shared.waits.short_reads).take().await))
+            };
             let is_too_fast = match self.retry(read(wait).with_timeout(self.ticks(2 * WAIT))).await
             {
                 Ok(state) if is_pending(&state) => false,
                 Err(Failure::NotExecuted(NotExecuted::Denied(Denial::TooFast))) => true,
                 result => return result,
             };
+            drop(short_place);
 
             if is_too_fast {
                 shared.sleep(PAUSE_FOR_RATE).await;
@@ -126,10 +102,6 @@ impl AppNode {
         }
     }
 }
-
-/// A gateway delays no more reads for one connection.
-const MAX_LONG_READS: u64 = 256;
-const MAX_REPEATED_PUSHES: u64 = 16;
 
 const WAIT: Duration = Duration::from_secs(10);
 const FIRST_POLL: Duration = Duration::from_millis(100);

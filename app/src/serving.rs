@@ -67,6 +67,9 @@ impl AppNode {
     /// | returns an error, or panics | the error as `Debug` shows it, which for `anyhow` includes its backtrace | [`Failed`](crate::RequestError::Failed) |
     /// | exceeds its [time limit](Service::with_time_limit), and is dropped | that | [`Unknown`](crate::RequestError::Unknown) |
     ///
+    /// If the group has no [room](Service#results) for a result, only the storing is repeated. After ten minutes, that counts
+    /// as an exceeded time limit.
+    ///
     /// In none of these cases does the request run again. The log gets at most ten such lines in ten seconds, through
     /// `tracing`. Return the refusal of a request as a result, with a type such as `Result<Receipt, Refused>`.
     ///
@@ -207,25 +210,32 @@ where
         let executed = self.node.shared().timeout(time_limit, executed).await;
         counted.enter(Stage::Done);
 
-        match executed {
+        let overdue = match executed {
             Some(Ok(_)) if !is_asked => return Ok(()),
-            Some(Ok(complete)) => match self.node.store_result(complete).await {
-                Ok(()) => return Ok(()),
-                Err(failure) => self.report(id, format_args!("cannot store its result: {failure}")),
-            },
-            Some(Err(error)) => self.report(id, format_args!("has failed: {error}")),
-            None => {
-                self.report(id, format_args!("has not ended within {time_limit:?}"));
-                if is_asked {
-                    // If this fails, the node has stopped.
-                    drop(self.node.retry(self.service.jobs().remove(id)).await);
+            Some(Ok(complete)) => {
+                let stored = self.node.store_result(complete);
+                match self.node.shared().timeout(STORING_TIME, stored).await {
+                    Some(Ok(())) => return Ok(()),
+                    Some(Err(failure)) => {
+                        return self.fail(id, format_args!("cannot store its result: {failure}"));
+                    }
+                    None => format!("has had no room for its result for {STORING_TIME:?}"),
                 }
             }
+            Some(Err(error)) => return self.fail(id, format_args!("has failed: {error}")),
+            None => format!("has not ended within {time_limit:?}"),
+        };
+
+        let failed = self.fail(id, format_args!("{overdue}"));
+        if is_asked {
+            // The attempt cannot fail after that, so the caller learns that the outcome is unknown.
+            drop(self.node.retry(self.service.jobs().remove(id)).await);
         }
-        Err("the worker's log has the reason")
+        failed
     }
 
-    fn report(&self, id: JobId, what: fmt::Arguments<'_>) {
+    /// Reports a failure in the log. Returns the error for the group.
+    fn fail(&self, id: JobId, what: fmt::Arguments<'_>) -> Result<(), &'static str> {
         let queue = self.service.jobs().name();
         match locked(&self.reports).admit(self.node.shared().host.now()) {
             Some(0) => tracing::error!("{id} of {queue:?} {what}"),
@@ -236,6 +246,7 @@ where
             }
             None => {}
         }
+        Err("the worker's log has the reason")
     }
 }
 
@@ -284,6 +295,9 @@ impl Reports {
         Some(std::mem::take(&mut self.omitted))
     }
 }
+
+/// By then, the results of a caller that has crashed have expired. Its further ones must not take their room in turn.
+const STORING_TIME: Duration = Duration::from_secs(600);
 
 const REPORT_PERIOD: Duration = Duration::from_secs(10);
 const REPORTS_PER_PERIOD: u32 = 10;

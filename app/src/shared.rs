@@ -18,10 +18,10 @@ use hamok::{
 };
 
 use crate::acquisitions::Acquisitions;
-use crate::asking::Waits;
 use crate::holding::{Holding, StoppedWorkers};
 use crate::host::{Host, Settings};
 use crate::inbox::{Inbox, Submitted};
+use crate::places::Waits;
 use crate::retry::Persistence;
 use crate::subscribers::Subscribers;
 use crate::timers::Timers;

@@ -8,7 +8,6 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::origin::Pusher;
-use super::ticket::JobTicket;
 use crate::types::{Bytes, Identity, Index, Name};
 
 /// An operation on a job queue.
@@ -94,6 +93,15 @@ impl JobId {
     pub fn number(self) -> u64 {
         self.0
     }
+}
+
+/// Identifies a job whose pusher awaits a result. Unlike a [`JobId`], it is never used again in a queue of this name.
+///
+/// Store it to read the result after a restart. It is no secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct JobTicket {
+    pub(crate) job: JobId,
+    pub(crate) asked_at: Index,
 }
 
 /// A request of a worker for jobs.

@@ -57,7 +57,7 @@ pub(crate) use self::versions::{
 
 pub use self::answer::Answer;
 pub use self::change::Change;
-pub use self::jobs::{JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState};
+pub use self::jobs::{JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState, JobTicket};
 pub use self::kind::CollectionKind;
 pub use self::origin::Pusher;
 pub use self::refusal::Refusal;
@@ -71,4 +71,3 @@ pub use self::remote_operation::{
 pub use self::schedule::ScheduleFailure;
 pub use self::span::KeySpan;
 pub use self::span_set::SpanSet;
-pub use self::ticket::JobTicket;

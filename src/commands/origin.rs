@@ -55,7 +55,8 @@ mod tests {
 
     use super::*;
     use crate::commands::{
-        CollectionCommand, JobClaim, JobId, JobOptions, JobReceipt, JobsCommand, Operation,
+        CollectionCommand, JobClaim, JobId, JobOptions, JobReceipt, JobTicket, JobsCommand,
+        Operation,
     };
     use crate::types::{Bytes, Name};
 
@@ -83,6 +84,27 @@ mod tests {
             assert_eq!(postcard::to_allocvec(&command).expect("it is small"), bytes);
             let command = CollectionCommand::Jobs(command);
             assert_eq!(Operation::Collection { name: Name::default(), command }.first_version(), 5);
+        }
+    }
+
+    #[test]
+    fn the_commands_of_requests_keep_their_bytes_and_need_version_6() {
+        let options =
+            Box::new(JobOptions { delay: 1, priority: 2, max_attempts: 3, ordering_key: None });
+        let value = Bytes::copy_from(b"v");
+        let ticket = JobTicket { job: JobId(7), asked_at: Index::new(9) };
+
+        let all: [(JobsCommand, &[u8]); 2] = [
+            (
+                JobsCommand::Request { value, options, deadline: 4, pusher: None },
+                b"\x0b\x01v\x01\x02\x03\x00\x04\x00",
+            ),
+            (JobsCommand::Forget { ticket, pusher: None }, b"\x0c\x07\x09\x00"),
+        ];
+        for (command, bytes) in all {
+            assert_eq!(postcard::to_allocvec(&command).expect("it is small"), bytes);
+            let command = CollectionCommand::Jobs(command);
+            assert_eq!(Operation::Collection { name: Name::default(), command }.first_version(), 6);
         }
     }
 }

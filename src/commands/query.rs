@@ -3,12 +3,12 @@
 use alloc::boxed::Box;
 
 use super::emitter::EmitterQuery;
+use super::jobs::JobTicket;
 use super::kind::CollectionKind;
 use super::map::MapQuery;
 use super::queue::QueueQuery;
 use super::record::RecordQuery;
 use super::size::size_of_values;
-use super::ticket::JobTicket;
 use crate::types::{Bytes, Lease, Name, Ticks};
 
 /// A read of the applied state.

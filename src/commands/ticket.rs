@@ -1,19 +1,7 @@
 //! How the pusher of a job finds its result.
 
-use serde::{Deserialize, Serialize};
-
 use super::change::{Change, ChangeKind};
-use super::jobs::{JobId, JobsChange};
-use crate::types::Index;
-
-/// Identifies a job whose pusher awaits a result. Unlike a [`JobId`], it is never used again in a queue of this name.
-///
-/// Store it to read the result after a restart. It is no secret.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct JobTicket {
-    pub(crate) job: JobId,
-    pub(crate) asked_at: Index,
-}
+use super::jobs::{JobId, JobTicket, JobsChange};
 
 impl JobTicket {
     /// Returns the id of the job.

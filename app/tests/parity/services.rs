@@ -1,14 +1,16 @@
 //! Results of jobs, for a member and for a client.
 
+use std::cell::Cell;
+use std::future::pending;
 use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::future::{Either, join_all, select};
+use futures_util::future::{Either, join, join_all, select};
 use hamok::clients::{AtMost, Rights};
-use hamok::{Collection, Denial, Failure, Jobs, NotExecuted, Service, Transaction};
-use hamok_app::{AskError, Job};
+use hamok::{Collection, Denial, Failure, Jobs, Map, NotExecuted, Service, Transaction};
+use hamok_app::{AskError, Job, RequestError};
 
-use crate::group::Group;
+use crate::group::{Group, trusted};
 
 const TEXTS: Service<usize, String> = Service::new(Jobs::new("texts").with_max_attempts(1));
 
@@ -96,10 +98,100 @@ fn the_wait_ends_when_the_queue_is_dropped() {
     }
 }
 
+#[test]
+fn each_end_of_a_request_reaches_its_caller_after_one_run() {
+    const SLOW: Service<usize, String> =
+        Service::new(Jobs::new("slow")).with_time_limit(Duration::from_secs(2));
+
+    let mut group = Group::new(0);
+    let member = group.member.clone();
+    for node in [group.connect(Rights::user("ada").request(&SLOW, AtMost(2))), member.clone()] {
+        let runs = Cell::new(0);
+        let worker = member.serve(&SLOW, async |request: Job<usize>| {
+            runs.set(runs.get() + 1);
+            match request.value {
+                0 => pending().await,
+                1 => Err("private"),
+                2 => panic!("private"),
+                len => Ok("x".repeat(len)),
+            }
+        });
+
+        let requests = join_all([0, 1, 2, 3, 2 << 20].map(|len| node.request(&SLOW, len)));
+        let Either::Left((results, _)) = group.wait(select(pin!(requests), pin!(worker))) else {
+            panic!("the worker has ended");
+        };
+        let (failed, unknown) = (|| Err(RequestError::Failed), Err(RequestError::Unknown));
+        assert_eq!(results, [unknown, failed(), failed(), Ok("xxx".into()), failed()]);
+        assert_eq!(runs.get(), 5);
+
+        group.pass(10);
+        assert_eq!(member.status().load.job_result_bytes, 0);
+    }
+}
+
+#[test]
+fn a_request_without_a_worker_ends_at_its_deadline_or_with_its_caller() {
+    let mut group = Group::new(0);
+    let member = group.member.clone();
+    let jobs = || member.read(|node| node.jobs(TEXTS.jobs()).counts().total());
+
+    for node in [group.connect(trusted()), member.clone()] {
+        for deadline in [Duration::ZERO, Duration::from_secs(1)] {
+            let outcome = group.wait(node.request(&TEXTS.with_deadline(deadline), 3));
+            assert_eq!(outcome, Err(RequestError::Expired), "{deadline:?}");
+        }
+
+        let mut patient = Box::pin(node.request(&TEXTS.with_deadline(Duration::MAX), 3));
+        assert_eq!(group.wait(node.timeout(Duration::from_secs(1), &mut patient)), None);
+        assert_eq!(jobs(), 1);
+        drop(patient);
+        group.pass(5);
+        assert_eq!(jobs(), 0);
+    }
+
+    let asker = group.connect(user());
+    let denied = Failure::NotExecuted(NotExecuted::Denied(Denial::NoRight));
+    assert_eq!(group.wait(asker.request(&TEXTS, 3)), Err(RequestError::Rejected(denied)));
+}
+
+#[test]
+fn without_room_only_the_storing_is_repeated_and_new_asks_wait() {
+    const FILES: Map<u8, String> = Map::new("files");
+
+    let mut group = Group::new(0);
+    let member = group.member.clone();
+    let tickets = [(); 2].map(|()| group.on_member(TEXTS.ask(9_000)));
+    group.on_member(hamok::set_state_limit(Some(10_000)));
+    group.on_member(FILES.set(0, "x".repeat(20_000)));
+
+    let runs = Cell::new(0);
+    let mut worker = pin!(member.answer(&TEXTS, async |job: Job<usize>| {
+        runs.set(runs.get() + 1);
+        Ok::<_, String>("x".repeat(job.value))
+    }));
+    assert_eq!(group.wait(member.timeout(Duration::from_secs(20), &mut worker)), None);
+    assert_eq!(runs.get(), 2);
+
+    group.on_member(FILES.clear());
+    let mut asked = pin!(member.ask(&TEXTS, 3));
+    assert_eq!(group.wait(member.timeout(Duration::from_secs(1), &mut asked)), None);
+
+    group.on_member(hamok::set_state_limit(None));
+    let all = join_all(tickets.map(|ticket| member.result_of(&TEXTS, ticket)));
+    let Either::Left((results, _)) = group.wait(select(pin!(join(all, asked)), worker)) else {
+        panic!("the worker has ended");
+    };
+    assert_eq!(results, (vec![Ok("x".repeat(9_000)); 2], Ok("xxx".into())));
+    assert_eq!(runs.get(), 3);
+}
+
 /// It only compiles if a runtime can move these futures to another thread.
 fn _spawned(node: hamok_app::AppNode) -> impl Send {
     Box::pin(async move {
         drop(node.ask(&TEXTS, 3).await);
+        drop(node.request(&TEXTS, 3).await);
+        drop(node.serve(&TEXTS, async |job| Ok::<_, String>(job.value.to_string())).await);
         node.answer(&TEXTS, async |job| Ok::<_, String>(job.value.to_string())).await
     })
 }

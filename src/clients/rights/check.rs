@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::slice::from_ref;
 
+use super::expiry::{expires_like, other_expiry};
 use super::grant::{Grant, Right};
 use super::objection::Objection::{self, Lacks, NoKeys, OnlyTrusted};
 use super::quotas::Quotas;
@@ -572,26 +573,6 @@ pub(crate) fn indexed<'a>(
 ) -> Result<IndexedRange<'a>, Objection> {
     let map = map.filter(|map| map.has_complete_index()).ok_or(Objection::NoIndex)?;
     Ok(IndexedRange::new(Some(map), range))
-}
-
-/// Returns whether the entries of a command end no later than those of the handle in the right.
-fn expires_like(command: Option<Expiry>, right: Option<Expiry>) -> bool {
-    match (command, right) {
-        (Some(Expiry::After(ticks)), Some(Expiry::After(most))) => ticks <= most,
-        // Otherwise a client could name the lease of another one.
-        (Some(Expiry::WithOwner(Some(_))), _) | (_, Some(_)) => command == right,
-        (_, None) => true,
-    }
-}
-
-fn other_expiry(required: Option<Expiry>) -> Objection {
-    if required == Some(Expiry::WithOwner(None)) {
-        Objection::NotOwned
-    } else if matches!(required, Some(Expiry::After(_))) {
-        Objection::NotExpiring
-    } else {
-        Objection::OtherExpiry
-    }
 }
 
 fn permitted(is_permitted: bool, objection: Objection) -> Verdict {

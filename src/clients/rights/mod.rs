@@ -1,9 +1,10 @@
 //! What the user of a client may do. `check.rs` compares a call with that.
 //!
 //! `grant.rs` is one right, and `limited.rs` all rights and limits of a connection. `quotas.rs` counts what a call
-//! adds under each right, and `objection.rs` has the causes of denials.
+//! adds under each right, `expiry.rs` compares lifetimes, and `objection.rs` has the causes of denials.
 
 mod check;
+mod expiry;
 mod grant;
 mod limited;
 mod objection;

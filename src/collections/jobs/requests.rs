@@ -8,10 +8,9 @@
 //!
 //! `state.rs` calls these functions, and changes the jobs themselves.
 
-use super::results::{KEPT_TICKS, may_read};
 use super::slots::{
-    Account, Ending, Job, KeptOutcome, Key, Request, decode, encode_pusher, first_in_line, read,
-    remove, result_bytes, write,
+    Account, Ending, Job, KEPT_TICKS, KeptOutcome, Key, Request, decode, encode_pusher,
+    first_in_line, may_read, read, remove, result_bytes, write,
 };
 use crate::commands::{Expiry, JobId, JobTicket, Pusher};
 use crate::tables::{CollectionMut, CollectionRef};

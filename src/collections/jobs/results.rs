@@ -10,11 +10,11 @@ use alloc::string::ToString;
 
 use super::requests::{self, MAX_REQUESTS, account_of};
 use super::slots::{
-    Ending, Job, KeptOutcome, KeptResult, Key, encode_pusher, first_kept, read, remove, write,
+    Ending, Job, KEPT_TICKS, KeptOutcome, KeptResult, Key, encode_pusher, first_kept, may_read,
+    read, remove, write,
 };
 use crate::commands::{
-    AnswerData, Expiry, JobId, JobState, JobTicket, JobsCommand, Origin, Pusher, Refusal,
-    ResultQuery,
+    AnswerData, Expiry, JobId, JobState, JobsCommand, Origin, Pusher, Refusal, ResultQuery,
 };
 use crate::tables::{CollectionMut, CollectionRef};
 use crate::types::Bytes;
@@ -161,20 +161,9 @@ pub(crate) fn query(jobs: Option<CollectionRef<'_>>, query: &ResultQuery) -> Ans
     AnswerData::Nothing
 }
 
-/// Returns whether a ticket belongs to a job with this origin, and whether its reader may see that job.
-pub(super) fn may_read(ticket: JobTicket, limited_user: Option<&[u8]>, origin: &Origin) -> bool {
-    let is_permitted = match (limited_user, &origin.pusher) {
-        (None, _) => true,
-        (Some(reader), Pusher::Limited { user }) => reader == user.as_bytes(),
-        (Some(_), Pusher::Trusted { .. } | Pusher::Unknown) => false,
-    };
-    is_permitted && origin.asked_at == Some(ticket.asked_at)
-}
-
 const END: u64 = u64::MAX;
 
 // These numbers are part of the meaning of a command, so changing one requires a new format version.
-pub(super) const KEPT_TICKS: u64 = 12_000;
 const SHARE_OF_FREE: u64 = 4;
 const RESULT_OVERHEAD: u64 = 1 << 10;
 const MAX_LIMITED_BYTES: u64 = 4 << 20;

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::commands::{Expiry, JobClaim, JobId, JobState, JobTotals, Origin, Pusher};
+use crate::commands::{Expiry, JobClaim, JobId, JobState, JobTicket, JobTotals, Origin, Pusher};
 use crate::tables::{CollectionMut, CollectionRef, Slot, size_of_slot};
 use crate::types::{Bytes, Index, KeyValue, Lifetime, Name, Writer};
 
@@ -235,6 +235,16 @@ pub(super) fn encode_pusher(pusher: &Pusher) -> Bytes {
     Bytes::from(postcard::to_allocvec(pusher).expect("it serialises into memory"))
 }
 
+/// Returns whether a ticket belongs to a job with this origin, and whether its reader may see that job.
+pub(super) fn may_read(ticket: JobTicket, limited_user: Option<&[u8]>, origin: &Origin) -> bool {
+    let is_permitted = match (limited_user, &origin.pusher) {
+        (None, _) => true,
+        (Some(reader), Pusher::Limited { user }) => reader == user.as_bytes(),
+        (Some(_), Pusher::Trusted { .. } | Pusher::Unknown) => false,
+    };
+    is_permitted && origin.asked_at == Some(ticket.asked_at)
+}
+
 /// Returns the number of jobs. O(1).
 pub(crate) fn len(jobs: CollectionRef<'_>) -> u64 {
     jobs.job_totals().counts.total() as u64
@@ -349,6 +359,9 @@ fn blocked(ordering_key: &Name) -> Vec<u8> {
 fn name(bytes: &[u8]) -> Option<Name> {
     Name::new(core::str::from_utf8(bytes).ok()?).ok()
 }
+
+/// How long a result is kept. Changing it requires a new format version.
+pub(super) const KEPT_TICKS: u64 = 12_000;
 
 /// Enough for the values of most slots.
 const USUAL_BYTES: usize = 512;

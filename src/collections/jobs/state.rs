@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use super::slots::{
     Ending, Job, Key, Request, WaitingClaim, decode, first_blocked, first_ready, first_waiting,
-    read, remove, write,
+    may_read, read, remove, write,
 };
 use super::{requests, results};
 use crate::commands::{
@@ -156,7 +156,7 @@ fn forget(jobs: &mut CollectionMut<'_>, ticket: JobTicket, pusher: Option<&Pushe
     };
 
     let origin = read::<Job>(jobs.as_ref(), &Key::Job(ticket.job)).and_then(|job| job.origin);
-    if origin.is_some_and(|origin| results::may_read(ticket, limited_user, &origin))
+    if origin.is_some_and(|origin| may_read(ticket, limited_user, &origin))
         && let Some(request) = requests::find(jobs.as_ref(), ticket.job)
     {
         stop_request(jobs, ticket.job, Request { is_forgotten: true, ..request });

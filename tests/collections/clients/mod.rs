@@ -16,6 +16,7 @@ mod owners;
 mod ranges;
 mod reconnecting;
 mod replacing;
+mod requests;
 mod rights;
 mod services;
 mod slow_link;

@@ -35,7 +35,7 @@ const TIME: Ticks = Ticks::new(5_000);
 const MANY: AtMost = AtMost(1_000);
 
 /// The columns of the table. The calls use the prefix 1 of the maps.
-fn columns(prefix: u8) -> [(&'static str, Rights); 10] {
+fn columns(prefix: u8) -> [(&'static str, Rights); 11] {
     let user = || Rights::user("ada");
     let (map, cbor) = (MAP.prefix(prefix).unwrap(), CBOR.prefix(prefix).unwrap());
     let others =
@@ -47,6 +47,7 @@ fn columns(prefix: u8) -> [(&'static str, Rights); 10] {
         ("write", user().write(&map, MANY)),
         ("add", user().add(&map, MANY).add(&cbor, MANY)),
         ("push", user().push(&QUEUE, MANY).push(&JOBS, MANY)),
+        ("request", user().request(&SERVICE, MANY)),
         ("pop", user().pop(&QUEUE)),
         ("publish", user().publish(&EMITTER)),
         ("lock", user().lock(&LOCK, MANY)),
@@ -118,6 +119,8 @@ fn other_calls(lease: Lease, receipt: JobReceipt) -> Vec<Row> {
         "Queue::read_front" QUEUE.read_front(),
         "Jobs::push" JOBS.push(1),
         "Service::ask" SERVICE.ask(1),
+        "Service::request" SERVICE.request(1, TIME),
+        "Service::forget" SERVICE.forget(JobTicket::from_bytes(&[0; 16]).unwrap()),
         "Service::read_result" SERVICE.read_result(JobTicket::from_bytes(&[0; 16]).unwrap(), Ticks::ZERO),
         "Service::complete" SERVICE.complete(receipt, 1),
         "Jobs::claim" JOBS.claim(1, TIME),

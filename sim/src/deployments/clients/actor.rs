@@ -41,6 +41,8 @@ pub(super) struct Ledger {
     pub(super) pushed: BTreeSet<(usize, u64)>,
     pub(super) executed: BTreeSet<(usize, u64)>,
     pub(super) tickets: Vec<JobTicket>,
+    /// Whether a request has begun, or else its caller was promised that it never will.
+    pub(super) requests: BTreeMap<u64, bool>,
     /// The processes that wait for the result of a job.
     pub(super) asking: BTreeSet<Owner>,
     /// The number of each client's current connection.

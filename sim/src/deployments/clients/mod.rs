@@ -8,6 +8,7 @@
 //! | `checks.rs` | the rules that hold after every step |
 //! | `permits.rs`, `attempts.rs`, `forger.rs`, `users.rs` | limited clients: the model of their rights, their calls, their altered frames, and their rules |
 //! | `protocol/`, `gateways.rs` | what a client and a gateway may do with a connection, and when |
+//! | `neighbours/` | a small group without faults, in which one user is unruly |
 //! | `run.rs`, `calm.rs`, `faults.rs` | a random run, the rules that hold at its end, and its faults |
 //! | `scripted/` | tests at each limit, and of one application on a slow link |
 
@@ -25,6 +26,7 @@ mod frames;
 mod gateways;
 mod guests;
 mod links;
+mod neighbours;
 mod parcels;
 mod permits;
 mod process;

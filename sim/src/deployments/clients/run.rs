@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use super::actor::{Actor, CALLS, Owner};
 use super::fleet::Fleet;
-use super::parcels;
 use super::permits::{FORGER, POLITE};
-use super::rules::{KEEPS, ONCE, POPPED};
+use super::rules::{FAIR, KEEPS, ONCE, POPPED};
 use super::workload::ONLINE;
+use super::{neighbours, parcels};
 use crate::deployments::deployment::Deployment;
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::deployments::world::World;
@@ -57,6 +57,11 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
     deployment.check_advertised();
     if plan.is_mild && plan.has_whole_history && !plan.has_slow_links {
         deployment.check_calm_client();
+    }
+
+    if deployment.rng.chance(300_000) {
+        let verdict = neighbours::run(&mut deployment.rng);
+        deployment.world.judge(verdict.map_err(|text| FAIR.violated(None, text)));
     }
 }
 

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use futures_util::future::try_join;
 use hamok::{
     Collection, Failure, JobFailure, JobResult, Jobs, NotExecuted, Pusher, Service, Ticks, Unknown,
 };
-use hamok_app::{AskError, Job};
+use hamok_app::{AskError, Job, RequestError};
 
 use super::actor::{Actor, Owner};
 use super::rules::{ANSWERED, HIDDEN};
@@ -13,6 +14,12 @@ use super::rules::{ANSWERED, HIDDEN};
 /// A job has a unique number, and the pusher that its worker must see.
 pub(super) const ORDERS: Service<(u64, Pusher), String> =
     Service::new(Jobs::new("orders").with_max_attempts(2));
+
+/// Like [`ORDERS`], with limits that faults often exceed.
+pub(super) const REQUESTS: Service<(u64, Pusher), String> = Service::new(Jobs::new("requests"))
+    .with_deadline(Duration::from_secs(4))
+    .with_time_limit(Duration::from_secs(3))
+    .with_concurrency(2);
 
 /// Each result and each reason contains it.
 pub(super) const SECRET: &str = "for its pusher";
@@ -23,6 +30,11 @@ pub(super) async fn ask(mut actor: Actor, pusher: Pusher) {
 
     while actor.pause(shortest_pause, 12_000).await {
         let number = actor.rng.raw();
+        if actor.rng.chance(500_000) {
+            request(&actor, number, pusher.clone()).await;
+            continue;
+        }
+
         let ticket = match actor.node.retry(ORDERS.ask((number, pusher.clone()))).await {
             Ok(ticket) => ticket,
             Err(
@@ -58,8 +70,40 @@ pub(super) async fn ask(mut actor: Actor, pusher: Pusher) {
     }
 }
 
+async fn request(actor: &Actor, number: u64, pusher: Pusher) {
+    actor.book.borrow_mut().asking.insert(actor.owner);
+    let result = actor.node.request(&REQUESTS, (number, pusher)).await;
+    actor.book.borrow_mut().asking.remove(&actor.owner);
+
+    let is_member = matches!(actor.owner, Owner::Member(_));
+    let is_right = match &result {
+        Ok(text) => Ok(text) == result_for(number).as_ref(),
+        Err(RequestError::Failed) => result_for(number).is_err(),
+        Err(RequestError::Rejected(Failure::NotExecuted(NotExecuted::GroupTooOld { .. }))) => true,
+        Err(RequestError::Rejected(_)) => is_member,
+        Err(RequestError::Interrupted(Failure::Unknown(_))) => true,
+        Err(RequestError::Interrupted(_)) => is_member,
+        Err(RequestError::Expired | RequestError::Unknown) => true,
+        Err(_) => false,
+    };
+    actor.require(is_right, ANSWERED, format_args!("it gets {result:?} for request {number}"));
+
+    if matches!(result, Err(RequestError::Expired | RequestError::Rejected(_))) {
+        let has_begun = actor.book.borrow_mut().requests.insert(number, false) == Some(true);
+        actor.require(!has_begun, ANSWERED, format_args!("request {number} has run: {result:?}"));
+    }
+}
+
 pub(super) async fn answer(mut actor: Actor) {
     loop {
+        let serve = async |job: Job<(u64, Pusher)>| {
+            let (number, expected) = &job.value;
+            let may_begin = actor.book.borrow_mut().requests.insert(*number, true) != Some(false);
+            let is_right = may_begin && job.pusher == *expected;
+            actor.require(is_right, ANSWERED, format_args!("it gets the request {job:?}"));
+            actor.node.sleep(Duration::from_millis(1 << (number % 13))).await;
+            result_for(*number)
+        };
         let execute = async |job: Job<(u64, Pusher)>| {
             let (number, expected) = &job.value;
             actor.require(job.pusher == *expected, ANSWERED, format_args!("it gets {job:?}"));
@@ -67,7 +111,9 @@ pub(super) async fn answer(mut actor: Actor) {
             result_for(*number)
         };
         // The worker of a member ends while that member is outside the group.
-        drop(actor.node.answer(&ORDERS, execute).await);
+        drop(
+            try_join(actor.node.answer(&ORDERS, execute), actor.node.serve(&REQUESTS, serve)).await,
+        );
         actor.pause(1_000, 2_000).await;
     }
 }

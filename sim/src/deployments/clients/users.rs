@@ -19,7 +19,7 @@ use super::permits::{
 };
 use super::protocol::find;
 use super::rules::{CONFINED, HIDDEN, TYPED};
-use super::services::{ORDERS, SECRET};
+use super::services::{ORDERS, REQUESTS, SECRET};
 use super::workload::ONLINE;
 use crate::collections::Kind;
 use crate::deployments::pid::Pid;
@@ -60,6 +60,7 @@ impl Fleet {
         let mut rights = permit.add_to(Rights::user(&user.to_string()).valid_for(validity), &CALLS);
         if user != FORGER {
             rights = rights.read(ORDERS.jobs()).push(ORDERS.jobs(), MANY);
+            rights = rights.request(&REQUESTS, MANY);
         }
 
         if let Some(admission) = &mut link.admission {
@@ -353,7 +354,7 @@ fn number(bytes: &[u8]) -> Option<u64> {
 }
 
 /// The collections that a trusted process or a right can create.
-const NAMES: &str = "orders cursors timeline notes seen tally vault mail bin tasks gate chat calls online work seat counts rooms line \
+const NAMES: &str = "orders requests cursors timeline notes seen tally vault mail bin tasks gate chat calls online work seat counts rooms line \
     profile passes news parcels \0clients \0relays";
 
 #[cfg(test)]
