@@ -282,6 +282,11 @@ impl<'a> Context<'a> {
         self.world.machines.get(id).is_some_and(|machine| machine.pause.is_none())
     }
 
+    /// Returns a node whose program may read its locks now.
+    pub(crate) fn node_for_locks(&self, id: NodeId) -> Option<&Node> {
+        self.world.machines.get(id).filter(|_| self.is_awake(id))?.node_for_locks()
+    }
+
     /// Returns the number of starts of a node.
     pub(crate) fn starts(&self, id: NodeId) -> u64 {
         self.world.machines.get(id).map_or(0, |machine| machine.starts)

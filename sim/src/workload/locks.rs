@@ -140,7 +140,7 @@ impl Locks {
     fn compare_holders(&mut self, context: &mut Context<'_>) {
         self.usable = self.usable || self.settled.is_some() && self.is_usable(context);
         let mut held = self.tasks.iter().filter_map(|(&id, task)| {
-            let node = context.node(id).filter(|_| context.is_awake(id))?;
+            let node = context.node_for_locks(id)?;
             let request = own_request(context, id).filter(|own| task.released != Some(*own))?;
             Some((id, node.lock(&LOCK).fence(request)?))
         });

@@ -162,9 +162,14 @@ impl Machine {
 
     /// Returns the local time until which the process can use its locks.
     pub(crate) fn confirmed_until(&self) -> u64 {
-        let has_resumed = self.collected.inputs.iter().any(|it| matches!(it, Input::Resumed));
-        let node = self.node.as_ref().filter(|_| !has_resumed);
+        let node = self.node_for_locks();
         node.map_or(0, |node| self.clock.time_after(node.locks_confirmed_for().get()))
+    }
+
+    /// Returns the node, unless its program has yet to report a suspension. An adapter calls `suspend_locks` before it reads then.
+    pub(crate) fn node_for_locks(&self) -> Option<&Node> {
+        let has_resumed = self.collected.inputs.iter().any(|it| matches!(it, Input::Resumed));
+        self.node.as_ref().filter(|_| !has_resumed)
     }
 
     pub(crate) fn pause(&mut self, kind: PauseKind) {
@@ -251,5 +256,27 @@ impl Pause {
         if !lost {
             self.inbox.push_back(input);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Bootstrap, Config, Incarnation};
+
+    use super::*;
+
+    #[test]
+    fn no_lock_is_read_between_a_suspension_and_the_step_that_reports_it() {
+        let config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        let mut machine = Machine { node: Node::new(config).ok(), ..Machine::default() };
+        machine.pause(PauseKind { loses_messages: true, stops_clock: true });
+
+        for input in machine.resume(SimTime::default()) {
+            machine.collected.push(input, 0, None);
+        }
+        assert!(machine.pause.is_none() && machine.node_for_locks().is_none());
+
+        machine.collected.clear();
+        assert!(machine.node_for_locks().is_some());
     }
 }

@@ -4,7 +4,7 @@
 //! - `state.rs` applies commands to the jobs and claims in `slots.rs`. `results.rs` keeps results for their pushers,
 //!   `requests.rs` has what a request adds to a job, and `backup.rs` what a restore does to jobs.
 //! - A client gets its own claims through `held.rs`, and all jobs through `details.rs`.
-//! - `model.rs` is a simple model for tests.
+//! - `model.rs` is a simple model for tests, and `random_requests.rs` tests requests.
 
 pub(crate) mod backup;
 pub(crate) mod details;
@@ -12,6 +12,8 @@ pub(crate) mod handle;
 pub(crate) mod held;
 #[cfg(test)]
 mod model;
+#[cfg(test)]
+mod random_requests;
 pub(crate) mod requests;
 pub(crate) mod results;
 pub(crate) mod service;

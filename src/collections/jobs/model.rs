@@ -110,7 +110,11 @@ impl Model {
                 Some(failed.map(|job| (job.attempts = 0, job.enqueue(None))).is_some())
             }
             Action::Run(
-                JobsCommand::PushAs { .. } | JobsCommand::Ask { .. } | JobsCommand::Answer { .. },
+                JobsCommand::PushAs { .. }
+                | JobsCommand::Ask { .. }
+                | JobsCommand::Answer { .. }
+                | JobsCommand::Request { .. }
+                | JobsCommand::Forget { .. },
             ) => unreachable!("it is not drawn"),
             Action::PassTime => self.pass_time(now),
             Action::EndOwner(owner) => self.end_owner(*owner),
