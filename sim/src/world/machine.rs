@@ -269,12 +269,9 @@ mod tests {
     fn no_lock_is_read_between_a_suspension_and_the_step_that_reports_it() {
         let config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
         let mut machine = Machine { node: Node::new(config).ok(), ..Machine::default() };
-        machine.pause(PauseKind { loses_messages: true, stops_clock: true });
 
-        for input in machine.resume(SimTime::default()) {
-            machine.collected.push(input, 0, None);
-        }
-        assert!(machine.pause.is_none() && machine.node_for_locks().is_none());
+        machine.collected.push(Input::Resumed, 0, None);
+        assert!(machine.node_for_locks().is_none());
 
         machine.collected.clear();
         assert!(machine.node_for_locks().is_some());

@@ -42,7 +42,9 @@ pub(crate) fn check_room(
     unnamed: Pusher,
     budget: Budget,
 ) -> Result<(), Refusal> {
-    let Some(Demand { pusher, is_request }) = demand(jobs, command, unnamed) else { return Ok(()) };
+    let Some(Demand { pusher, is_request, result_bytes }) = demand(jobs, command, unnamed) else {
+        return Ok(());
+    };
     let user = encode_pusher(&pusher);
     let account = jobs.map(|jobs| account_of(jobs, &user)).unwrap_or_default();
 
@@ -58,16 +60,29 @@ pub(crate) fn check_room(
         let counted = kept_bytes(jobs, &user).saturating_add(account.outcome_bytes);
         counted.min(jobs.job_totals().result_bytes)
     });
-    if own >= budget.limit.saturating_sub(budget.used).saturating_mul(SHARE_OF_FREE) {
-        return Err(Refusal::ResultsFull { limit: budget.limit });
+    let free = budget.limit.saturating_sub(budget.used);
+
+    // Each request may end with an outcome that nothing can refuse, such as its expiry.
+    let promised = account.requests.saturating_mul(OUTCOME_BYTES + user.len_u64());
+    let needed = promised.saturating_add(result_bytes.unwrap_or(0));
+    let is_within_share =
+        own.saturating_add(needed) < free.saturating_sub(needed).saturating_mul(SHARE_OF_FREE);
+    // Otherwise a large result would never have room.
+    let is_first = own == 0 && result_bytes.is_some();
+
+    if is_within_share || (is_first && free > 0) {
+        Ok(())
+    } else {
+        Err(Refusal::ResultsFull { limit: budget.limit })
     }
-    Ok(())
 }
 
 /// For whom a command needs room.
 struct Demand {
     pusher: Pusher,
     is_request: bool,
+    /// The size of the result, if the command has one.
+    result_bytes: Option<u64>,
 }
 
 fn demand(
@@ -77,16 +92,24 @@ fn demand(
 ) -> Option<Demand> {
     if let JobsCommand::Ask { pusher, .. } | JobsCommand::Request { pusher, .. } = command {
         let pusher = pusher.as_deref().cloned().unwrap_or(unnamed);
-        return Some(Demand { pusher, is_request: matches!(command, JobsCommand::Request { .. }) });
+        return Some(Demand {
+            pusher,
+            is_request: matches!(command, JobsCommand::Request { .. }),
+            result_bytes: None,
+        });
     }
 
-    let JobsCommand::Answer { receipt, .. } = command else { return None };
+    let JobsCommand::Answer { receipt, result } = command else { return None };
     let job: Job = read(jobs?, &Key::Job(receipt.job))?;
     let request = requests::find(jobs?, receipt.job);
     let is_kept = job.is_asked()
         && job.state == JobState::Claimed(receipt.claim)
         && !request.is_some_and(|request| request.is_forgotten);
-    is_kept.then(|| Demand { pusher: job.pusher(), is_request: request.is_some() })
+    is_kept.then(|| Demand {
+        pusher: job.pusher(),
+        is_request: request.is_some(),
+        result_bytes: Some(result.len_u64()),
+    })
 }
 
 /// Returns the size of the results of an encoded pusher's asked jobs.
@@ -165,6 +188,7 @@ const END: u64 = u64::MAX;
 
 // These numbers are part of the meaning of a command, so changing one requires a new format version.
 const SHARE_OF_FREE: u64 = 4;
+const OUTCOME_BYTES: u64 = 128;
 const RESULT_OVERHEAD: u64 = 1 << 10;
 const MAX_LIMITED_BYTES: u64 = 4 << 20;
 const MAX_TRUSTED_BYTES: u64 = 64 << 20;

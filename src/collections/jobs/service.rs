@@ -48,8 +48,8 @@ use crate::types::Ticks;
 ///   [`complete`](Service::complete), the worker's own completion does nothing. Only members and trusted clients store
 ///   results. The group does not compare the type of results.
 /// - **The budget.** The results of all queues may take a fifth of the [limit of the state](crate::set_state_limit), and do not
-///   count against that limit. A user has room in a queue while its results there are smaller than four times the free
-///   budget. So one user can take four fifths of the budget. Without room, `request`, `ask` and `complete` fail with
+///   count against that limit. A user has room in a queue while its results there stay smaller than four times the free
+///   budget, and always for its first result if any room is left. So one user can take four fifths of the budget. Without room, `request`, `ask` and `complete` fail with
 ///   [`ResultsFull`](crate::Refusal::ResultsFull). Before format version 6, results count as part of the state instead.
 /// - **The limit of a user.** Each queue keeps 4 MiB of results for a limited user, and 64 MiB for a trusted one. Beyond that,
 ///   a request has no room. The result of an asked job removes the oldest ones of its user, and counts 1 KiB more than its size.

@@ -82,8 +82,8 @@ fn await_empty_state(group: &mut Group, scene: &Scene) {
 
 /// The size of a collection without slots, with the text of its types.
 const EMPTY_COLLECTION: u64 = 512 + 63;
-/// One command may exceed the budget, and the outcomes of failed and expired requests always have room.
-const LARGEST_RESULT: u64 = 8_500 + 200 * 100;
+/// The first result of a user may exceed the budget.
+const LARGEST_RESULT: u64 = 8_500;
 
 #[cfg(test)]
 mod tests {
