@@ -68,8 +68,12 @@ export type ErrorCode =
   | 'RemoteQueueFull'
   | 'Removed'
   | 'Replaced'
+  | 'RequestAbandoned'
+  | 'RequestExpired'
+  | 'RequestFailed'
   | 'ReservedName'
   | 'ResultUnavailable'
+  | 'ResultsFull'
   | 'SameAddress'
   | 'ScheduleFull'
   | 'SecondGroup'
@@ -88,6 +92,7 @@ export type ErrorCode =
   | 'TooLarge'
   | 'TooManyItems'
   | 'TooManyLeases'
+  | 'TooManyRequests'
   | 'TooManySteps'
   | 'TooSlow'
   | 'Transport'
@@ -127,7 +132,7 @@ export class HamokError extends Error {
   /**
    * What would otherwise be lost. For `Undecodable`, the encoded result, such as the bytes that
    * `pop` has removed. For `Partial`, the results of the parts that were executed. For
-   * `OwnershipLost`, the keys. For `JobFailed`, the reason. If the wait for a job's result fails, its ticket.
+   * `OwnershipLost`, the keys. For `JobFailed`, the reason. If the wait for an asked job fails, its ticket.
    */
   readonly result: unknown;
   /** The id of the collection whose method has failed. */

@@ -46,6 +46,8 @@ export interface HamokStatus {
   stateLimitInBytes?: number | undefined;
   /** The size of the data, as that limit counts it. */
   dataInBytes: number;
+  /** The size of the results of jobs that `dataInBytes` omits. They may take a fifth of the limit. */
+  jobResultsInBytes?: number | undefined;
   /** The size of the results that the group keeps for clients, in case they repeat a call. */
   clientResultsInBytes?: number | undefined;
   /** A hash of all collections. It is equal on nodes with the same `appliedIndex`. */

@@ -6,7 +6,7 @@ type Method = (this: object, ...args: unknown[]) => unknown;
 
 /** The first argument of these methods is a value, which may be large or secret. */
 const TAKES_VALUE =
-  /(^|\.)(push|ask|submit|open|acquire|tryAcquire|import|\w+Instance\w*|(set|insert)All)$/;
+  /(^|\.)(push|request|ask|submit|open|acquire|tryAcquire|import|\w+Instance\w*|(set|insert)All)$/;
 
 /** A stack costs half as much as a write. Later calls only get the frames of callers that await. */
 const STACKS_PER_SECOND = 1000;

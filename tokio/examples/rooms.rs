@@ -28,7 +28,7 @@ const RANKING: Map<(String, Descending<u64>, String), (), Cbor> = Map::new("rank
 /// Each field of a to-do has its own map, so that a change of one never overwrites another.
 const TODOS: Map<TodoKey, String, Cbor> = Map::new("todos");
 const DONE: Map<TodoKey, bool, Cbor> = Map::new("done");
-/// Guests can push to it, but cannot read it.
+/// Guests can make requests, but cannot read the queue.
 const INBOX: Service<Draft, Refusal, Cbor> = Service::new(Jobs::new("inbox"));
 /// By room and guest. Only the workers use it.
 const SCORES: Map<(String, String), u64> = Map::new("scores");
@@ -88,7 +88,7 @@ async fn main() -> Result<()> {
     while node.retry(TODOS.build_index()).await? {}
     while node.retry(DONE.build_index()).await? {}
     println!("ready");
-    Ok(node.answer(&INBOX, |job| publish(&node, job)).await?)
+    Ok(node.serve(&INBOX, |job| publish(&node, job)).await?)
 }
 
 /// Ends this process when its input ends, so that it does not outlast the one that has started it.
@@ -104,6 +104,9 @@ fn rights(key: &hmac::Key, token: &str) -> Option<Rights> {
     hmac::verify(key, claim.as_bytes(), &hex::decode(signature).ok()?).ok()?;
 
     let expiry = Duration::from_millis(expiry.parse().ok()?);
+    // With this key, the messages of a guest keep their order, although several requests run at once.
+    let inbox: Service<Draft, Refusal, Cbor> =
+        Service::new(INBOX.jobs().clone().with_ordering_key(name).ok()?);
     let mut rights = Rights::user(name)
         .valid_for(expiry.checked_sub(UNIX_EPOCH.elapsed().ok()?)?)
         .configure(|limits| limits.call_bytes = 2 << 10)
@@ -111,8 +114,7 @@ fn rights(key: &hmac::Key, token: &str) -> Option<Rights> {
         .read(&CURSORS)
         .read(&CHAT)
         .read(&RANKING)
-        // With this key, the messages of a guest keep their order, although each server has a worker.
-        .push(&INBOX.jobs().clone().with_ordering_key(name).ok()?, AtMost(10_000));
+        .request(&inbox, AtMost(100));
     for room in ROOMS {
         rights = rights.write_key(&CURSORS, (room.to_owned(), name.to_owned())).ok()?;
         rights = rights
@@ -128,7 +130,7 @@ async fn publish(node: &Node, job: Job<Draft>) -> Result<Refusal> {
     let Draft { room, text } = job.value;
     let text: String = text.trim().chars().take(MESSAGE_CHARS).collect();
 
-    // A refusal is a result. After an error, the job would be tried again.
+    // A refusal is a result. After an error, the guest would only learn that the request has failed.
     let Some(author) = job.pusher.user().map(str::to_owned) else {
         return Ok(Some("Only guests can write.".into()));
     };
@@ -158,7 +160,7 @@ async fn publish(node: &Node, job: Job<Draft>) -> Result<Refusal> {
         change.add(RANKING.delete(rank(score)));
         change.add(RANKING.set(rank(score + 1), ()));
         match node.retry(change.commit()).await? {
-            // Another worker has changed this room since the read.
+            // Another request has changed this room since the read.
             Err(failed) if failed.position == 1 => {}
             // The job is done, or another worker has it by now.
             Ok(_) | Err(_) => return Ok(None),

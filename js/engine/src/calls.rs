@@ -278,6 +278,12 @@ fn on_jobs(jobs: Jobs, method: &str, from: &mut Arguments) -> Made {
             let value = from.data()?;
             made(Service::new(with_job_options(jobs, from)?).ask(value))
         }
+        "request" => {
+            let (deadline, value) = (from.ticks()?, from.data()?);
+            made(Service::new(with_job_options(jobs, from)?).request(value, deadline))
+        }
+        "readRequest" => made(Service::new(jobs).read_request(from.token()?, from.ticks()?)),
+        "forget" => made(Service::new(jobs).forget(from.token()?)),
         "answer" => made(Service::new(jobs).complete(from.token()?, from.data()?)),
         "readResult" => made(Service::new(jobs).read_result(from.token()?, from.ticks()?)),
         "complete" => made(jobs.complete(from.token()?)),

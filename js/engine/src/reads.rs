@@ -85,7 +85,7 @@ pub(crate) fn status(status: &Status) -> Value {
         let (incarnation, is_voter) = (peer.incarnation, status.configuration.is_voter(peer));
         list![peer.id, Value::id(incarnation.get()), is_voter, &member.metadata]
     });
-    let fields: [(&str, Value); 23] = [
+    let fields: [(&str, Value); 24] = [
         ("peerId", status.identity.peer.id.into()),
         ("incarnation", Value::id(status.identity.peer.incarnation.get())),
         ("starts", status.identity.life.number().into()),
@@ -107,6 +107,7 @@ pub(crate) fn status(status: &Status) -> Value {
         ("stateLimitInBytes", status.load.state_limit.into()),
         ("clientResultsInBytes", status.load.client_result_bytes.into()),
         ("dataInBytes", status.load.data_bytes.into()),
+        ("jobResultsInBytes", status.load.job_result_bytes.into()),
         ("digest", Value::id(status.digest)),
         ("problem", status.problem.as_ref().map(describe).into()),
     ];

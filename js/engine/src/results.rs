@@ -2,7 +2,7 @@
 
 use hamok::{
     Bytes, Delivered, Fence, Index, JobFailure, JobId, JobResult, JobState, JobStatus, JobTicket,
-    Lease, NodeId, Pusher, Ticks,
+    Lease, NodeId, Pusher, RequestState, Ticks,
 };
 
 use crate::handles::{Data, token};
@@ -53,6 +53,14 @@ conversions! {
         JobResult::Unanswered => list!["unanswered"],
         JobResult::Failed(reason) => list!["failed", reason],
         JobResult::Gone => list!["gone"],
+    };
+    state: RequestState<Data> => match state {
+        RequestState::Pending => list!["pending"],
+        RequestState::Answered(result) => list!["answered", result],
+        RequestState::Unanswered => list!["unanswered"],
+        RequestState::Failed => list!["failed"],
+        RequestState::Expired => list!["expired"],
+        _ => list!["gone"],
     };
     job: JobStatus<Data> => {
         let (state, failure) = match job.state {

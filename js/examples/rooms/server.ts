@@ -42,8 +42,8 @@ function authorize(token: string): Rights | undefined {
     .read(cursors)
     .read(chat)
     .read(ranking)
-    // With this key, the messages of a guest keep their order, even if an attempt fails.
-    .push(inbox, { atMost: 10_000, orderingKey: guest.name });
+    // With this key, the messages of a guest keep their order, although several requests run at once.
+    .request(inbox, { atMost: 100, orderingKey: guest.name });
 
   for (const room of ROOMS) {
     rights = rights

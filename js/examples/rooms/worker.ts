@@ -19,12 +19,12 @@ export function publishMessages(
   /** The number of the next message of each room. */
   const numbers = hamok.createMap({ mapId: 'numbers', keyCodec: string, valueCodec: u64 });
 
-  return inbox.answer(async (job) => {
+  return inbox.serve(async (job) => {
     const { room, ...message } = job.value;
     const author = job.pusher.user;
     const text = [...message.text.trim()].slice(0, MESSAGE_LENGTH).join('');
 
-    // A refusal is a result. After an error, the job would be tried again.
+    // A refusal is a result. After an error, the guest would only learn that the request has failed.
     if (author === undefined) return 'Only guests can write.';
     if (!ROOMS.includes(room)) return 'This room does not exist.';
     if (text === '') return 'The message is empty.';
@@ -46,7 +46,7 @@ export function publishMessages(
           ranking.calls.set([room, score + 1, author], null),
         ],
       });
-      // Otherwise the worker of another server has changed this room since the read.
+      // Otherwise another request has changed this room since the read.
       if (result.committed || result.failedCondition === 0) return undefined;
     }
   });

@@ -3,7 +3,7 @@
 // Browsers delay the timers of a hidden tab, but not its messages. The gateway sends updates regularly, and each
 // one causes a step. So pings, and everything else that is due, do not depend on the timer.
 
-import { aborted } from '../collections/results.js';
+import { aborted } from '../collections/waiting.js';
 import { Clock } from '../engine/time.js';
 import type { Value } from '../engine/values.js';
 import type { HamokError } from '../error.js';
@@ -210,11 +210,17 @@ export class Connection {
     if (signal?.aborted) throw aborted(signal, 'not-executed');
 
     return new Promise((resolve) => {
+      let isLate = false;
       const onReply = (outcome: Outcome): void => {
         signal?.removeEventListener('abort', onAbort);
-        resolve(outcome);
+        if (isLate) passOnLate(request, outcome);
+        else resolve(outcome);
       };
-      const onAbort = (): void => this.#accept({ type: 'Abort', onReply });
+      const onAbort = (): void => {
+        isLate = request.onLateResult !== undefined && this.machine.calls.isUnderWay(onReply);
+        if (isLate) resolve(unknown('Aborted'));
+        else this.#accept({ type: 'Abort', onReply });
+      };
 
       signal?.addEventListener('abort', onAbort);
       this.#accept({ type: 'Request', request, timeout, onReply });
@@ -308,6 +314,14 @@ function resultOf(request: TypedRequest, outcome: Outcome): Value {
     return decodeAnswer(request, outcome.answer) as Value;
   } catch {
     throw errorOf(unknown('ResultUnavailable'));
+  }
+}
+
+function passOnLate(request: TypedRequest, outcome: Outcome): void {
+  try {
+    request.onLateResult?.(resultOf(request, outcome));
+  } catch {
+    // The caller already has its error.
   }
 }
 

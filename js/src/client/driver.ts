@@ -2,13 +2,14 @@
 
 import { utf8 } from '../bytes.js';
 import { nothing } from '../collections/collection.js';
-import { aborted } from '../collections/results.js';
+import { aborted } from '../collections/waiting.js';
 import type { ExpectedValue, Host, Receiver } from '../engine/driver.js';
 import type { Task } from '../engine/task.js';
 import type { Value } from '../engine/values.js';
 import { type HamokError, requireTime } from '../error.js';
+import { Places } from '../places.js';
 import { Connection, type Report } from './connection.js';
-import { notForClients } from './errors.js';
+import { closed, notForClients } from './errors.js';
 import { Follows, type Subject } from './follows.js';
 import { Holding, type JobResult } from './holdings/holding.js';
 import { Keeper } from './holdings/keeper.js';
@@ -23,6 +24,7 @@ import { type ClientListener, type Recipients, deliver } from './reports.js';
 import { Arguments, type CollectionCall, collectionCall } from './requests/call.js';
 import { Comparisons } from './requests/comparisons.js';
 import { requestOf } from './requests/requests.js';
+import { Sleeps } from './sleeps.js';
 import type { Endpoints } from './transport.js';
 import { UnsavedChanges } from './unsaved.js';
 
@@ -39,7 +41,7 @@ export class ClientDriver implements Host, Recipients {
   readonly tickInMs = 1;
   /** The server checks the size of a call. */
   readonly maxEntryBytes = Infinity;
-  readonly awaitsResults = true;
+  readonly resultReads = { long: new Places(MAX_LONG_READS), polls: new Places(MAX_POLLS) };
   readonly withdrawsCalls = true;
   readonly listener: ClientListener;
   readonly receivers = new Map<string, Receiver>();
@@ -49,6 +51,7 @@ export class ClientDriver implements Host, Recipients {
   readonly presences = new Set<PresenceState>();
   nextTask = 1;
   readonly #keeper: Keeper;
+  readonly #sleeps = new Sleeps();
   readonly #comparisons = new Comparisons();
   /** As {@link timeout} returns it. */
   readonly #timeout: number | undefined = DEFAULT_TIMEOUT;
@@ -86,6 +89,10 @@ export class ClientDriver implements Host, Recipients {
 
     const time = requireTime('requestTimeoutInMs', milliseconds);
     return time > 0 && time < Infinity ? time : undefined;
+  }
+
+  bindToUser(): () => void {
+    return this.connection.bindToUser();
   }
 
   expectUnfollowed(value: ExpectedValue): void {
@@ -130,6 +137,7 @@ export class ClientDriver implements Host, Recipients {
     else if (kind === 'ready') this.#beginReady(task);
     else if (kind === 'lock') this.#beginLock(taskId, args, task);
     else if (kind === 'work') this.#beginWork(taskId, args, task);
+    else if (kind === 'sleep') this.#sleeps.begin(taskId, args.number(), task);
     else throw notForClients();
 
     return taskId;
@@ -143,6 +151,7 @@ export class ClientDriver implements Host, Recipients {
 
   cancel(taskId: number, error: HamokError): void {
     this.#keeper.holdings.get(taskId)?.cancel(error);
+    this.#sleeps.cancel(taskId, error);
   }
 
   withCompletion(taskId: number, claim: () => void): void {
@@ -185,6 +194,7 @@ export class ClientDriver implements Host, Recipients {
     if (this.connection.isReady && calls.isIdle()) await this.#tryCall(['CloseOwnSession']);
 
     this.connection.close();
+    this.#sleeps.cancelAll(closed());
   }
 
   #onReport(report: Report): void {
@@ -251,14 +261,16 @@ export class ClientDriver implements Host, Recipients {
     const request = requestOf(call, this.connection.toTicks);
     const comparisons = this.#comparisons.findIn(request.method);
     const requireSameUser = this.connection.bindToUser();
-    const { signal, overtakes, isOfPresence } = task;
+    const { signal, onLateResult, overtakes, isOfPresence } = task;
+    const options = { comparisons, signal, onLateResult, overtakes };
     const start: Start = async () => {
       requireSameUser();
-      return await this.connection.call({ ...request, comparisons, signal, overtakes }, timeout);
+      return await this.connection.call({ ...request, ...options }, timeout);
     };
 
     // A reload of the page repeats the writes of a presence and of initial contents, so it cannot lose them.
-    const isAutomatic = isOfPresence || call.method === 'create';
+    // A request that is not forgotten expires.
+    const isAutomatic = isOfPresence || call.method === 'create' || call.method === 'forget';
     return { start, isChange: classOf(request) === 'Command' && !isAutomatic };
   }
 
@@ -283,6 +295,10 @@ function timeoutOf(passed: number | undefined): Timeout {
 
 /** Collections pass a timeout as a number. This one means that the program has set none. */
 const DEFAULT_TIMEOUT = -1;
+
+/** A gateway delays no more reads for one connection. */
+const MAX_LONG_READS = 256;
+const MAX_POLLS = 16;
 
 const SUBSCRIPTION_METHODS = ['subscribe', 'unsubscribe', 'clear'];
 

@@ -1,8 +1,8 @@
 // The errors that a client gives to the application.
 
-import { aborted } from '../collections/results.js';
+import { aborted } from '../collections/waiting.js';
 import { HamokError } from '../error.js';
-import type { Request } from './machine/request.js';
+import { type Request, pushesRequest } from './machine/request.js';
 import { type Goodbye, MAX_TOKEN_BYTES } from './protocol/messages.js';
 import { type Explanation, type Failure, denialOf } from './protocol/outcome.js';
 import { type Variant, type Wire, describe } from './protocol/wire.js';
@@ -22,7 +22,11 @@ export function errorOf(
 
   const outcome = type === 'Unknown' ? 'unknown' : 'not-executed';
   if (reason.name === 'Aborted') return aborted(request?.signal, outcome);
-  return new HamokError(reason.name, message, outcome, { collection });
+
+  // Like the limit of the group, the quota and the rate of its user only delay a request.
+  const isAtLimit = request && pushesRequest(request) && LIMITS.includes(denialOf(reason));
+  const code = isAtLimit ? 'TooManyRequests' : reason.name;
+  return new HamokError(code, message, outcome, { collection });
 }
 
 export function disconnection(reason: Goodbye): HamokError {
@@ -57,6 +61,8 @@ function explain(reason: Variant, request: Request | undefined): Explanation {
 function adviceFor(reason: Variant): string | undefined {
   return ADVICE.get(denialOf(reason) ?? reason.name);
 }
+
+const LIMITS: unknown[] = ['Full', 'TooFast'];
 
 const OUTCOMES = { Refused: 'refused', NotExecuted: 'not executed', Unknown: 'outcome unknown' };
 

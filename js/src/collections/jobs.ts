@@ -1,15 +1,17 @@
 import { Coder, type HamokCodec } from '../codec.js';
 import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { messageOf, requireInteger, requireText } from '../error.js';
+import { type HamokError, messageOf, requireInteger, requireText, requireTime } from '../error.js';
 import { type Fence, fenceOf } from '../fence.js';
 import { run } from '../run.js';
 import { traceAll, traceMethods } from '../traces.js';
 import { Call, type Condition } from '../transaction.js';
 import { optionalSignal, optionsOf, requireFunction, requireToken } from './arguments.js';
 import { Collection, type CollectionConfig, same } from './collection.js';
-import { type JobResult, Results, unlessAborted } from './results.js';
-import { COMPLETED, type Execute, Worker } from './worker.js';
+import { type JobResult, Results } from './results.js';
+import { Server } from './serving.js';
+import { Pause, delay } from './waiting.js';
+import { type Attempt, COMPLETED, type Execute, Worker } from './worker.js';
 
 /** The options of {@link Hamok.createJobs}. */
 export interface HamokJobsConfig<T, R = unknown> extends CollectionConfig {
@@ -17,7 +19,7 @@ export interface HamokJobsConfig<T, R = unknown> extends CollectionConfig {
   jobsId: string;
   /** By default {@link cbor.any}. */
   codec?: HamokCodec<T> | undefined;
-  /** For the results of {@link HamokJobs.ask}. By default {@link cbor.any}. */
+  /** For the results of {@link HamokJobs.request} and {@link HamokJobs.ask}. By default {@link cbor.any}. */
   resultCodec?: HamokCodec<R> | undefined;
 }
 
@@ -39,6 +41,24 @@ export interface ResultOptions {
   signal?: AbortSignal | undefined;
 }
 
+/** The options of {@link HamokJobs.request}. */
+export interface RequestOptions extends JobOptions {
+  /** No worker gets the request after this time. Default 30 seconds. */
+  deadlineInMs?: number | undefined;
+  /** Ends the wait, with the code `Aborted`. The request is removed, unless a worker has it. */
+  signal?: AbortSignal | undefined;
+}
+
+/** The options of {@link HamokJobs.serve}. */
+export interface ServeOptions {
+  /** The most requests that run at once. Default 64. With 8 or fewer, one limited user can delay the others. */
+  concurrency?: number | undefined;
+  /** The time that the function has for a request. Default 30 seconds. */
+  timeLimitInMs?: number | undefined;
+  /** Lets the requests that run finish, and ends the call. It does not abort the signal of a job. */
+  signal?: AbortSignal | undefined;
+}
+
 /** The options of {@link HamokJobs.work}. */
 export interface WorkOptions {
   /** How many jobs run at a time. Default 1. */
@@ -57,7 +77,7 @@ export interface Job<T> {
   fence: Fence;
   /** Whether this attempt runs, and no other worker can have the job now. Check it before each action. */
   readonly held: boolean;
-  /** Is aborted once another worker may have the job, or after `completion`. The result is then ignored. */
+  /** Is aborted once another worker may have the job, after `completion`, or at the time limit. The result is then ignored. */
   signal: AbortSignal;
   /** Lets a [transaction]{@link Hamok.transaction} run only while this attempt has the job. */
   condition: Condition;
@@ -87,7 +107,7 @@ export interface ClaimedJob<T, R = unknown> extends Job<T> {
 export interface JobStatus<T> {
   id: string;
   value: T;
-  /** A `blocked` job waits for an earlier one with its `orderingKey`. */
+  /** A `blocked` job waits for an earlier one with its `orderingKey`, or for an earlier request of its user. */
   state: 'ready' | 'delayed' | 'blocked' | 'running' | 'failed';
   attempts: number;
   /** Why the last attempt of a `failed` job has failed. */
@@ -108,6 +128,13 @@ export interface HamokJobsEvents<T> {
 }
 
 const JOB_OPTIONS = ['delayInMs', 'priority', 'maxAttempts', 'orderingKey'];
+const REQUEST_OPTIONS = [...JOB_OPTIONS, 'deadlineInMs', 'signal'];
+const SERVE_OPTIONS = ['concurrency', 'timeLimitInMs', 'signal'];
+
+// The defaults of `Service` in Rust.
+const DEADLINE = 30_000;
+const TIME_LIMIT = 30_000;
+const CONCURRENCY = 64;
 
 type Status = [string, Uint8Array, JobStatus<0>['state'], number, string | undefined];
 type Counts = [number, number, number, number, number];
@@ -116,7 +143,7 @@ type Counts = [number, number, number, number, number];
 export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   static {
     traceMethods(this, ['push', 'work', 'get', 'counts', 'remove', 'retryFailed']);
-    traceMethods(this, ['ask', 'submit', 'resultOf', 'answer']);
+    traceMethods(this, ['request', 'serve', 'ask', 'submit', 'resultOf', 'answer']);
   }
 
   /** Changes for a [transaction]{@link Hamok.transaction}. */
@@ -135,9 +162,11 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
     super(driver, 'jobs', config);
     this.#value = new Coder(config.codec, `a job of "${this.id}"`);
     this.#result = new Coder(config.resultCodec, `a result of "${this.id}"`);
-    this.#results = new Results(driver, this.#result, (ticket, wait) =>
-      this.#retry(() => this.call('readResult', [ticket, wait], same<JobResult>)),
-    );
+    this.#results = new Results(driver, this.#result, {
+      read: (method, ticket, wait) => this.call(method, [ticket, wait], same<JobResult>),
+      // This must also work once the object is closed.
+      forget: (ticket) => new Call(['jobs', this.id, 'forget', ticket], same<boolean>),
+    });
     this.register();
   }
 
@@ -147,8 +176,77 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   }
 
   /**
+   * Makes a request, and returns the result of {@link serve}. Needs format version 6.
+   *
+   * The request is pushed at most once. If its user has too many requests or results, it waits for room, and may then
+   * overtake earlier ones. Once it is pushed, the call waits across reconnections and restarts of servers.
+   *
+   * | code | outcome | reason |
+   * |---|---|---|
+   * | `RequestExpired` | `not-executed` | No worker has got it before its deadline. |
+   * | `RequestFailed` | `executed` | The function has thrown. Only the worker gets that error. |
+   * | `RequestAbandoned` | `unknown` | It has exceeded its time limit, its workers have crashed, or it was removed. |
+   * | `Unanswered` | `executed` | It was completed without a result. |
+   *
+   * The deadline counts from this call. A push that waits for the network moves it by the same time, but by at most
+   * its length.
+   */
+  async request(value: T, options?: RequestOptions): Promise<R> {
+    const { deadlineInMs = DEADLINE, signal } = optionsOf('options', options, REQUEST_OPTIONS);
+    const job = this.#encode(value, options, REQUEST_OPTIONS);
+    const push = (deadline: number) => this.call('request', [deadline, ...job], same<string>);
+
+    this.requireOpen();
+    this.needChanges();
+    const time = requireTime('deadlineInMs', deadlineInMs);
+    return this.#results.request(push, time, optionalSignal(signal));
+  }
+
+  /**
+   * Answers [requests]{@link request} with the results of `execute`, until the signal is aborted, this object is closed
+   * or the node stops. Several requests run at once.
+   *
+   * | `execute` | this object emits the `error` | the caller gets |
+   * |---|---|---|
+   * | throws | `RequestFailed`, with what it has thrown as `cause` | `RequestFailed`, without the text |
+   * | exceeds its time limit | `RequestAbandoned` | `RequestAbandoned` |
+   *
+   * In both cases, the request does not run again. So return the refusal of a request as a result. There are at most
+   * ten such events in ten seconds. Without a listener, the console gets them.
+   *
+   * At the time limit, the signal of the job is aborted, and the next request gets its place. The function itself
+   * continues, so pass that signal to what it awaits.
+   *
+   * A job that was asked or pushed is tried again after an error, but its pusher does not get the text. After the time
+   * limit, an asked job is removed, and a pushed one is tried again.
+   */
+  async serve(
+    execute: (job: ClaimedJob<T, R>) => R | PromiseLike<R>,
+    options?: ServeOptions,
+  ): Promise<void> {
+    this.requireOpen();
+    const given = optionsOf('options', options, SERVE_OPTIONS);
+    const { concurrency = CONCURRENCY, timeLimitInMs = TIME_LIMIT, signal } = given;
+
+    const server = new Server<ClaimedJob<T, R>>(this.driver, {
+      id: this.id,
+      concurrency: requireInteger('concurrency', concurrency, 1, 1024),
+      timeLimitInMs: requireTime('timeLimitInMs', timeLimitInMs),
+      decode: (attempt) => this.#job(attempt),
+      execute: requireFunction('execute', execute),
+      store: (job, result) => this.#store(job, result as R),
+      remove: (id) => this.#retry(new Call(['jobs', this.id, 'remove', id], same<boolean>)),
+      report: (error) => this.report('error', error),
+    });
+    return this.#runUntilStopped(signal, server.stop, () => server.run());
+  }
+
+  /**
    * Adds a job at most once, and returns the result of its [worker]{@link answer}. It waits across reconnections and
-   * restarts of servers, without a time limit. Needs format version 5.
+   * restarts of servers, without a time limit. Needs format version 5. If somebody is waiting for the result, use
+   * {@link request} instead.
+   *
+   * While the results of this user leave no room, the push waits.
    *
    * It fails with `JobFailed` after the last attempt, with `Unanswered` if the job was completed without a result,
    * and with `JobGone` if the job or its result was removed.
@@ -162,9 +260,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   async ask(value: T, options?: JobOptions & ResultOptions): Promise<R> {
     const known = [...JOB_OPTIONS, 'signal'];
     const signal = optionalSignal(options?.signal);
-    const push = () => this.#retry(() => this.#add('ask', value, options, known), signal);
-
-    const ticket = await (this.driver.withdrawsCalls ? push() : unlessAborted(signal, push));
+    const ticket = await this.#results.ask(this.#add('ask', value, options, known), signal);
     return this.resultOf(ticket, { signal });
   }
 
@@ -177,13 +273,14 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   async resultOf(ticket: string, options?: ResultOptions): Promise<R> {
     const { signal } = optionsOf('options', options, ['signal']);
     this.needChanges();
-    return this.#results.wait(requireToken('ticket', ticket), optionalSignal(signal));
+    return this.#results.resultOf(requireToken('ticket', ticket), optionalSignal(signal));
   }
 
   /**
    * Like {@link work}, and completes each asked job with the result that `execute` returns.
    *
-   * After an error, the job is tried again. So return the refusal of a request as a result.
+   * After an error, the job is tried again. So return the refusal of a request as a result. If the group has no room
+   * for a result, only the storing is repeated. For requests, use {@link serve}.
    */
   async answer(
     execute: (job: ClaimedJob<T, R>) => R | PromiseLike<R>,
@@ -191,17 +288,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   ): Promise<void> {
     requireFunction('execute', execute);
 
-    return this.work(async (job) => {
-      const result = await execute(job);
-      // An attempt that was lost may have returned without its work.
-      if (!job.isAsked || !job.held) return undefined;
-
-      try {
-        return (await this.#retry(() => job.completionWith(result))) ? COMPLETED : undefined;
-      } catch (error) {
-        throw new Error(`cannot store the result: ${messageOf(error)}`);
-      }
-    }, options);
+    return this.work(async (job) => this.#store(job, await execute(job)), options);
   }
 
   /**
@@ -220,21 +307,12 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
     this.requireOpen();
     const { concurrency = 1, signal } = optionsOf('options', options, ['concurrency', 'signal']);
     requireFunction('execute', execute);
-    optionalSignal(signal);
     const length = requireInteger('concurrency', concurrency, 1, 1024);
     const workers = Array.from({ length }, () => new Worker(this.driver, this.id, this.#lost));
     const stop = () => workers.forEach((worker) => worker.stop());
-    if (signal?.aborted) return;
-    signal?.addEventListener('abort', stop);
-    this.#stops.add(stop);
-    try {
-      const attempt: Execute = (...args) => execute(this.#job(...args));
-      await Promise.all(workers.map((worker) => worker.run(attempt)));
-    } finally {
-      signal?.removeEventListener('abort', stop);
-      this.#stops.delete(stop);
-      stop();
-    }
+    const attempt: Execute = (it) => execute(this.#job(it));
+    const runAll = () => Promise.all(workers.map((worker) => worker.run(attempt)));
+    return this.#runUntilStopped(signal, stop, runAll);
   }
 
   /** Returns a job, as this node knows it. */
@@ -293,13 +371,17 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   };
 
   #add(method: string, value: T, options?: JobOptions, known = JOB_OPTIONS): Call<string> {
+    return this.call(method, this.#encode(value, options, known), same<string>);
+  }
+
+  #encode(value: T, options: JobOptions | undefined, known: string[]): Value[] {
     const {
       delayInMs = 0,
       priority = 0,
       maxAttempts,
       orderingKey,
     } = optionsOf('options', options, known);
-    const args = [
+    return [
       this.#value.encode(value),
       this.driver.ticks('delayInMs', delayInMs) || undefined,
       requireInteger('priority', priority, 0, 255),
@@ -308,27 +390,62 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
         : requireInteger('maxAttempts', maxAttempts, 1, 2 ** 32 - 1),
       orderingKey === undefined ? undefined : requireText('orderingKey', orderingKey),
     ];
-    return this.call(method, args, same<string>);
   }
 
   /** Repeats a call until its outcome is known. */
-  #retry<Result>(make: () => Call<Result>, signal?: AbortSignal): Promise<Result> {
-    return run(this.driver, undefined, make, { signal });
+  #retry<Result>(call: Call<Result>): Promise<Result> {
+    return run(this.driver, undefined, () => call);
   }
 
-  #job(
-    [id, value, attempt, fence, receipt, pusher, isAsked]: Value[],
-    signal: AbortSignal,
-    isHeld: () => boolean,
-  ): ClaimedJob<T, R> {
+  /** Runs workers, and calls `stop` when the signal is aborted or this object is closed. */
+  async #runUntilStopped(
+    signal: AbortSignal | undefined,
+    stop: () => void,
+    runAll: () => Promise<unknown>,
+  ): Promise<void> {
+    if (optionalSignal(signal)?.aborted) return;
+    signal?.addEventListener('abort', stop);
+    this.#stops.add(stop);
+
+    try {
+      await runAll();
+    } finally {
+      signal?.removeEventListener('abort', stop);
+      this.#stops.delete(stop);
+      stop();
+    }
+  }
+
+  /** Completes an asked job with its result. While the group has no room for that, the worker extends its attempt. */
+  async #store(job: ClaimedJob<T, R>, result: R): Promise<typeof COMPLETED | undefined> {
+    let completion: Call<boolean> | undefined;
+
+    // An attempt that was lost may have returned without its work.
+    for (let pauses = 0; job.isAsked && job.held; pauses++) {
+      try {
+        completion ??= job.completionWith(result);
+        return (await this.#retry(completion)) ? COMPLETED : undefined;
+      } catch (cause) {
+        const { code } = cause as HamokError;
+        if (code !== 'ResultsFull' && code !== 'StateFull') {
+          throw new Error(`cannot store the result: ${messageOf(cause)}`, { cause });
+        }
+      }
+      await new Pause(this.driver, delay(pauses)).ended;
+    }
+    return undefined;
+  }
+
+  #job(attempt: Attempt): ClaimedJob<T, R> {
+    const { id, value, number, fence, receipt, pusher, isAsked, signal, isHeld } = attempt;
     const [kind, user] = pusher as Value[];
     const end = (method: string, ...args: Value[]): Call<boolean> =>
       new Call(['jobs', this.id, method, receipt, ...args], same<boolean>);
 
     return {
-      id: id as string,
+      id,
       value: this.#value.decode(value),
-      attempt: attempt as number,
+      attempt: number,
       fence: fenceOf(fence),
       get held() {
         return isHeld();
@@ -339,7 +456,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
       completionWith: (result) =>
         isAsked ? end('answer', this.#result.encode(result)) : end('complete'),
       pusher: { kind, user } as Pusher,
-      isAsked: isAsked === true,
+      isAsked,
     };
   }
 }

@@ -1,86 +1,243 @@
-// Waits for the results of asked jobs, on a member or a client. `app/src/services.rs` does that in Rust.
+// Pushes jobs that have results, and waits for those, on a member or a client. `app/src/asking.rs` and
+// `app/src/requests.rs` do that in Rust.
+//
+// A caller waits here between its calls, so it takes no place from a call that can run.
 
 import type { Coder } from '../codec.js';
-import type { Host } from '../engine/driver.js';
+import type { Host, ResultReads } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { HamokError, type Outcome } from '../error.js';
-import { executed } from '../run.js';
+import { HamokError } from '../error.js';
+import { type Place, Places } from '../places.js';
+import { executed, run } from '../run.js';
+import type { Call } from '../transaction.js';
+import { Pause, aborted, delay, unlessAborted } from './waiting.js';
 
-/** What a read of a result returns. */
+/** What a read of a result returns. Only a request expires, and it fails without a reason. */
 export type JobResult =
-  | [state: 'pending' | 'unanswered' | 'gone']
+  | [state: 'pending' | 'unanswered' | 'gone' | 'expired']
   | [state: 'answered', result: Uint8Array]
-  | [state: 'failed', reason: string];
+  | [state: 'failed', reason?: string];
 
-type Read = (ticket: string, waitInTicks: number) => Promise<JobResult>;
+type ReadMethod = 'readResult' | 'readRequest';
+
+/** The calls of a job queue on a ticket. */
+export interface TicketCalls {
+  read(method: ReadMethod, ticket: string, waitInTicks: number): Call<JobResult>;
+  forget(ticket: string): Call<boolean>;
+}
+
+/** One wait for the end of a job. */
+interface Wait {
+  readonly ticket: string;
+  readonly signal: AbortSignal | undefined;
+  /** A gateway may delay the read for this time. */
+  readonly read: (waitInMs: number) => Promise<JobResult>;
+}
+
+/** A push that is repeated while the group has no room for it. */
+interface Push {
+  readonly signal: AbortSignal | undefined;
+  /** As `performance.now()` counts. */
+  readonly until: number;
+  /** The codes after which the push has not run, and a later one may. */
+  readonly waitsAfter: readonly string[];
+  readonly attempt: (timeLeft: number) => Promise<string>;
+}
 
 export class Results<R> {
   readonly #driver: Host;
   readonly #coder: Coder<R>;
-  readonly #read: Read;
-  /** On a member: the tasks that sleep between two reads, by the ids of their jobs. */
-  readonly #sleeps = new Map<Value, Set<number>>();
+  readonly #calls: TicketCalls;
+  /** On a member: the pauses between two reads, by the ids of their jobs. */
+  readonly #pauses = new Map<Value, Set<Pause>>();
+  readonly #repeatedPushes = new Places(MAX_REPEATED_PUSHES);
 
-  constructor(driver: Host, coder: Coder<R>, read: Read) {
+  constructor(driver: Host, coder: Coder<R>, calls: TicketCalls) {
     this.#driver = driver;
     this.#coder = coder;
-    this.#read = read;
+    this.#calls = calls;
   }
 
-  async wait(ticket: string, signal: AbortSignal | undefined): Promise<R> {
-    let result: JobResult = ['pending'];
-    try {
-      while (result[0] === 'pending')
-        result = await unlessAborted(signal, () => this.#poll(ticket));
-    } catch (error) {
-      const { code, message, cause } = error as HamokError;
-      if (code === 'InvalidArgument') throw error;
-      // The job exists, so it is not safe to ask again. The outcome of the read is irrelevant.
-      const reason = message.replace('not executed: ', '');
-      const text = `the job was pushed, but the wait for its result has failed: ${reason}`;
-      throw new HamokError(code, text, 'unknown', { cause, result: ticket });
+  /** Pushes an asked job, and returns its ticket. */
+  ask(push: Call<string>, signal: AbortSignal | undefined): Promise<string> {
+    const attempt = () => this.#push(push, Infinity, signal);
+    return this.#pushWhenThereIsRoom({ signal, until: Infinity, waitsAfter: FULL, attempt });
+  }
+
+  async resultOf(ticket: string, signal: AbortSignal | undefined): Promise<R> {
+    const [state, result] = await this.#readUntilEnded('readResult', ticket, signal);
+
+    if (state === 'answered') return this.#decode(result);
+    if (state === 'unanswered') throw unanswered('answer');
+    if (state === 'failed') {
+      throw new HamokError('JobFailed', `the job has failed: ${result}`, 'executed', { result });
     }
-    return this.#decode(result);
+    throw new HamokError('JobGone', GONE, 'unknown');
+  }
+
+  /** Pushes a request, and returns its result. `push` gets the ticks until the deadline. */
+  async request(
+    push: (deadline: number) => Call<string>,
+    deadlineInMs: number,
+    signal: AbortSignal | undefined,
+  ): Promise<R> {
+    const until = performance.now() + deadlineInMs;
+    const attempt = (timeLeft: number) => {
+      const deadline = this.#driver.ticks('a time', timeLeft);
+      return this.#push(push(deadline), timeLeft, signal, this.#forget);
+    };
+    const ticket = await this.#pushWhenThereIsRoom({ signal, until, waitsAfter: BUSY, attempt });
+
+    const ended = this.#readUntilEnded('readRequest', ticket, signal);
+    const [state, result] = await ended.finally(() => this.#forget(ticket));
+
+    if (state === 'answered') return this.#decode(result);
+    if (state === 'unanswered') throw unanswered('serve');
+    if (state === 'failed') throw new HamokError('RequestFailed', FAILED, 'executed');
+    if (state === 'expired') throw new HamokError('RequestExpired', EXPIRED);
+    throw new HamokError('RequestAbandoned', ABANDONED, 'unknown');
   }
 
   /** Lets the waits for a job read again, or else all waits. */
   wake(job?: Value): void {
-    for (const id of job === undefined ? this.#sleeps.keys() : [job]) {
-      for (const task of this.#sleeps.get(id) ?? []) this.#driver.cancel(task, WOKEN);
+    for (const id of job === undefined ? this.#pauses.keys() : [job]) {
+      for (const pause of this.#pauses.get(id) ?? []) pause.end();
     }
   }
 
-  /** Reads the result. If the job is pending, it only returns when another read is due. */
-  async #poll(ticket: string): Promise<JobResult> {
+  /** If the push completes after an abort, `onLate` gets its ticket. */
+  #push(
+    call: Call<string>,
+    timeoutInMs: number,
+    signal: AbortSignal | undefined,
+    onLate?: (ticket: string) => void,
+  ): Promise<string> {
     const driver = this.#driver;
-    if (driver.awaitsResults) return this.#read(ticket, driver.ticks('a time', WAIT));
+    const onLateResult = onLate as ((result: Value) => void) | undefined;
+    const push = () =>
+      run(driver, driver.timeout(timeoutInMs), () => call, { signal, onLateResult });
 
-    // The sleep begins first, so that a change during the read ends it.
-    let done!: () => void;
-    const slept = new Promise<void>((resolve) => (done = resolve));
-    const task = driver.begin('sleep', [WAIT], { done, failed: done });
-    const [job] = ticket.split('-');
-    const tasks = this.#sleeps.get(job) ?? new Set();
-    this.#sleeps.set(job, tasks.add(task));
+    return driver.withdrawsCalls ? push() : unlessAborted(signal, push, onLate);
+  }
+
+  async #pushWhenThereIsRoom({ signal, until, waitsAfter, attempt }: Push): Promise<string> {
+    const requireSameUser = this.#driver.bindToUser?.();
+    let place: Place | undefined;
+    let pauses = 0;
+    let cause: HamokError | undefined;
 
     try {
-      const result = await this.#read(ticket, 0);
-      if (result[0] === 'pending') await slept;
-      return result;
+      while (performance.now() < until) {
+        try {
+          return await attempt(Math.max(until - performance.now(), 1));
+        } catch (error) {
+          cause = error as HamokError;
+          if (cause.outcome !== 'not-executed' || !waitsAfter.includes(cause.code)) throw error;
+        }
+
+        place ??= this.#repeatedPushes.join();
+        const longest = place.isGranted ? delay(pauses++) : Infinity;
+        await this.#pauseFor(place, Math.min(longest, until - performance.now()), signal);
+        if (signal?.aborted) throw aborted(signal, 'not-executed');
+        requireSameUser?.();
+      }
     } finally {
-      driver.cancel(task, WOKEN);
-      tasks.delete(task);
-      if (tasks.size === 0) this.#sleeps.delete(job);
+      if (place) this.#repeatedPushes.leave(place);
+    }
+
+    const reason = cause ? `; its push was ${cause.message}` : '';
+    throw new HamokError('RequestExpired', EXPIRED + reason, 'not-executed', { cause });
+  }
+
+  /** Waits for this time, unless the place is granted first. */
+  async #pauseFor(place: Place, time: number, signal: AbortSignal | undefined): Promise<void> {
+    const pause = new Pause(this.#driver, time, signal);
+    place.onGranted = pause.end;
+    await pause.ended;
+  }
+
+  async #readUntilEnded(
+    method: ReadMethod,
+    ticket: string,
+    signal: AbortSignal | undefined,
+  ): Promise<JobResult> {
+    const driver = this.#driver;
+    const requireSameUser = driver.bindToUser?.();
+    const read = async (waitInMs: number): Promise<JobResult> => {
+      requireSameUser?.();
+      if (signal?.aborted) throw aborted(signal, 'unknown');
+      const ticks = driver.ticks('a time', waitInMs);
+      return run(driver, undefined, () => this.#calls.read(method, ticket, ticks));
+    };
+
+    const wait = { ticket, signal, read };
+    const reads = driver.resultReads;
+    try {
+      return await unlessAborted(signal, () =>
+        reads ? this.#waitOnClient(wait, reads) : this.#waitOnMember(wait),
+      );
+    } catch (error) {
+      const { code, message, cause } = error as HamokError;
+      if (code === 'InvalidArgument') throw error;
+
+      // The job exists, so it is not safe to push it again. The outcome of the read is irrelevant.
+      const reason = message.replace('not executed: ', '');
+      const text = `the job was pushed, but the wait for its result has failed: ${reason}`;
+      const result = method === 'readResult' ? ticket : undefined;
+      throw new HamokError(code, text, 'unknown', { cause, result });
     }
   }
 
-  #decode([state, result]: JobResult): R {
-    if (state === 'gone') throw new HamokError('JobGone', GONE, 'unknown');
-    if (state === 'unanswered') throw new HamokError('Unanswered', UNANSWERED, 'executed');
-    if (state === 'failed') {
-      throw new HamokError('JobFailed', `the job has failed: ${result}`, 'executed', { result });
-    }
+  /** Reads again after each change of the job. */
+  async #waitOnMember({ ticket, signal, read }: Wait): Promise<JobResult> {
+    const [job] = ticket.split('-');
 
+    for (;;) {
+      // The pause begins first, so that a change during the read ends it.
+      const pause = new Pause(this.#driver, WAIT, signal);
+      const pauses = this.#pauses.get(job) ?? new Set();
+      this.#pauses.set(job, pauses.add(pause));
+
+      try {
+        const result = await read(0);
+        if (result[0] !== 'pending') return result;
+        await pause.ended;
+      } finally {
+        pause.end();
+        pauses.delete(pause);
+        if (pauses.size === 0) this.#pauses.delete(job);
+      }
+    }
+  }
+
+  /** Waits in the gateway once it has a place for that, and polls until then. */
+  async #waitOnClient({ signal, read }: Wait, { long, polls }: ResultReads): Promise<JobResult> {
+    const begun = performance.now();
+    const place = long.join();
+
+    try {
+      for (;;) {
+        const isLong = place.isGranted;
+        const result = await (isLong ? read(WAIT) : inTurn(polls, () => read(0)));
+        if (result[0] !== 'pending') return result;
+        if (place.isGranted) continue;
+
+        // The polls of all old waits together leave most of a limited user's rate to its other calls.
+        const longest = Math.max(WAIT, long.waiting * TIME_PER_POLL);
+        const age = Math.max(performance.now() - begun, FIRST_POLL);
+        await this.#pauseFor(place, Math.min(age, longest), signal);
+      }
+    } finally {
+      long.leave(place);
+    }
+  }
+
+  /** If this fails, the request or its outcome expires. */
+  readonly #forget = (ticket: string): void => {
+    run(this.#driver, undefined, () => this.#calls.forget(ticket)).catch(() => {});
+  };
+
+  #decode(result: Uint8Array): R {
     try {
       return this.#coder.decode(result);
     } catch (error) {
@@ -89,28 +246,31 @@ export class Results<R> {
   }
 }
 
-/** Waits for an action until the signal is aborted. An action that has begun continues. */
-export function unlessAborted<T>(
-  signal: AbortSignal | undefined,
-  action: () => Promise<T>,
-): Promise<T> {
-  return new Promise((resolve, reject) => {
-    if (signal?.aborted) throw aborted(signal, 'not-executed');
-
-    const onAbort = (): void => reject(aborted(signal, 'unknown'));
-    signal?.addEventListener('abort', onAbort);
-    action()
-      .finally(() => signal?.removeEventListener('abort', onAbort))
-      .then(resolve, reject);
-  });
+/** Runs an action with one of the places. */
+async function inTurn<T>(places: Places, action: () => Promise<T>): Promise<T> {
+  const place = places.join();
+  try {
+    if (!place.isGranted) await new Promise<void>((resolve) => (place.onGranted = resolve));
+    return await action();
+  } finally {
+    places.leave(place);
+  }
 }
 
-export function aborted(signal: AbortSignal | undefined, outcome: Outcome): HamokError {
-  return new HamokError('Aborted', 'the wait was aborted', outcome, { cause: signal?.reason });
+function unanswered(method: string): HamokError {
+  const message = `the job was completed without a result; let its workers call ${method}()`;
+  return new HamokError('Unanswered', message, 'executed');
 }
 
 const WAIT = 10_000;
+const FIRST_POLL = 100;
+const TIME_PER_POLL = 25;
+const MAX_REPEATED_PUSHES = 16;
 
-const WOKEN = new HamokError('Cancelled', 'the job has changed');
+const FULL = ['ResultsFull'];
+const BUSY = [...FULL, 'TooManyRequests', 'Busy', 'DiskStalled', 'NoGroup', 'NoLeader', 'TimedOut'];
+
 const GONE = 'the job was removed, its result is no longer kept, or it belongs to another user';
-const UNANSWERED = 'the job was completed without a result; let its workers call answer()';
+const FAILED = "the request has failed; the worker's log has the reason";
+const EXPIRED = 'no worker has got the request before its deadline';
+const ABANDONED = 'the request has ended without an outcome, and may have run';

@@ -4,7 +4,22 @@ import type { Value } from '../engine/values.js';
 import { HamokError, messageOf } from '../error.js';
 import { checkBeforeReading } from './signal.js';
 
-export type Execute = (report: Value[], lost: AbortSignal, isHeld: () => boolean) => unknown;
+/** One attempt at a job, with its value still encoded. */
+export interface Attempt {
+  readonly id: string;
+  readonly value: Value;
+  readonly number: number;
+  readonly fence: Value;
+  readonly receipt: Value;
+  readonly pusher: Value;
+  readonly isAsked: boolean;
+  readonly signal: AbortSignal;
+  isHeld(): boolean;
+  /** Aborts the signal, although the worker still has the job. */
+  abort(reason: HamokError): void;
+}
+
+export type Execute = (attempt: Attempt) => unknown;
 
 /** `Execute` returns it if it has completed its job. The engine cannot distinguish that from a lost attempt. */
 export const COMPLETED = Symbol();
@@ -72,10 +87,12 @@ export class Worker {
     let [attempt, isRunning, execution] = ['', false, Promise.resolve()];
     let isInterrupted = false;
     let isCompleted = false;
+    const abort = (reason: HamokError) => this.#context(() => lost.abort(reason));
     const interrupt = () => {
       isInterrupted = true;
-      this.#context(() => lost.abort(new HamokError('JobLost', 'this attempt has ended')));
+      abort(new HamokError('JobLost', 'this attempt has ended'));
     };
+    const isHeld = () => isRunning && !lost.signal.aborted;
     checkBeforeReading(lost.signal, () => {
       if (isRunning && this.#driver.ask('fence', task) === undefined) interrupt();
     });
@@ -84,9 +101,8 @@ export class Worker {
       let result: string | true = true;
       try {
         if (this.#lost.has(attempt)) throw new Error(LOST);
-        const returned = await this.#context(() =>
-          execute(report, lost.signal, () => isRunning && !lost.signal.aborted),
-        );
+        const job = { ...jobOf(report), signal: lost.signal, isHeld, abort };
+        const returned = await this.#context(() => execute(job));
         isCompleted = returned === COMPLETED;
         if (isCompleted) this.#lost.delete(attempt);
       } catch (error) {
@@ -127,4 +143,17 @@ export class Worker {
     else this.#lost.delete(attempt);
     if (this.#lost.size > MAX_LOST) this.#lost.delete(this.#lost.values().next().value!);
   }
+}
+
+/** Names the parts of the report with which a task gets its job. */
+function jobOf([id, value, number, fence, receipt, pusher, isAsked]: Value[]) {
+  return {
+    id: id as string,
+    value,
+    number: number as number,
+    fence,
+    receipt,
+    pusher,
+    isAsked: isAsked === true,
+  };
 }

@@ -6,6 +6,7 @@ import { ByteWriter } from '../bytes.js';
 import { OwnedKeys, type Source } from '../collections/owned.js';
 import { type DriverSettings, explained } from '../config.js';
 import { failureOf, HamokError, requireTime } from '../error.js';
+import type { Places } from '../places.js';
 import { Backlog } from './backlog.js';
 import { type Accepts, Instance, errorOf } from './instance.js';
 import { engineModule } from './module.js';
@@ -42,14 +43,24 @@ export interface Adapter {
 
 /** What collections need. A member has a {@link Driver}, and a client has `client/driver.ts`. */
 export interface Host extends Readonly<Pick<Driver, HostFields | HostMethods>> {
-  /** Whether the read of a result waits for the end of its job, as it does in a gateway. */
-  readonly awaitsResults?: boolean;
+  /** Exists if the read of a result can wait for the end of its job, as it does in a gateway. */
+  readonly resultReads?: ResultReads;
   /** Whether it ends a call when the signal of its task is aborted. */
   readonly withdrawsCalls?: boolean;
+  /** Returns a function that throws if the user of a client has changed since this call. */
+  bindToUser?(): () => void;
   /** The data of a client has no owners. Its driver reports the end of its lease instead. */
   ownedKeys?(source: Source): OwnedKeys;
   /** Lets a client read the stored form of a value before it sends a command with these bytes. */
   expectUnfollowed?(value: ExpectedValue): void;
+}
+
+/** The places for the reads of results, which all job queues of a client share. */
+export interface ResultReads {
+  /** For those that wait. They are pending calls for all that time. */
+  readonly long: Places;
+  /** For those that return at once. */
+  readonly polls: Places;
 }
 
 /** The value that a command or a condition expects of a key or a field. */

@@ -17,6 +17,8 @@ export interface TaskOptions {
   origin?: number | undefined;
   /** On a client: withdraws the call. */
   signal?: AbortSignal | undefined;
+  /** On a client: lets a call that is under way continue after the abort, and gets its result. */
+  onLateResult?: ((result: Value) => void) | undefined;
   /** On a client: whether the call precedes the commands that wait to be sent. */
   overtakes?: boolean;
   /** On a client: whether a presence makes the call, so that it is no unsaved change. */

@@ -9,7 +9,7 @@ import type { HamokQueue, JobOptions, MapPrefix } from '../index.js';
 import { cbor } from '../index.js';
 import { type TypeChecks, type UnknownFields, isOwnForm } from './value-check.js';
 
-/** The most entries, values, jobs, claims or lock requests that a right lets a client create. */
+/** The most entries, values, jobs, requests, claims or lock requests that a right lets a client create. */
 export interface Quota {
   /** Calls that are pending together can exceed it. `Infinity` sets no limit. */
   atMost: number;
@@ -87,7 +87,7 @@ interface State {
  * Rights.user('ada')
  *   .read(cursors.prefix('kitchen'))
  *   .writeKey(cursors, ['kitchen', 'ada'], { owned: true })
- *   .push(inbox, { atMost: 10_000 })
+ *   .request(inbox, { atMost: 100 })
  *   .validFor(900_000);
  */
 export class Rights {
@@ -165,17 +165,15 @@ export class Rights {
     queue: HamokQueue<T> | HamokJobs<T, R>,
     options: Quota & JobOptions,
   ): Rights {
-    const grant = grantOf('push', queue, ['queue', 'jobs']);
-    const quota = quotaOf(options, grant.of.kind === 'jobs' ? JOB_OPTIONS : []);
-    const { delayInMs = 0, priority, maxAttempts, orderingKey } = options;
-    requireNumber('delayInMs', delayInMs, 0, Infinity);
-    requireNumber('priority', priority ?? 0, 0, 255);
-    requireNumber('maxAttempts', maxAttempts ?? 1, 1, MAX_U32);
-    requireText(orderingKey ?? '', 'orderingKey');
-    const rest = [priority, maxAttempts, orderingKey].map((it) => it ?? undefined);
-    const value = typeOf(grant.of, 'codec', grant.of.valueCodec);
-    const ofJobs = (ticks: Ticks) => [ticks(delayInMs) || undefined, ...rest];
-    return this.#grant({ ...grant, ...quota, value, options: ofJobs });
+    return this.#grant(onItems(grantOf('push', queue, ['queue', 'jobs']), options));
+  }
+
+  /**
+   * Permits to make [requests]{@link HamokJobs.request}, while this user has `atMost` of them in the queue. Further
+   * ones wait. The requests of other users do not count. Requests get these options, and not those of the client.
+   */
+  request<T, R = unknown>(jobs: HamokJobs<T, R>, options: Quota & JobOptions): Rights {
+    return this.#grant(onItems(grantOf('request', jobs, ['jobs']), options));
   }
 
   /** Permits to pop values from a queue. */
@@ -273,6 +271,21 @@ function onKeys(right: string, target: unknown, ending: Ending | undefined): Gra
     expiresInMs === undefined ? [owned ? 'owned' : undefined] : ['after', ticks(expiresInMs)];
   const key = typeOf(of, 'keyCodec', of.keyCodec);
   return { ...grant, key, value: typeOf(of, 'valueCodec', of.valueCodec), options };
+}
+
+/** Adds the quota and the type of new values or jobs, and the options of those jobs. */
+function onItems(grant: Grant, options: Quota & JobOptions): Grant {
+  const quota = quotaOf(options, grant.of.kind === 'jobs' ? JOB_OPTIONS : []);
+  const { delayInMs = 0, priority, maxAttempts, orderingKey } = options;
+  requireNumber('delayInMs', delayInMs, 0, Infinity);
+  requireNumber('priority', priority ?? 0, 0, 255);
+  requireNumber('maxAttempts', maxAttempts ?? 1, 1, MAX_U32);
+  requireText(orderingKey ?? '', 'orderingKey');
+
+  const rest = [priority, maxAttempts, orderingKey].map((it) => it ?? undefined);
+  const value = typeOf(grant.of, 'codec', grant.of.valueCodec);
+  const ofJobs = (ticks: Ticks) => [ticks(delayInMs) || undefined, ...rest];
+  return { ...grant, ...quota, value, options: ofJobs };
 }
 
 /** The default codec accepts any value, and another codec may have no CBOR, whose depth the engine checks. */

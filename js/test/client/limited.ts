@@ -34,7 +34,8 @@ export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE, f
       .read(notes)
       .write(notes.prefix(user), { atMost: 100 })
       .read(chat.prefix('hall'))
-      .push(greetings, { atMost: 1000, maxAttempts: 1 });
+      .push(greetings, { atMost: 1000, maxAttempts: 1 })
+      .request(greetings, { atMost: 12 });
   }
 
   const clients = { listen, authorize, leaseTimeInMs };

@@ -248,6 +248,34 @@ const PROGRAMS: Record<string, Program> = {
     await note(worker, seen);
   },
 
+  async requests(node, note) {
+    const jobs = node.createJobs({ jobsId: 'rules', codec: cbor.string, resultCodec: cbor.u8 });
+    const reported: string[] = [];
+    jobs.on('error', ({ code }) => reported.push(code));
+    await note(jobs.request('late', { deadlineInMs: 0 }), jobs.request(1 as never));
+
+    const stop = new AbortController();
+    const server = jobs.serve(
+      async ({ value, completion }) => {
+        if (value === 'bad') throw new Error('it is bad');
+        if (value === 'silent') await node.transaction({ calls: [completion] });
+        return value.length;
+      },
+      { signal: stop.signal },
+    );
+    const request = (value: string) =>
+      jobs.request(value, { deadlineInMs: HOUR }).catch(({ code }) => code);
+    const results = await Promise.all(['four', 'bad', 'silent', 'x'.repeat(256)].map(request));
+    assert.deepEqual(results, [4, 'RequestFailed', 'Unanswered', 'RequestFailed']);
+    stop.abort();
+    await server;
+
+    const hanging = jobs.serve(() => new Promise(() => {}), { timeLimitInMs: 1 });
+    assert.equal(await request('hang'), 'RequestAbandoned');
+    jobs.close();
+    await note(hanging, reported);
+  },
+
   async jobs(node, note, listen) {
     const jobs = await node.follow(node.createJobs<string>({ jobsId: 'jobs' }));
     listen(jobs, 'pushed', 'completed', 'returned', 'failed');

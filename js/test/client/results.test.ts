@@ -2,10 +2,14 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
 import type { HamokError } from 'hamok/client';
-import { scenario, until } from '../servers/support.js';
+import { PATIENCE, scenario, until } from '../servers/support.js';
 import { greetingsOf, startLimited } from './limited.js';
 import { Gateway } from './mock-gateway.js';
+import { becomes } from './support.js';
+
+const codeOf = (call: Promise<unknown>) => call.catch((error: HamokError) => error.code);
 
 scenario('only its user gets a result, also after a reconnection', [], async (world) => {
   const { greetings, open } = await startLimited(world);
@@ -112,4 +116,96 @@ test('an aborted ask is withdrawn, and is only unknown if it was sent', async (t
   stop.abort('late');
   await Promise.all(asks);
   assert.doesNotMatch(JSON.stringify(await gateway.calls()), /greetings/);
+});
+
+scenario('the requests of a user, failed or waiting, only limit that user', [], async (world) => {
+  const { hamok, greetings, open } = await startLimited(world, undefined, 6);
+  const [ada, bob] = [greetingsOf(open()), greetingsOf(open({ token: 'bob' }))];
+  const patient = { deadlineInMs: PATIENCE };
+  let release!: () => void;
+  const released = new Promise<void>((resolve) => (release = resolve));
+
+  greetings.on('error', () => {});
+  void greetings.serve(
+    async ({ value }) => {
+      if (value === 'good') return value;
+      await released;
+      throw new Error('the password is wrong');
+    },
+    { timeLimitInMs: Infinity },
+  );
+
+  const flood = Array.from({ length: 50 }, () => ada.request('bad', patient).catch(String));
+  await until('it has reached its quota', () => greetings.counts().blocked >= 4);
+  await becomes(() => greetings.counts().running, 8);
+  assert.equal(await bob.request('good', patient), 'good');
+  assert.equal(await codeOf(ada.request('good', { deadlineInMs: 1000 })), 'RequestExpired');
+
+  release();
+  for (const text of await Promise.all(flood)) assert.match(text, /failed; the worker's log/);
+  assert.equal(await ada.request('good', patient), 'good');
+  await becomes(() => [[...greetings], hamok.status.jobResultsInBytes], [[], 0]);
+});
+
+scenario('an abort removes a request, even while its push is under way', [], async (world) => {
+  const { greetings, access, open } = await startLimited(world, undefined, 6);
+  const client = open();
+  const ada = greetingsOf(client);
+  const pushed: string[] = [];
+  greetings.on('pushed', (_, value) => pushed.push(value));
+  const stop = new AbortController();
+  const options = { signal: stop.signal, deadlineInMs: Infinity };
+
+  const calls = [codeOf(ada.request('waiting', options))];
+  await client.waitUntilCommitHead();
+  calls.push(codeOf(ada.request('under way', options)));
+  await turn();
+  calls.push(codeOf(ada.request('not sent', options)));
+  stop.abort();
+
+  assert.deepEqual(await Promise.all(calls), ['Aborted', 'Aborted', 'Aborted']);
+  await becomes(() => [pushed, [...greetings]], [['waiting', 'under way'], []]);
+
+  access.isGranted = false;
+  assert.equal(await codeOf(greetingsOf(open({ token: 'eve' })).request('')), 'Denied');
+});
+
+scenario('a request that waits for room is not made for the next user', [], async (world) => {
+  const { greetings, open } = await startLimited(world, undefined, 6);
+  let user = 'ada';
+  const client = open({ token: () => user });
+  const jobs = greetingsOf(client);
+
+  const request = () => codeOf(jobs.request('', { deadlineInMs: Infinity }));
+  const calls = Array.from({ length: 60 }, request);
+  await client.waitUntilCommitHead();
+  user = 'bob';
+  client.reconnect();
+
+  assert.deepEqual(new Set(await Promise.all(calls)), new Set(['UserChanged']));
+  assert.equal(greetings.counts().ready, 8);
+});
+
+test('waits for results take no place from other calls', async (t) => {
+  const gateway = new Gateway(t);
+  const greetings = greetingsOf(gateway.client);
+  await gateway.connect();
+  await gateway.update();
+
+  for (let job = 0; job < 1500; job++) void greetings.resultOf(`${job}-1`);
+  void gateway.client.createMap({ mapId: 'map' }).read(1);
+
+  const queries = (await gateway.calls()).map(({ method }) => method[1] as unknown[]);
+  const waits = queries.map(([name, , query]) => name === 'JobResult' && (query as number[])[1]);
+  const count = (wait: unknown) => waits.filter((it) => it === wait).length;
+  assert.deepEqual([count(200), count(0), count(false)], [256, 16, 1]);
+});
+
+test('a request is not sent to a group before format version 6', async (t) => {
+  const gateway = new Gateway(t);
+  const refused = codeOf(greetingsOf(gateway.client).request(''));
+  await gateway.connect();
+  await gateway.update();
+
+  assert.deepEqual([await refused, await gateway.calls()], ['GroupTooOld', []]);
 });

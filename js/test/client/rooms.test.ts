@@ -27,7 +27,9 @@ async def main(token, *ports):
         copies = [await client.follow(name, tuple_prefix(["lobby"], 2)) for name in ("chat", "cursors")]
         while line := await asyncio.to_thread(sys.stdin.readline):
             if line.strip():
-                await client.push_job("inbox", dict(room="lobby", text=line))
+                value, options = cbor2.dumps(dict(room="lobby", text=line)), [0, 0, 5, None]
+                request = ["Jobs", ["Request", value, options, 2400]]
+                await client.command(["Command", "inbox", request], [("inbox", "CBOR")])
             values = [[cbor2.loads(it.entries[key]) for key in sorted(it.entries)] for it in copies]
             print(json.dumps(values), flush=True)
 

@@ -59,10 +59,13 @@ export async function checkRights({ client }: Example): Promise<void> {
     await assert.rejects(write, { code: 'Denied' });
   }
 
-  assert.equal(await inbox.ask({ room: 'cellar', text: 'Hello?' }), 'This room does not exist.');
-  assert.equal(await inbox.ask({ room: 'lobby', text: ' ' }), 'The message is empty.');
+  assert.equal(
+    await inbox.request({ room: 'cellar', text: 'Hello?' }),
+    'This room does not exist.',
+  );
+  assert.equal(await inbox.request({ room: 'lobby', text: ' ' }), 'The message is empty.');
   const refusals = await Promise.all(
-    ATTIC.map((_, i) => inbox.ask({ room: 'attic', text: `${i}` })),
+    ATTIC.map((_, i) => inbox.request({ room: 'attic', text: `${i}` })),
   );
   assert.deepEqual(refusals.filter(Boolean), []);
 }

@@ -134,7 +134,7 @@ async function releaseNewField(scene: Scene): Promise<void> {
     'text: string',
     'text: string, mood: cbor.option(string)',
   );
-  replaceIn(join(folder, 'page/chat.tsx'), 'ask({', `ask({ mood: 'glad',`);
+  replaceIn(join(folder, 'page/chat.tsx'), 'request({', `request({ mood: 'glad',`);
   await restart(scene);
   await desktop.reload();
 

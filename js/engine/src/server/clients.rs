@@ -11,7 +11,7 @@ use hamok_server::http::Request;
 
 use crate::calls::{with_expiry, with_job_options};
 use crate::error::Error;
-use crate::handles::{Counters, Emitter, Jobs, Lock, Map, Queue, Record, RemoteMap};
+use crate::handles::{Counters, Emitter, Jobs, Lock, Map, Queue, Record, RemoteMap, Service};
 use crate::list;
 use crate::tasks::Mail;
 use crate::value::{Arguments, Value};
@@ -135,6 +135,9 @@ fn grant(rights: Rights, from: &mut Arguments) -> Result<Rights, Error> {
         ("add", "map") => rights.add(&with_expiry(Counters::named(name)?, from)?, at_most),
         ("push", "queue") => rights.push(&Queue::named(name)?, at_most),
         ("push", "jobs") => rights.push(&with_job_options(Jobs::named(name)?, from)?, at_most),
+        ("request", "jobs") => {
+            rights.request(&Service::new(with_job_options(Jobs::named(name)?, from)?), at_most)
+        }
         ("pop", "queue") => rights.pop(&Queue::named(name)?),
         ("publish", "emitter") => rights.publish(&Emitter::named(name)?),
         ("lock", "lock") => rights.lock(&Lock::named(name)?.with_permits(from.small()?), at_most),

@@ -12,7 +12,7 @@ export function Chat({ room, me }: { room: string; me: string }) {
   );
 
   async function send(text: string): Promise<void> {
-    const refusal = await inbox.ask({ room, text });
+    const refusal = await inbox.request({ room, text });
     if (refusal) throw new Error(refusal);
   }
 

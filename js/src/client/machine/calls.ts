@@ -179,6 +179,11 @@ export class Calls {
     }
   }
 
+  /** Returns whether a copy of the call with this callback waits for its reply. */
+  isUnderWay(onReply: OnReply): boolean {
+    return [...this.#numbered].some((call) => call.onReply === onReply && call.isSent);
+  }
+
   /** Ends the call with this callback, if it is pending. No further copy is sent. */
   abort(onReply: OnReply): void {
     for (const call of this.#pending.values()) {
@@ -252,6 +257,12 @@ export class Calls {
 
   /** Numbers and sends the first command without a number, or ends it. */
   #sendNextCommand(call: Pending, terms: Terms, moment: Moment): Sending {
+    const tooNew = call.tooNewFor(moment.version);
+    if (tooNew) {
+      this.#finish(call, tooNew);
+      return 'Continues';
+    }
+
     // A frame that no gateway accepts would end each connection.
     if (call.bytes > terms.maxEntryBytes) {
       this.#finish(call, notExecuted('TooLarge', call.bytes, terms.maxEntryBytes));
@@ -338,11 +349,9 @@ export class Calls {
       if (this.#sentOthers >= MAX_PENDING_CALLS || this.#outbox.sender.isFull()) break;
       if (firstCommand && firstCommand.id < call.id) break;
 
-      if (version < BOUNDS_FROM_VERSION && call.followsBounds()) {
-        this.#finish(call, notExecuted('GroupTooOld', version, BOUNDS_FROM_VERSION));
-      } else {
-        this.#sendOther(call, now, terms);
-      }
+      const tooNew = call.tooNewFor(version);
+      if (tooNew) this.#finish(call, tooNew);
+      else this.#sendOther(call, now, terms);
     }
   }
 
@@ -451,5 +460,3 @@ const MAX_LOOKUPS = 16;
 const MAX_PENDING_CALLS = 1024;
 /** The first format version in which a client can close its session. */
 const RESULT_LIMITS_FROM_VERSION = 5;
-/** Before this format version, a gateway may ignore the bounds of a follow. */
-const BOUNDS_FROM_VERSION = 5;

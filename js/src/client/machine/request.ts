@@ -61,6 +61,15 @@ export function classOf(request: Request): Class {
   }
 }
 
+/** Returns whether it is the command `Request` of a job queue. */
+export function pushesRequest(request: Request): boolean {
+  const [method, , command] = request.method;
+  if (method !== 'Command') return false;
+
+  const [kind, variant] = command as WireVariant;
+  return kind === 'Jobs' && (variant as WireVariant)[0] === 'Request';
+}
+
 /** Returns the size of the keys and values, and of the name of a command's collection. */
 export function sizeOf(request: Request): number {
   const [, name] = request.method;

@@ -78,11 +78,11 @@ export function ticket(field: unknown): string {
   return `${view.getBigUint64(0)}-${view.getBigUint64(8)}`;
 }
 
-/** Returns the state of an asked job, with its result or the reason of its failure. */
+/** Returns the state of an asked job or a request, with its result or the reason of its failure. */
 export function jobResult(name: unknown, field: unknown): Value {
   switch (name) {
     case 'Flag':
-      return ['pending'];
+      return [field === true ? 'pending' : 'expired'];
     case 'Values': {
       const result = firstValue(field);
       return result ? ['answered', result] : ['unanswered'];

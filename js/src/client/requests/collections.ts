@@ -3,9 +3,9 @@
 import { utf8 } from '../../bytes.js';
 import { nothing } from '../../collections/collection.js';
 import { notForClients } from '../errors.js';
-import { asFlag, asId, asInteger } from '../protocol/wire.js';
+import { type Wire, type WireVariant, asFlag, asId, asInteger } from '../protocol/wire.js';
 import * as answers from './answers.js';
-import type { CollectionCall } from './call.js';
+import type { Arguments, CollectionCall } from './call.js';
 import type { ToTicks, TypedRequest } from './typed.js';
 import {
   command,
@@ -93,20 +93,20 @@ export function jobsRequest(
 ): TypedRequest {
   switch (method) {
     case 'push':
-    case 'ask': {
-      const value = args.bytes();
-      const delay = toTicks(args.optional<number>() ?? 0);
-      const priority = args.optional<number>() ?? 0;
-      const maxAttempts = args.optional<number>() ?? DEFAULT_ATTEMPTS;
-      const orderingKey = args.optional<string>() ?? null;
-
-      const options = [delay, priority, maxAttempts, orderingKey];
-      if (method === 'ask') return command(name, ['Jobs', ['Ask', value, options]], answers.ticket);
-      return command(name, ['Jobs', ['Push', value, options]], asId);
+      return command(name, ['Jobs', ['Push', ...newJob(args, toTicks)]], asId);
+    case 'ask':
+      return command(name, ['Jobs', ['Ask', ...newJob(args, toTicks)]], answers.ticket);
+    case 'request': {
+      const deadline = toTicks(args.number());
+      const push: WireVariant = ['Request', ...newJob(args, toTicks), deadline];
+      return command(name, ['Jobs', push], answers.ticket);
     }
+    case 'forget':
+      return command(name, ['Jobs', ['Forget', ticketOf(args.text())]], asFlag);
     case 'answer':
       return command(name, ['Jobs', ['Answer', receiptOf(args.text()), args.bytes()]], asFlag);
-    case 'readResult': {
+    case 'readResult':
+    case 'readRequest': {
       const ticket = ticketOf(args.text());
       const wait = toTicks(args.number());
       const read = query(['JobResult', name, [ticket, wait]], answers.jobResult);
@@ -121,6 +121,16 @@ export function jobsRequest(
     default:
       throw notForClients();
   }
+}
+
+/** Takes the value and the options of a job. */
+function newJob(args: Arguments, toTicks: ToTicks): [value: Wire, options: Wire] {
+  const value = args.bytes();
+  const delay = toTicks(args.optional<number>() ?? 0);
+  const priority = args.optional<number>() ?? 0;
+  const maxAttempts = args.optional<number>() ?? DEFAULT_ATTEMPTS;
+  const orderingKey = args.optional<string>() ?? null;
+  return [value, [delay, priority, maxAttempts, orderingKey]];
 }
 
 export function leasesRequest(

@@ -69,7 +69,7 @@ function shapeOf({ kind, method }: CollectionCall): string | undefined {
     case 'queue':
       return QUEUE_SHAPE;
     case 'jobs':
-      return method === 'push' || method === 'ask' ? QUEUE_SHAPE : undefined;
+      return ['push', 'ask', 'request'].includes(method) ? QUEUE_SHAPE : undefined;
     default:
       return undefined;
   }

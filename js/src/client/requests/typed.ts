@@ -16,6 +16,8 @@ export interface TypedRequest extends Request {
   readonly waitsForRate?: boolean;
   /** Withdraws it. */
   readonly signal?: AbortSignal | undefined;
+  /** Lets a copy that is under way continue after the abort, and gets its result. */
+  readonly onLateResult?: ((result: Value) => void) | undefined;
 }
 
 /** Converts the fields of an answer to the result that an engine would return. Throws for another answer. */

@@ -1,0 +1,200 @@
+// Requests and their results on members, in simulated time. `client/results.test.ts` has the limits of users.
+
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { type Hamok, type HamokConfig, type HamokError, cbor } from 'hamok';
+import { Group } from './support/group.js';
+
+const never = () => new Promise<string>(() => {});
+const failure = (call: Promise<unknown>) => call.then(assert.fail, (error: HamokError) => error);
+
+function rulesOf(node: Hamok) {
+  return node.createJobs({ jobsId: 'rules', codec: cbor.string, resultCodec: cbor.string });
+}
+
+/** Starts one node whose queue exists, and is empty. */
+async function start(t: TestContext, config: HamokConfig = {}) {
+  const group = await Group.of(t, 1, () => config);
+  const node = group.leader;
+  const rules = rulesOf(node);
+  const errors: HamokError[] = [];
+  rules.on('error', (error) => errors.push(error));
+
+  await group.run(rules.push('').then((id) => rules.remove(id)));
+  const size = () => [node.status.dataInBytes, node.status.jobResultsInBytes];
+  return { group, node, rules, errors, size };
+}
+
+test('a function that throws runs once, and only its worker gets the error', async (t) => {
+  const { group, rules, errors, size } = await start(t);
+  const [before, bug] = [size(), new Error('no table "cards"')];
+  let runs = 0;
+  const served = rules.serve(({ value }) => {
+    runs += 1;
+    if (value === 'bad') throw bug;
+    return value;
+  });
+
+  const begun = group.now;
+  const calls = Array.from({ length: 25 }, () => failure(rules.request('bad')));
+  for (const error of await group.run(Promise.all(calls))) {
+    assert.deepEqual([error.code, error.outcome], ['RequestFailed', 'executed']);
+    assert.doesNotMatch(`${error.message} ${error.result} ${error.cause}`, /cards/);
+  }
+  assert(group.now - begun < 500);
+  assert.equal(await group.run(rules.request('good')), 'good');
+
+  await group.pass(10_000);
+  assert.deepEqual([runs, errors.length, errors[0]!.cause], [26, 10, bug]);
+
+  await group.run(failure(rules.request('bad')));
+  assert.match(errors[10]!.message, /"rules" has failed: no table "cards" \(15 earlier failures/);
+
+  rules.close();
+  await group.run(served);
+  await group.pass(200);
+  assert.deepEqual(size(), before);
+});
+
+test('without a listener, the console gets the stack of an error', async (t) => {
+  const { group, node } = await start(t);
+  const logged = t.mock.method(console, 'error', () => {});
+  const jobs = node.createJobs({ jobsId: 'other', codec: cbor.any });
+  const bug = new Error('a bug');
+  void jobs.serve(() => Promise.reject(bug));
+
+  await group.run(failure(jobs.request(1)));
+  const [error] = logged.mock.calls[0]!.arguments as [HamokError];
+  assert.equal(error.cause, bug);
+});
+
+test('a request that hangs ends at its time limit, and gives up its place', async (t) => {
+  const { group, rules, errors } = await start(t);
+  const signals: AbortSignal[] = [];
+  const options = { concurrency: 3, timeLimitInMs: 2000 };
+  void rules.serve(({ value, signal }) => {
+    if (value !== 'hang') return value;
+    signals.push(signal);
+    return never();
+  }, options);
+
+  const begun = group.now;
+  const hanging = [failure(rules.request('hang')), failure(rules.request('hang'))];
+  assert.equal(await group.run(rules.request('beside')), 'beside');
+  assert(group.now - begun < 500);
+
+  hanging.push(failure(rules.request('hang')));
+  assert.equal(await group.run(rules.request('behind')), 'behind');
+  assert(group.now - begun >= 2000 && group.now - begun < 3000);
+
+  for (const { code, outcome } of await group.run(Promise.all(hanging))) {
+    assert.deepEqual([code, outcome], ['RequestAbandoned', 'unknown']);
+  }
+  await group.pass(3000);
+  const reasons = signals.map((signal) => (signal.reason as HamokError).code);
+  assert.deepEqual([reasons, [...rules]], [Array(3).fill('RequestAbandoned'), []]);
+  assert.deepEqual(
+    errors.map(({ message }) => /has not ended within 2000 ms/.test(message)),
+    [true, true, true],
+  );
+});
+
+test('a request does not begin after its deadline, or after its caller has given up', async (t) => {
+  const { group, rules, size } = await start(t);
+  const before = size();
+
+  const late = await group.run(failure(rules.request('late', { deadlineInMs: 1000 })));
+  assert.deepEqual([late.code, late.outcome], ['RequestExpired', 'not-executed']);
+
+  const stop = new AbortController();
+  const calls = [failure(rules.request('pushed', { signal: stop.signal }))];
+  await group.until(() => rules.counts().ready === 1);
+  calls.push(failure(rules.request('being pushed', { signal: stop.signal })));
+  stop.abort();
+  for (const { code } of await Promise.all(calls)) assert.equal(code, 'Aborted');
+  await group.pass(200);
+
+  const seen: string[] = [];
+  void rules.serve(({ value }) => `${seen.push(value)}`);
+  await group.run(rules.request('wanted', { deadlineInMs: Infinity }));
+  await group.pass(200);
+  assert.deepEqual([seen, size()[1]], [['wanted'], before[1]]);
+});
+
+test('while results fill their budget, pushes and results wait, and writes do not', async (t) => {
+  const { group, node, rules } = await start(t, { stateLimitInBytes: 100_000 });
+  let runs = 0;
+  void rules.serve(() => `${++runs}`.padEnd(9000));
+
+  const submitted = [rules.submit(''), rules.submit(''), rules.submit('')];
+  const tickets = await group.run(Promise.all(submitted));
+  await group.pass(3000);
+  assert.deepEqual([runs, rules.counts().running], [3, 1]);
+  await assert.rejects(group.run(rules.submit('')), { code: 'ResultsFull' });
+  await group.run(node.createMap({ mapId: 'map' }).set(1, 'x'.repeat(80_000)));
+
+  const refused = await group.run(failure(rules.request('', { deadlineInMs: 1000 })));
+  assert.deepEqual(
+    [refused.code, (refused.cause as HamokError).code],
+    ['RequestExpired', 'ResultsFull'],
+  );
+
+  const asks = Promise.all(Array.from({ length: 20 }, () => rules.ask('')));
+  await group.pass(1000);
+  await group.run(node.setStateLimit(10_000_000));
+  await group.run(Promise.all([asks, ...tickets.map((ticket) => rules.resultOf(ticket))]));
+  assert.equal(runs, 23);
+});
+
+test('in a full state of format version 5, answer repeats only the storing', async (t) => {
+  const { group, node, rules } = await start(t, { stateLimitInBytes: 10_000, formatVersion: 5 });
+  await assert.rejects(group.run(rules.request('')), { code: 'GroupTooOld' });
+  const asked = rules.ask('', { maxAttempts: 1 });
+  const map = node.createMap({ mapId: 'map' });
+  await group.run(map.set(1, 'x'.repeat(20_000)));
+
+  let runs = 0;
+  void rules.answer(() => `${++runs}`);
+  await group.pass(40_000);
+  await group.run(map.clear());
+  assert.deepEqual([await group.run(asked), runs], ['1', 1]);
+});
+
+test('a request runs again after a fault of its worker, but not without end', async (t) => {
+  const { group, rules, errors } = await start(t);
+  const runs = { once: 0, always: 0 };
+  void rules.serve(({ value }) => {
+    const run = ++runs[value as keyof typeof runs];
+    // It blocks the thread for longer than a worker is sure of its job.
+    if (value === 'always' || run === 1) group.now += 20_000;
+    return value;
+  });
+
+  const options = { deadlineInMs: Infinity };
+  assert.equal(await group.run(rules.request('once', options)), 'once');
+  const { code } = await group.run(failure(rules.request('always', options)));
+  assert.deepEqual([code, runs], ['RequestFailed', { once: 2, always: 3 }]);
+  assert.match(errors[0]!.message, /blocked or cut off/);
+});
+
+test('serve finishes the requests that run, and ends with its signal or its node', async (t) => {
+  const { group, node, rules } = await start(t);
+  await assert.rejects(rules.serve(never, { concurrency: 0 }), { code: 'InvalidArgument' });
+  await assert.rejects(rules.request('', { deadlineInMs: -1 }), { code: 'InvalidArgument' });
+
+  const stop = new AbortController();
+  const slowly = async () => {
+    stop.abort();
+    await new Promise((resolve) => setTimeout(resolve, 500));
+    return 'finished';
+  };
+  const served = rules.serve(slowly, { signal: stop.signal });
+  const [result] = await group.run(Promise.all([rules.request(''), served]));
+  assert.equal(result, 'finished');
+
+  const [hanging, waiting] = [rules.serve(never), failure(rules.request(''))];
+  await group.until(() => rules.counts().running === 1);
+  node.stop();
+  await group.run(hanging);
+  assert.equal((await waiting).code, 'Stopped');
+});
