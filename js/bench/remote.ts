@@ -12,6 +12,7 @@ import { createInterface } from 'node:readline';
 import { Hamok, type HamokRemoteMap } from 'hamok';
 import { Redis } from 'ioredis';
 import { createRemoteMap } from '../examples/redis-store.js';
+import { startGroup } from './group.js';
 
 type Change = (
   map: HamokRemoteMap<number, string>,
@@ -42,19 +43,6 @@ const mix: Change = (map, caller, count) => {
   }
 };
 
-async function startGroup(formatVersion: number): Promise<Hamok[]> {
-  const nodes = [0, 1, 2].map(() => new Hamok({ formatVersion }));
-  const byId = new Map(nodes.map((node) => [node.localPeerId, node]));
-  for (const node of nodes) {
-    node.on('message', (message, to) => byId.get(to)?.accept(message));
-    for (const id of byId.keys()) node.addRemotePeerId(id);
-    node.start();
-  }
-
-  await Promise.all(nodes.map((node) => node.waitUntilReady()));
-  return nodes;
-}
-
 async function turn(maps: HamokRemoteMap<number, string>[], change: Change): Promise<number> {
   const begun = performance.now();
   let total = 0;
@@ -71,7 +59,7 @@ async function turn(maps: HamokRemoteMap<number, string>[], change: Change): Pro
 
 async function measure(redis: Redis, formatVersion: number, change: Change): Promise<number> {
   await redis.flushall();
-  const nodes = await startGroup(formatVersion);
+  const nodes = await startGroup(() => new Hamok({ formatVersion }));
   const remoteMap = createRemoteMap<string>(redis, 'map');
   const config = { mapId: 'map', remoteMap, requestTimeoutInMs: 60_000 };
   const maps = nodes.map((node) => node.createRemoteMap(config));

@@ -9,6 +9,7 @@ import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import * as ours from 'hamok';
 import { nativeProgram } from '../test/support/native.js';
+import { startGroup } from './group.js';
 
 const ROUNDS = 5;
 
@@ -19,14 +20,7 @@ interface Rates {
 }
 
 async function measure({ Hamok }: typeof ours, count: number, window: number): Promise<Rates> {
-  const nodes = [new Hamok(), new Hamok(), new Hamok()];
-  const byId = new Map(nodes.map((node) => [node.localPeerId, node]));
-  for (const node of nodes) {
-    node.on('message', (message, to) => byId.get(to)?.accept(message));
-    for (const id of byId.keys()) node.addRemotePeerId(id);
-    node.start();
-  }
-  await Promise.all(nodes.map((node) => node.waitUntilReady()));
+  const nodes = await startGroup(() => new Hamok());
   const maps = nodes.map((node) => node.createMap<string, string>({ mapId: 'scores' }));
   const scores = maps[nodes.findIndex((node) => node.leader)]!;
   const [value, begun, usage] = ['x'.repeat(62), performance.now(), process.cpuUsage()];

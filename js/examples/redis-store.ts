@@ -9,12 +9,12 @@ import type { Redis } from 'ioredis';
  */
 const COMMIT = `
   local change = cjson.decode(ARGV[1])
-  if (redis.call('GET', KEYS[2]) or '') ~= change.expectedToken then return 0 end
+  if (redis.call('GET', KEYS[2]) or '') ~= ARGV[2] then return 0 end
   if change.clear then redis.call('DEL', KEYS[1]) end
   for _, entry in ipairs(change.set) do redis.call('HSET', KEYS[1], entry[1], entry[2]) end
   for _, key in ipairs(change.remove) do redis.call('HDEL', KEYS[1], key) end
   redis.call('PERSIST', KEYS[2])
-  redis.call('SET', KEYS[2], change.token)
+  redis.call('SET', KEYS[2], ARGV[3])
   return 1`;
 
 export function createRemoteMap<V>(redis: Redis, mapId: string): RemoteMap<number, V> {
@@ -33,14 +33,14 @@ export function createRemoteMap<V>(redis: Redis, mapId: string): RemoteMap<numbe
       }
     },
     token: async () => (await redis.get(token)) ?? undefined,
-    async commit(change) {
-      const encoded = JSON.stringify({
-        ...change,
-        expectedToken: change.expectedToken ?? '',
-        set: change.set.map(([key, value]) => [String(key), JSON.stringify(value)]),
-        remove: change.remove.map(String),
+    async commit({ expectedToken = '', token: nextToken, clear, set, remove }) {
+      const change = JSON.stringify({
+        clear,
+        set: set.map(([key, value]) => [String(key), JSON.stringify(value)]),
+        remove: remove.map(String),
       });
-      return (await redis.eval(COMMIT, 2, entries, token, encoded)) === 1;
+      // Tokens can be long, so they are not part of the JSON.
+      return (await redis.eval(COMMIT, 2, entries, token, change, expectedToken, nextToken)) === 1;
     },
     isFull: (error) => /\bOOM /.test(String(error)),
   };

@@ -78,13 +78,8 @@ impl RemoteCalls {
         };
 
         let RemoteRow { group, term, last, outcome } = fence.row(outcome);
-        let mut token = format!("{}.{}.{}.", group.get(), term.get(), last.get());
-        for byte in outcome.encode() {
-            for digit in [byte >> 4, byte & 15] {
-                token.extend(char::from_digit(digit.into(), 16));
-            }
-        }
-        Ok(token.into())
+        let (group, term, last) = (group.get(), term.get(), last.get());
+        Ok(format!("{group}.{term}.{last}.{}", to_hex(&outcome.encode())).into())
     }
 
     /// Takes the id of a call, and the kind of the store if that has responded.
@@ -196,13 +191,42 @@ fn parse(token: &str) -> Option<RemoteRow> {
     let mut parts = token.split('.');
     let mut number = || parts.next()?.parse::<u64>().ok();
     let (group, term, last) = (number()?, number()?, number()?);
-    let hex = parts.next()?;
-    let byte = |at: usize| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
-    let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect::<Option<_>>()?;
+    let bytes = from_hex(parts.next()?)?;
     Some(RemoteRow {
         group: GroupId::new(group),
         term: Term::try_from(term).ok()?,
         last: Index::try_from(last).ok()?,
         outcome: RemoteOutcome::decode(&bytes)?,
     })
+}
+
+// The token of a batch contains all of its old values, so these loops work on bytes and use tables.
+
+const DIGITS: &[u8; 16] = b"0123456789abcdef";
+
+fn to_hex(bytes: &[u8]) -> String {
+    let mut hex = vec![0; 2 * bytes.len()];
+    for (pair, byte) in hex.chunks_exact_mut(2).zip(bytes) {
+        pair[0] = DIGITS[usize::from(byte >> 4)];
+        pair[1] = DIGITS[usize::from(byte & 15)];
+    }
+    String::from_utf8(hex).expect("digits are ASCII")
+}
+
+fn from_hex(hex: &str) -> Option<Vec<u8>> {
+    const INVALID: u8 = 16;
+    let mut values = [INVALID; 256];
+    for (value, digit) in (0..INVALID).zip(DIGITS) {
+        values[usize::from(*digit)] = value;
+        values[usize::from(digit.to_ascii_uppercase())] = value;
+    }
+
+    let mut bytes = vec![0; hex.len() / 2];
+    let mut all = 0;
+    for (byte, pair) in bytes.iter_mut().zip(hex.as_bytes().chunks_exact(2)) {
+        let (high, low) = (values[usize::from(pair[0])], values[usize::from(pair[1])]);
+        all |= high | low;
+        *byte = high << 4 | low;
+    }
+    (all < INVALID && hex.len() == 2 * bytes.len()).then_some(bytes)
 }
