@@ -6,7 +6,11 @@ import { type Hamok, type HamokConfig, type HamokError, cbor } from 'hamok';
 import { Group } from './support/group.js';
 
 const never = () => new Promise<string>(() => {});
-const failure = (call: Promise<unknown>) => call.then(assert.fail, (error: HamokError) => error);
+const failure = (call: Promise<unknown>) =>
+  call.then(
+    () => assert.fail('it has succeeded'),
+    (error: HamokError) => error,
+  );
 
 function rulesOf(node: Hamok) {
   return node.createJobs({ jobsId: 'rules', codec: cbor.string, resultCodec: cbor.string });
@@ -144,6 +148,17 @@ test('while results fill their budget, pushes and results wait, and writes do no
   await group.run(node.setStateLimit(10_000_000));
   await group.run(Promise.all([asks, ...tickets.map((ticket) => rules.resultOf(ticket))]));
   assert.equal(runs, 23);
+});
+
+test('a result that gets no room for ten minutes is given up', async (t) => {
+  const { group, node, rules, errors } = await start(t, { tickInMs: 100 });
+  void rules.serve(() => node.setStateLimit(0).then(() => 'result'));
+
+  const request = failure(rules.request(''));
+  await group.pass(590_000);
+  assert.equal(errors.length, 0);
+  assert.equal((await group.run(request)).code, 'RequestAbandoned');
+  assert.match(errors[0]!.message, /no room for its result/);
 });
 
 test('in a full state of format version 5, answer repeats only the storing', async (t) => {

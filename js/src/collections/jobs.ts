@@ -217,6 +217,9 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
    * At the time limit, the signal of the job is aborted, and the next request gets its place. The function itself
    * continues, so pass that signal to what it awaits.
    *
+   * If the group has no room for a result, only the storing is repeated. After ten minutes, that counts as an
+   * exceeded time limit.
+   *
    * A job that was asked or pushed is tried again after an error, but its pusher does not get the text. After the time
    * limit, an asked job is removed, and a pushed one is tried again.
    */

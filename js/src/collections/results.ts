@@ -37,11 +37,11 @@ interface Wait {
 /** A push that is repeated while the group has no room for it. */
 interface Push {
   readonly signal: AbortSignal | undefined;
-  /** As `performance.now()` counts. */
+  /** No attempt begins from this time on, as `performance.now()` counts. */
   readonly until: number;
   /** The codes after which the push has not run, and a later one may. */
   readonly waitsAfter: readonly string[];
-  readonly attempt: (timeLeft: number) => Promise<string>;
+  readonly attempt: () => Promise<string>;
 }
 
 export class Results<R> {
@@ -81,11 +81,14 @@ export class Results<R> {
     deadlineInMs: number,
     signal: AbortSignal | undefined,
   ): Promise<R> {
-    const until = performance.now() + deadlineInMs;
-    const attempt = (timeLeft: number) => {
-      const deadline = this.#driver.ticks('a time', timeLeft);
-      return this.#push(push(deadline), timeLeft, signal, this.#forget);
+    const deadline = performance.now() + deadlineInMs;
+    const attempt = () => {
+      const timeLeft = Math.max(deadline - performance.now(), 1);
+      const call = push(this.#driver.ticks('a time', timeLeft));
+      return this.#push(call, timeLeft, signal, this.#forget);
     };
+    // A push without time for its reply would turn a certain outcome into an unknown one.
+    const until = deadline - Math.min(deadlineInMs / 10, TIME_FOR_REPLY);
     const ticket = await this.#pushWhenThereIsRoom({ signal, until, waitsAfter: BUSY, attempt });
 
     const ended = this.#readUntilEnded('readRequest', ticket, signal);
@@ -129,7 +132,7 @@ export class Results<R> {
     try {
       while (performance.now() < until) {
         try {
-          return await attempt(Math.max(until - performance.now(), 1));
+          return await attempt();
         } catch (error) {
           cause = error as HamokError;
           if (cause.outcome !== 'not-executed' || !waitsAfter.includes(cause.code)) throw error;
@@ -263,6 +266,7 @@ function unanswered(method: string): HamokError {
 }
 
 const WAIT = 10_000;
+const TIME_FOR_REPLY = 3000;
 const FIRST_POLL = 100;
 const TIME_PER_POLL = 25;
 const MAX_REPEATED_PUSHES = 16;

@@ -89,39 +89,42 @@ export class Server<Job> {
     this.#end?.resolve();
   }
 
-  /** Executes a request, and stores its result. An error has no text, since an untrusted user may read it. */
+  /** Executes a request, and stores its result. */
   async #answer(worker: Worker, attempt: Attempt): Promise<unknown> {
     worker.stop();
     this.#waiting.delete(worker);
 
-    const ending = await this.#execute(attempt);
-    if (ending.type === 'Returned') {
-      try {
-        return await this.#service.store(ending.job, ending.result);
-      } catch (cause) {
-        this.#reportFailure(attempt, cause);
-      }
-    } else if (ending.type === 'Threw') {
-      this.#reportFailure(attempt, ending.error);
-    } else {
-      await this.#abandon(attempt);
+    const executed = await this.#execute(attempt);
+    if (executed.type !== 'Returned') {
+      const overdue = `has not ended within ${this.#service.timeLimitInMs} ms`;
+      return this.#fail(attempt, executed, overdue);
     }
-    throw new Error("the worker's log has the reason");
+
+    const { job, result } = executed.value;
+    const stored = await this.#within(STORING_TIME, () => this.#service.store(job, result));
+    if (stored.type === 'Returned') return stored.value;
+    return this.#fail(attempt, stored, `has had no room for its result for ${STORING_TIME} ms`);
   }
 
   /** Holds a place until the function ends, or exceeds its time limit. */
-  async #execute(attempt: Attempt): Promise<Ending<Job>> {
-    const limit = new Pause(this.#driver, this.#service.timeLimitInMs);
+  async #execute(attempt: Attempt): Promise<Ending<Executed<Job>>> {
     this.#addRunning(1);
-
     try {
-      const call = this.#call(attempt);
-      const late = limit.ended.then((hasPassed) => (hasPassed ? LATE : call));
-      return await Promise.race([call, late]);
+      return await this.#within(this.#service.timeLimitInMs, () => this.#call(attempt));
     } finally {
-      limit.end();
       this.#addRunning(-1);
     }
+  }
+
+  async #within<T>(milliseconds: number, action: () => Promise<T>): Promise<Ending<T>> {
+    const limit = new Pause(this.#driver, milliseconds);
+    const ending = action().then(
+      (value): Ending<T> => ({ type: 'Returned', value }),
+      (error: unknown): Ending<T> => ({ type: 'Threw', error }),
+    );
+
+    const late = limit.ended.then((hasPassed) => (hasPassed ? LATE : ending));
+    return Promise.race([ending, late]).finally(limit.end);
   }
 
   #addRunning(change: number): void {
@@ -130,21 +133,16 @@ export class Server<Job> {
     else this.stop();
   }
 
-  async #call(attempt: Attempt): Promise<Ending<Job>> {
+  async #call(attempt: Attempt): Promise<Executed<Job>> {
     // A function that blocks the thread loses each attempt, so its job would return forever.
     const key = `${attempt.id} ${attempt.number}`;
     const losses = this.#losses.get(key) ?? 0;
     this.#losses.delete(key);
+    if (losses === MAX_LOSSES) throw new Error('its worker was blocked or cut off in each run');
+    attempt.signal.addEventListener('abort', () => this.#countLoss(key, losses + 1));
 
-    try {
-      if (losses === MAX_LOSSES) throw new Error('its worker was blocked or cut off in each run');
-      const job = this.#service.decode(attempt);
-
-      attempt.signal.addEventListener('abort', () => this.#countLoss(key, losses + 1));
-      return { type: 'Returned', job, result: await this.#service.execute(job) };
-    } catch (error) {
-      return { type: 'Threw', error };
-    }
+    const job = this.#service.decode(attempt);
+    return { job, result: await this.#service.execute(job) };
   }
 
   #countLoss(key: string, losses: number): void {
@@ -155,19 +153,25 @@ export class Server<Job> {
     this.#losses.delete(oldest!);
   }
 
-  /** Ends a request that has exceeded its time limit. Its function cannot be ended, so it only gets a signal. */
-  async #abandon(attempt: Attempt): Promise<void> {
-    const what = `has not ended within ${this.#service.timeLimitInMs} ms`;
+  /** Reports a failure, and throws the error for the group. That has no text, since an untrusted user may read it. */
+  async #fail(attempt: Attempt, failure: Failure, overdue: string): Promise<never> {
+    if (failure.type === 'Late') {
+      await this.#abandon(attempt, overdue);
+    } else {
+      const cause = failure.error;
+      this.#report(attempt, 'RequestFailed', `has failed: ${messageOf(cause)}`, { cause });
+    }
+    throw new Error("the worker's log has the reason");
+  }
+
+  /** Ends a request that has exceeded a time limit. Its function cannot be ended, so it only gets a signal. */
+  async #abandon(attempt: Attempt, what: string): Promise<void> {
     // Otherwise another worker may have the job.
     const isOwn = attempt.isHeld();
 
     attempt.abort(new HamokError('RequestAbandoned', `this attempt ${what}`, 'unknown'));
     this.#report(attempt, 'RequestAbandoned', what);
     if (attempt.isAsked && isOwn) await this.#service.remove(attempt.id).catch(() => {});
-  }
-
-  #reportFailure(attempt: Attempt, cause: unknown): void {
-    this.#report(attempt, 'RequestFailed', `has failed: ${messageOf(cause)}`, { cause });
   }
 
   #report(attempt: Attempt, code: ErrorCode, what: string, details?: { cause: unknown }): void {
@@ -181,10 +185,13 @@ export class Server<Job> {
   }
 }
 
-type Ending<Job> =
-  | { type: 'Returned'; job: Job; result: unknown }
-  | { type: 'Threw'; error: unknown }
-  | { type: 'Late' };
+interface Executed<Job> {
+  readonly job: Job;
+  readonly result: unknown;
+}
+
+type Ending<T> = { type: 'Returned'; value: T } | Failure;
+type Failure = { type: 'Threw'; error: unknown } | { type: 'Late' };
 
 /** Bounds the rate of reports. */
 class Reports {
@@ -212,6 +219,9 @@ class Reports {
 }
 
 const LATE = { type: 'Late' } as const;
+
+/** By then, the results of a caller that has crashed have expired. Its further ones must not take their room in turn. */
+const STORING_TIME = 600_000;
 
 const MAX_LOSSES = 3;
 const MAX_LOST_ATTEMPTS = 1024;

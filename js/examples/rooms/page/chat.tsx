@@ -12,7 +12,8 @@ export function Chat({ room, me }: { room: string; me: string }) {
   );
 
   async function send(text: string): Promise<void> {
-    const refusal = await inbox.request({ room, text });
+    // A message may wait for five minutes while the page is offline.
+    const refusal = await inbox.request({ room, text }, { deadlineInMs: 300_000 });
     if (refusal) throw new Error(refusal);
   }
 
