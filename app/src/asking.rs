@@ -90,15 +90,22 @@ impl AppNode {
     }
 
     /// Stores a result. While the group has no room for it, the keeper of the job extends its attempt.
-    pub(crate) async fn store_result(&self, complete: Call<bool>) -> Result<(), Failure> {
-        let mut pauses = 0;
+    pub(crate) async fn store_result(
+        &self,
+        complete: Call<bool>,
+        on_refused: impl Fn(),
+    ) -> Result<(), Failure> {
+        let mut pause = delay(0);
         loop {
             match self.retry(complete.clone()).await {
                 Err(Failure::Refused(Refusal::ResultsFull { .. } | Refusal::StateFull { .. })) => {}
                 result => return result.map(drop),
             }
-            self.shared().sleep(delay(pauses)).await;
-            pauses = pauses.saturating_add(1);
+
+            on_refused();
+            // Each attempt puts the result into the log.
+            self.shared().sleep(pause).await;
+            pause = WAIT.min(2 * pause);
         }
     }
 }

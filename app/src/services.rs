@@ -160,7 +160,8 @@ impl AppNode {
             async move {
                 let result = executed.await.map_err(|error| error.to_string())?;
                 if is_asked {
-                    let completed = self.store_result(service.complete(receipt, result)).await;
+                    let completed =
+                        self.store_result(service.complete(receipt, result), || ()).await;
                     completed.map_err(|failure| format!("cannot store the result: {failure}"))?;
                 }
                 Ok::<(), String>(())

@@ -30,7 +30,7 @@ struct Server<'a, T, R, C, X> {
     reports: Mutex<Reports>,
 }
 
-/// The number of workers in each stage. One that stores its result does not count, since that may take minutes.
+/// The number of workers in each stage. One that waits for room for its result does not count, since that may take minutes.
 #[derive(Clone, Copy, Default)]
 struct Load {
     waiting: usize,
@@ -208,12 +208,11 @@ where
             caught.unwrap_or_else(|panic| Err(format!("panicked: {}", text_of(&*panic))))
         });
         let executed = self.node.shared().timeout(time_limit, executed).await;
-        counted.enter(Stage::Done);
 
         let overdue = match executed {
             Some(Ok(_)) if !is_asked => return Ok(()),
             Some(Ok(complete)) => {
-                let stored = self.node.store_result(complete);
+                let stored = self.node.store_result(complete, || counted.enter(Stage::Done));
                 match self.node.shared().timeout(STORING_TIME, stored).await {
                     Some(Ok(())) => return Ok(()),
                     Some(Err(failure)) => {

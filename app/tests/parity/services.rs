@@ -170,7 +170,7 @@ fn without_room_only_the_storing_is_repeated_and_new_asks_wait() {
         runs.set(runs.get() + 1);
         Ok::<_, String>("x".repeat(job.value))
     }));
-    assert_eq!(group.wait(member.timeout(Duration::from_secs(20), &mut worker)), None);
+    assert_eq!(group.wait(member.timeout(Duration::from_secs(10), &mut worker)), None);
     assert_eq!(runs.get(), 2);
 
     group.on_member(FILES.clear());

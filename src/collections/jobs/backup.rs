@@ -14,6 +14,7 @@ pub(crate) fn release_all(jobs: &mut CollectionMut<'_>) {
         Key::Waiting(claim) | Key::Claim(claim) => Some(claim),
         Key::Job(_)
         | Key::Ready(..)
+        | Key::ReadyRequest { .. }
         | Key::Blocked(..)
         | Key::Turn(_)
         | Key::Failed(_)

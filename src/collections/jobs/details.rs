@@ -46,6 +46,7 @@ pub(crate) fn claim_in(entry: &KeyValue) -> Option<(JobClaim, Vec<JobId>)> {
         Key::Claim(claim) => Some((claim, decode(entry.value())?)),
         Key::Job(_)
         | Key::Ready(..)
+        | Key::ReadyRequest { .. }
         | Key::Blocked(..)
         | Key::Turn(_)
         | Key::Failed(_)

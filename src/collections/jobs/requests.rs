@@ -1,7 +1,9 @@
 //! What a *request* adds to an asked job, so that no user can keep the workers from the others.
 //!
 //! - **Places.** Only a request with one of its user's places becomes ready. It keeps the place until it ends. The other
-//!   requests of that user are blocked, and get the places in the order of their ids.
+//!   requests of that user are blocked, and get the places in the order of their ids. A trusted user has many places, but
+//!   only a few of them for requests that no worker has got yet. Workers get requests in the order in which they took their
+//!   places. So no user has many requests before that of another.
 //! - **Deadline.** The slot `Key::Request` expires at the deadline. A waiting request then ends. One that a worker has may
 //!   finish, but gets no further attempt.
 //! - **End.** A request never stays in the queue as failed. Its outcome is kept until its pusher forgets it.
@@ -47,38 +49,65 @@ pub(super) fn open(jobs: &mut CollectionMut<'_>, id: JobId, pusher: &Pusher, dea
 
 /// Returns whether a job may become ready. A request takes a place for that, or else joins the line of its user.
 pub(super) fn take_place(jobs: &mut CollectionMut<'_>, id: JobId, job: &Job) -> bool {
-    let Some(request) = find(jobs.as_ref(), id).filter(|request| !request.has_place) else {
+    let Some(request) = find(jobs.as_ref(), id).filter(|request| request.placed_at.is_none())
+    else {
         return true;
     };
 
     let pusher = job.pusher();
-    let places = match pusher {
-        Pusher::Trusted { .. } => TRUSTED_PLACES,
-        Pusher::Limited { .. } | Pusher::Unknown => LIMITED_PLACES,
-    };
-    let user = encode_pusher(&pusher);
-    if account_of(jobs.as_ref(), &user).places >= places {
-        write(jobs, &Key::Line(user, id), &(), Expiry::Never);
+    if !has_free_place(jobs.as_ref(), &pusher) {
+        write(jobs, &Key::Line(encode_pusher(&pusher), id), &(), Expiry::Never);
         return false;
     }
 
-    write(jobs, &Key::Request(id), &Request { has_place: true, ..request }, Expiry::Unchanged);
-    change_account(jobs, &pusher, |account| account.places += 1);
+    let placed_at = Some(jobs.next_position());
+    write(jobs, &Key::Request(id), &Request { placed_at, ..request }, Expiry::Unchanged);
+    change_account(jobs, &pusher, |account| {
+        account.places += 1;
+        account.unclaimed += 1;
+    });
     true
 }
 
-/// Ends a request whose job is removed. Returns the next request of its user, if that can take its place.
+/// Returns the slot that lists a job while it is ready.
+pub(super) fn ready_key(jobs: CollectionRef<'_>, id: JobId, job: &Job) -> Key {
+    match find(jobs, id).and_then(|request| request.placed_at) {
+        Some(placed_at) => Key::ReadyRequest { priority: job.priority, placed_at, job: id },
+        None => Key::Ready(job.priority, id),
+    }
+}
+
+/// Records that a worker has got a job, if that is a request.
+pub(super) fn on_claimed(jobs: &mut CollectionMut<'_>, id: JobId, job: &Job) {
+    let Some(request) = find(jobs.as_ref(), id).filter(|request| !request.may_have_run) else {
+        return;
+    };
+    write(jobs, &Key::Request(id), &Request { may_have_run: true, ..request }, Expiry::Unchanged);
+    change_account(jobs, &job.pusher(), |account| {
+        account.unclaimed = account.unclaimed.saturating_sub(1);
+    });
+}
+
+/// Removes the first request from the line of a user, if there is a place for it.
+pub(super) fn leave_line(jobs: &mut CollectionMut<'_>, pusher: &Pusher) -> Option<JobId> {
+    let user = encode_pusher(pusher);
+    let next =
+        first_in_line(jobs.as_ref(), &user).filter(|_| has_free_place(jobs.as_ref(), pusher))?;
+    remove(jobs, &Key::Line(user, next));
+    Some(next)
+}
+
+/// Ends a request whose job is removed.
 pub(super) fn close(
     jobs: &mut CollectionMut<'_>,
     id: JobId,
     job: &Job,
     request: Request,
     ending: Option<Ending>,
-) -> Option<JobId> {
+) {
     let pusher = job.pusher();
-    let user = encode_pusher(&pusher);
     remove(jobs, &Key::Request(id));
-    remove(jobs, &Key::Line(user.clone(), id));
+    remove(jobs, &Key::Line(encode_pusher(&pusher), id));
 
     let mut outcome_bytes = 0;
     if let (Some(ending), Some(origin)) = (ending, job.origin.clone())
@@ -89,16 +118,15 @@ pub(super) fn close(
         outcome_bytes = jobs.as_ref().entry(&key.encode()).map_or(0, result_bytes);
     }
 
+    let had_place = request.placed_at.is_some();
+    let was_unclaimed = had_place && !request.may_have_run;
     // The numbers of a snapshot are not checked against its slots.
     change_account(jobs, &pusher, |account| {
         account.requests = account.requests.saturating_sub(1);
-        account.places = account.places.saturating_sub(request.has_place.into());
+        account.places = account.places.saturating_sub(had_place.into());
+        account.unclaimed = account.unclaimed.saturating_sub(was_unclaimed.into());
         account.outcome_bytes = account.outcome_bytes.saturating_add(outcome_bytes);
     });
-
-    let next = first_in_line(jobs.as_ref(), &user).filter(|_| request.has_place)?;
-    remove(jobs, &Key::Line(user, next));
-    Some(next)
 }
 
 /// Removes the outcome of a request, if it is that of this ticket and this pusher may read it. Returns whether it did.
@@ -127,6 +155,15 @@ pub(super) fn remove_outcome(jobs: &mut CollectionMut<'_>, id: JobId) {
     });
 }
 
+fn has_free_place(jobs: CollectionRef<'_>, pusher: &Pusher) -> bool {
+    let places = match pusher {
+        Pusher::Trusted { .. } => TRUSTED_PLACES,
+        Pusher::Limited { .. } | Pusher::Unknown => LIMITED_PLACES,
+    };
+    let account = account_of(jobs, &encode_pusher(pusher));
+    account.places < places && account.unclaimed < MAX_UNCLAIMED
+}
+
 /// A user without requests and outcomes has no slot.
 fn change_account(
     jobs: &mut CollectionMut<'_>,
@@ -147,4 +184,5 @@ fn change_account(
 // These numbers are part of the meaning of a command, so changing one requires a new format version.
 const LIMITED_PLACES: u64 = 8;
 const TRUSTED_PLACES: u64 = 256;
+const MAX_UNCLAIMED: u64 = 8;
 pub(super) const MAX_REQUESTS: u64 = 1024;

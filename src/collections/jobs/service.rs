@@ -37,7 +37,7 @@ use crate::types::Ticks;
 /// | A worker reports an error. | It ends at once, without the reason. | It is tried again, and then stays in the queue as failed. |
 /// | Its worker crashes. | It is tried again, until its deadline. | It is tried again. |
 /// | No worker is free. | It ends at its deadline. | It waits. |
-/// | One user has many. | Workers get 8 of a limited user at once, and 256 of a trusted one. A user can have 1,024. | Workers get them in their order. |
+/// | One user has many. | At most 8 are ready before those of other users. Workers get 8 of a limited user at once, and 256 of a trusted one. A user can have 1,024. | Workers get them in their order. |
 /// | A limited client needs | [`Rights::request`](crate::clients::Rights::request), with a quota for each user | [`Rights::push`](crate::clients::Rights::push), with one quota for all users |
 /// | Its result is kept | until it is [forgotten](Service::forget), at most for 12,000 ticks | for 12,000 ticks |
 /// | It costs | four commits | three commits |

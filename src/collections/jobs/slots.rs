@@ -56,9 +56,9 @@ pub(crate) struct WaitingClaim {
 /// What a request records besides its job.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Request {
-    /// Whether it has one of the places of its user.
-    pub(super) has_place: bool,
-    /// Whether a worker has had it, and has not ended it.
+    /// If it has one of the places of its user: the id that a new job would have got when it took the place.
+    pub(super) placed_at: Option<u64>,
+    /// Whether a worker has got it.
     pub(super) may_have_run: bool,
     /// Whether no further worker may get it.
     pub(super) is_last_attempt: bool,
@@ -87,6 +87,8 @@ pub(super) struct Account {
     pub(super) requests: u64,
     /// How many of the requests have a place.
     pub(super) places: u64,
+    /// How many of those no worker has got yet.
+    pub(super) unclaimed: u64,
     /// The size of the slots with the outcomes of its requests.
     pub(super) outcome_bytes: u64,
 }
@@ -98,6 +100,8 @@ pub(super) enum Key {
     Job(JobId),
     /// A job that is ready. Higher priorities come first.
     Ready(u8, JobId),
+    /// A request that is ready. It is ordered like a job whose id is `placed_at`.
+    ReadyRequest { priority: u8, placed_at: u64, job: JobId },
     /// A job that waits for others with the same ordering key.
     Blocked(Name, JobId),
     /// A job with this ordering key is ready, delayed or claimed.
@@ -127,6 +131,10 @@ impl Key {
         match self {
             Self::Job(job) => encoded(JOB, &[], job.0),
             Self::Ready(priority, job) => encoded(READY, &[u8::MAX - priority], job.0),
+            Self::ReadyRequest { priority, placed_at, job } => {
+                [Self::Ready(*priority, JobId(*placed_at)).encode(), job.0.to_be_bytes().into()]
+                    .concat()
+            }
             Self::Blocked(name, job) => [blocked(name), job.0.to_be_bytes().into()].concat(),
             Self::Turn(name) => [&[TURN], name.as_str().as_bytes()].concat(),
             Self::Waiting(claim) => encoded(WAITING, &[], claim.0.get()),
@@ -155,6 +163,11 @@ impl Key {
         match (*kind, middle) {
             (JOB, []) => Some(Self::Job(JobId(number))),
             (READY, [priority]) => Some(Self::Ready(u8::MAX - priority, JobId(number))),
+            (READY, [priority, placed_at @ ..]) => Some(Self::ReadyRequest {
+                priority: u8::MAX - priority,
+                placed_at: u64::from_be_bytes(placed_at.try_into().ok()?),
+                job: JobId(number),
+            }),
             (BLOCKED, [length, key @ ..]) if key.len() == usize::from(*length) => {
                 Some(Self::Blocked(name(key)?, JobId(number)))
             }
@@ -177,9 +190,14 @@ pub(crate) fn is_valid(slot: &Slot) -> bool {
         Some(Key::Job(_)) => decode::<Job>(&slot.value).is_some(),
         Some(Key::Waiting(_)) => decode::<WaitingClaim>(&slot.value).is_some(),
         Some(Key::Claim(_)) => decode::<Vec<JobId>>(&slot.value).is_some(),
-        Some(Key::Ready(..) | Key::Blocked(..) | Key::Turn(_) | Key::Failed(_) | Key::Line(..)) => {
-            slot.value.is_empty()
-        }
+        Some(
+            Key::Ready(..)
+            | Key::ReadyRequest { .. }
+            | Key::Blocked(..)
+            | Key::Turn(_)
+            | Key::Failed(_)
+            | Key::Line(..),
+        ) => slot.value.is_empty(),
         Some(Key::Result(_)) => decode::<KeptResult>(&slot.value).is_some(),
         Some(Key::Kept(..)) => decode::<u64>(&slot.value).is_some(),
         Some(Key::Request(_)) => decode::<Request>(&slot.value).is_some(),
@@ -203,7 +221,11 @@ pub(crate) fn is_valid_lifetime(key: &[u8], lifetime: Lifetime) -> bool {
 /// Returns the first ready job, and the slot that lists it.
 pub(super) fn first_ready(jobs: CollectionRef<'_>) -> Option<(Key, JobId)> {
     let ready = first(jobs, &[READY])?;
-    if let Key::Ready(_, job) = ready { Some((ready, job)) } else { None }
+    if let Key::Ready(_, job) | Key::ReadyRequest { job, .. } = ready {
+        Some((ready, job))
+    } else {
+        None
+    }
 }
 
 /// Returns the first claim that waits.

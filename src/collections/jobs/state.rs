@@ -239,7 +239,7 @@ fn admit(jobs: &mut CollectionMut<'_>, id: JobId, mut job: Job, expiry: Expiry) 
     };
     write(jobs, &Key::Job(id), &job, expiry);
     if job.state == JobState::Ready {
-        write(jobs, &Key::Ready(job.priority, id), &(), Expiry::Never);
+        write(jobs, &requests::ready_key(jobs.as_ref(), id, &job), &(), Expiry::Never);
     }
 }
 
@@ -275,6 +275,9 @@ fn serve(jobs: &mut CollectionMut<'_>, claim: JobClaim, owner: Identity, request
         job.state = JobState::Claimed(claim);
         write(jobs, &Key::Job(id), &job, Expiry::After(request.ticks));
         claimed.push(id);
+
+        requests::on_claimed(jobs, id, &job);
+        advance_line(jobs, &job);
     }
     write(jobs, &Key::Claim(claim), &claimed, Expiry::WithOwner(Some(owner.into())));
     report(jobs, JobsChange::Claimed { claim, owner, jobs: claimed });
@@ -324,7 +327,7 @@ fn end_attempt(
     // A request only runs again after a fault of its worker.
     let is_request = requests::find(jobs.as_ref(), id).is_some();
     let may_repeat = !(is_request && is_reported) && job.attempts < job.max_attempts;
-    if may_repeat && may_return(jobs, id) {
+    if may_repeat && may_return(jobs.as_ref(), id) {
         report(jobs, JobsChange::Returned { job: id, failure: public });
         return admit(jobs, id, job, after(delay));
     }
@@ -339,17 +342,23 @@ fn end_attempt(
     }
 }
 
-/// Returns whether a job that a worker has had may go to another one. A request records that it may have run.
-fn may_return(jobs: &mut CollectionMut<'_>, id: JobId) -> bool {
-    let Some(request) = requests::find(jobs.as_ref(), id) else { return true };
-    write(jobs, &Key::Request(id), &Request { may_have_run: true, ..request }, Expiry::Unchanged);
-    !request.is_last_attempt
+/// Returns whether a job that a worker has had may go to another one.
+fn may_return(jobs: CollectionRef<'_>, id: JobId) -> bool {
+    requests::find(jobs, id).is_none_or(|request| !request.is_last_attempt)
 }
 
-/// Ends a job's request, if it is one, and gives its place to the next request of the same user.
+/// Ends a job's request, if it is one.
 fn close_request(jobs: &mut CollectionMut<'_>, id: JobId, job: &Job, ending: Option<Ending>) {
-    if let Some(request) = requests::find(jobs.as_ref(), id)
-        && let Some(next) = requests::close(jobs, id, job, request, ending)
+    if let Some(request) = requests::find(jobs.as_ref(), id) {
+        requests::close(jobs, id, job, request, ending);
+        advance_line(jobs, job);
+    }
+}
+
+/// Lets the next request of a job's user take a place that has become free.
+fn advance_line(jobs: &mut CollectionMut<'_>, job: &Job) {
+    if jobs.as_ref().job_totals().requests > 0
+        && let Some(next) = requests::leave_line(jobs, &job.pusher())
         && let Some(job) = read(jobs.as_ref(), &Key::Job(next))
     {
         admit(jobs, next, job, Expiry::Never);
@@ -366,7 +375,7 @@ fn release(jobs: &mut CollectionMut<'_>, claim: JobClaim) -> bool {
         if let Some(mut job) = read::<Job>(jobs.as_ref(), &Key::Job(id)) {
             job.attempts = job.attempts.saturating_sub(1);
             admit(jobs, id, job, Expiry::Never);
-            if !may_return(jobs, id) {
+            if !may_return(jobs.as_ref(), id) {
                 remove_job(jobs, id, None);
             }
         }
@@ -390,7 +399,7 @@ fn remove_job(jobs: &mut CollectionMut<'_>, id: JobId, ending: Option<Ending>) -
             remove(jobs, &Key::Failed(id));
             has_turn = false;
         }
-        (JobState::Ready, _) => drop(remove(jobs, &Key::Ready(job.priority, id))),
+        (JobState::Ready, _) => drop(remove(jobs, &requests::ready_key(jobs.as_ref(), id, &job))),
         (JobState::Claimed(claim), _) => leave_claim(jobs, *claim, id),
         (JobState::Delayed | JobState::Blocked, _) => {}
     }

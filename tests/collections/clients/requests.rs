@@ -79,9 +79,10 @@ fn no_request_of_a_burst_begins_after_its_deadline() {
     let refused = cluster.call(ORDERS.request(0, TIME));
     assert_eq!(refused, Err(Failure::Refused(Refusal::TooManyRequests)));
     let counts = cluster.node(1).jobs(&JOBS).counts();
-    assert_eq!((counts.ready, counts.blocked), (256, 768));
+    assert_eq!((counts.ready, counts.blocked), (8, 1016));
+    assert_eq!(claim(&mut cluster, 200, TIME).len() + claim(&mut cluster, 200, TIME).len(), 256);
 
-    cluster.advance(Ticks::new(600));
+    cluster.advance(Ticks::new(700));
     assert!(claim(&mut cluster, 9, TIME).is_empty());
     cluster.advance(Ticks::new(13_000));
     assert_empty(&cluster);
@@ -160,4 +161,18 @@ fn the_requests_of_a_user_limit_and_concern_only_that_user() {
     assert_eq!(world.call(bob, ORDERS.forget(tickets[0])), Ok(false));
     assert_eq!(world.call(ada, ORDERS.forget(tickets[0])), Ok(true));
     assert_eq!(world.members[0].node.jobs(&JOBS).counts().ready, 1, "the next one has its place");
+}
+
+#[test]
+fn a_request_overtakes_the_backlog_of_another_user() {
+    let mut world = World::new();
+    let ada = world.guest("ada", Rights::user("ada").request(&ORDERS, AtMost(1)));
+    for _ in 0..20 {
+        world.on_member(0, ORDERS.request(0, TIME)).unwrap();
+    }
+    world.call(ada, ORDERS.request(1, TIME)).unwrap();
+
+    let claim = world.on_member(0, JOBS.claim(99, TIME)).unwrap();
+    let jobs = Vec::from_iter(world.members[0].node.jobs(&JOBS).claimed(claim));
+    assert_eq!((jobs.len(), jobs.iter().position(|job| job.value == Ok(1))), (21, Some(8)));
 }

@@ -118,9 +118,10 @@ impl Group {
             }
 
             self.tasks.run();
-            // The second step gets the confirmations of the disk.
             self.step_member();
-            self.step_member();
+            while self.runner.next_step() <= self.clock.world_time() {
+                self.step_member();
+            }
         }
     }
 

@@ -63,10 +63,14 @@ pub(super) async fn host(node: AppNode, scene: Rc<Scene>) {
 
     node.sleep(2 * BOUND).await;
     drop(node.retry(MAIL.clear()).await);
-    let unserved =
-        node.work_until(UNSERVED.jobs(), node.sleep(Duration::from_secs(300)), async |job| {
-            node.retry(UNSERVED.jobs().remove(job.receipt.job())).await.map(drop)
-        });
+    let is_empty = async {
+        while node.read(|view| view.jobs(UNSERVED.jobs()).counts().total()) > 0 {
+            node.sleep(BOUND).await;
+        }
+    };
+    let unserved = node.work_until(UNSERVED.jobs(), is_empty, async |job| {
+        node.retry(UNSERVED.jobs().remove(job.receipt.job())).await.map(drop)
+    });
     let chores = node.work_until(&CHORES, node.sleep(BOUND), async |_| Ok::<(), String>(()));
     drop(guard);
     drop(join(unserved, chores).await);
