@@ -14,6 +14,6 @@ mod overview;
 mod runners;
 pub(crate) mod server;
 #[cfg(test)]
-mod testing;
+pub(crate) mod testing;
 #[cfg(test)]
 mod tests;

@@ -15,7 +15,7 @@ use crate::address::NO_ADDRESS;
 use crate::{Access, Cause, Connection, Handle, Input, Output, Pending, Server, Settings};
 
 #[derive(Default)]
-pub(super) struct Party {
+pub(crate) struct Party {
     players: Vec<Player>,
     milliseconds: Arc<AtomicU64>,
     /// The other end of each connection.
@@ -32,11 +32,11 @@ struct Player {
 }
 
 /// The home of a player without an address.
-pub(super) const GUEST: &str = "";
+pub(crate) const GUEST: &str = "";
 
 impl Party {
     /// Returns a lobby of ready players in these homes. The first one hosts it.
-    pub(super) fn new(homes: &[&'static str]) -> Self {
+    pub(crate) fn new(homes: &[&'static str]) -> Self {
         let mut party = Self::default();
         for home in homes {
             let player = party.start(home, |_| {});
@@ -47,7 +47,7 @@ impl Party {
     }
 
     /// Starts the host, or a player with the invitation of the host.
-    pub(super) fn start(
+    pub(crate) fn start(
         &mut self,
         home: &'static str,
         change: impl FnOnce(&mut Settings),
@@ -58,7 +58,7 @@ impl Party {
     }
 
     /// Does the same without waiting for its handle.
-    pub(super) fn add(&mut self, home: &'static str, change: impl FnOnce(&mut Settings)) -> usize {
+    pub(crate) fn add(&mut self, home: &'static str, change: impl FnOnce(&mut Settings)) -> usize {
         let number = self.players.len();
         let address = if home == GUEST { NO_ADDRESS.into() } else { format!("{home}.{number}") };
         let mut settings = Settings::new(address);
@@ -77,46 +77,46 @@ impl Party {
         number
     }
 
-    pub(super) fn crash(&mut self, player: usize) {
+    pub(crate) fn crash(&mut self, player: usize) {
         self.players[player].server = None;
     }
 
     /// Lets the connections of a player go silent. It can open new ones.
-    pub(super) fn change_address(&mut self, player: usize) {
+    pub(crate) fn change_address(&mut self, player: usize) {
         self.ends.retain(|(one, _), (other, _)| *one != player && *other != player);
     }
 
-    pub(super) fn node(&self, player: usize) -> Handle {
+    pub(crate) fn node(&self, player: usize) -> Handle {
         self.players[player].handle.clone().expect("it has started")
     }
 
-    pub(super) fn server(&self, player: usize) -> &Server {
+    pub(crate) fn server(&self, player: usize) -> &Server {
         self.players[player].server.as_ref().expect("it runs")
     }
 
-    pub(super) fn id(&self, player: usize) -> NodeId {
+    pub(crate) fn id(&self, player: usize) -> NodeId {
         self.node(player).status().identity.peer.id
     }
 
-    pub(super) fn votes(&self, player: usize) -> bool {
+    pub(crate) fn votes(&self, player: usize) -> bool {
         self.node(player).status().membership == Membership::Voter
     }
 
-    pub(super) fn now(&self) -> Duration {
+    pub(crate) fn now(&self) -> Duration {
         Duration::from_millis(self.milliseconds.load(Ordering::Relaxed))
     }
 
-    pub(super) fn ready(&mut self, player: usize) -> Result<(), Failure> {
+    pub(crate) fn ready(&mut self, player: usize) -> Result<(), Failure> {
         self.call(player, |node| async move { node.ready().await })
     }
 
     /// Returns the problem with which `ready` fails.
-    pub(super) fn refusal(&mut self, player: usize) -> Problem {
+    pub(crate) fn refusal(&mut self, player: usize) -> Problem {
         let Err(Failure::Problem(problem)) = self.ready(player) else { panic!("no refusal") };
         *problem
     }
 
-    pub(super) fn call<F: Future + Send + 'static>(
+    pub(crate) fn call<F: Future + Send + 'static>(
         &mut self,
         player: usize,
         call: impl Fn(Handle) -> F,
@@ -128,7 +128,7 @@ impl Party {
     }
 
     /// Makes a call on several players at once.
-    pub(super) fn call_all<F: Future + Send + 'static>(
+    pub(crate) fn call_all<F: Future + Send + 'static>(
         &mut self,
         players: &[usize],
         call: impl Fn(Handle) -> F,
@@ -148,12 +148,12 @@ impl Party {
         results.into_values().collect()
     }
 
-    pub(super) fn run_for(&mut self, seconds: u64) {
+    pub(crate) fn run_for(&mut self, seconds: u64) {
         let end = self.now() + Duration::from_secs(seconds);
         self.wait(|party| party.now() >= end);
     }
 
-    pub(super) fn wait(&mut self, mut is_done: impl FnMut(&Self) -> bool) {
+    pub(crate) fn wait(&mut self, mut is_done: impl FnMut(&Self) -> bool) {
         let deadline = self.now() + Duration::from_secs(40);
         while !is_done(self) {
             let problems = (0..self.players.len()).map(|player| self.node(player).status().problem);

@@ -1,9 +1,10 @@
 //! The calls of a player on its lobby. Each is a short sequence of requests with one deadline.
 //!
-//! | call | first stage | second stage |
-//! |---|---|---|
-//! | `End`, `SetMaxPlayers`, `SetClosed` | `Writing` | `Settling` |
-//! | `PrepareLeave`, `Leave` | `Announcing` | `Leaving` |
+//! | call | stages |
+//! |---|---|
+//! | `End`, `SetMaxPlayers`, `SetClosed` | `Writing`, `Settling` |
+//! | `PrepareLeave`, `Leave` | `Announcing`, `Settling`, `Leaving` |
+//! | the same, of a player that needs no announcement or has made it | `Confirming`, `Leaving` |
 
 use hamok::{Membership, NotExecuted, RequestId, Ticks};
 
@@ -30,10 +31,12 @@ pub(super) struct Call {
 enum Stage {
     /// Stores a rule.
     Writing(Request),
-    /// Waits for an admission that has begun under the former rule.
-    Settling,
-    /// Confirms that the lobby has a majority, with an announcement if the player needs one.
+    /// Stores that the player [leaves](super::leaving).
     Announcing,
+    /// Waits for a change of the members that has begun under the former rules.
+    Settling,
+    /// Confirms that the lobby has a majority.
+    Confirming,
     /// Waits for a way out. A call of `Leave` then takes it.
     Leaving,
     Done(Result<(), CallFailure>),
@@ -75,12 +78,13 @@ pub(super) struct Situation<'a> {
 const PAUSE: u64 = 2;
 
 impl Call {
-    pub(super) fn new(id: RequestId, kind: LobbyCall, deadline: Ticks) -> Self {
+    pub(super) fn new(id: RequestId, kind: LobbyCall, deadline: Ticks, announces: bool) -> Self {
         let stage = match kind {
             LobbyCall::End => Stage::Writing(Request::End),
             LobbyCall::SetMaxPlayers(limit) => Stage::Writing(Request::SetMaxPlayers(limit)),
             LobbyCall::SetClosed(is_closed) => Stage::Writing(Request::SetClosed(is_closed)),
-            LobbyCall::PrepareLeave | LobbyCall::Leave => Stage::Announcing,
+            LobbyCall::PrepareLeave | LobbyCall::Leave if announces => Stage::Announcing,
+            LobbyCall::PrepareLeave | LobbyCall::Leave => Stage::Confirming,
         };
         let failure = CallFailure::NotExecuted(NotExecuted::TimedOut);
         Self { id, kind, deadline, stage, wait: Wait::Nothing, failure }
@@ -96,16 +100,20 @@ impl Call {
         match (self.stage, result) {
             (Stage::Writing(_), Ok(())) => self.stage = Stage::Settling,
             (Stage::Writing(_), Err(failure)) => self.stage = Stage::Done(Err(failure)),
+            (Stage::Settling, _) if self.leaves() => self.stage = Stage::Leaving,
             // The rule is committed, whatever this reply is.
             (Stage::Settling, _) => self.stage = Stage::Done(Ok(())),
 
             // An announcement removes nobody, so the outcome of the call is still known.
-            (Stage::Announcing, Err(CallFailure::Unknown(_))) => self.wait = Wait::pause(uptime),
-            (Stage::Announcing, Err(failure)) if lacks_majority(failure) => {
+            (Stage::Announcing | Stage::Confirming, Err(CallFailure::Unknown(_))) => {
+                self.wait = Wait::pause(uptime)
+            }
+            (Stage::Announcing | Stage::Confirming, Err(failure)) if lacks_majority(failure) => {
                 self.retry(failure, uptime);
             }
+            (Stage::Announcing, Ok(())) => self.stage = Stage::Settling,
             // A node that has halted, or whose state is full, can still leave.
-            (Stage::Announcing, _) => self.stage = Stage::Leaving,
+            (Stage::Announcing | Stage::Confirming, _) => self.stage = Stage::Leaving,
             (Stage::Leaving, Ok(())) => self.stage = Stage::Removed,
             (Stage::Leaving, Err(failure)) => self.retry(failure, uptime),
 
@@ -124,7 +132,7 @@ impl Call {
             return Progress::Ends(Ok(()));
         }
 
-        if self.stage == Stage::Announcing {
+        if self.leaves() && self.stage != Stage::Leaving {
             if view.membership == Membership::Removed {
                 self.stage = Stage::Leaving;
                 self.wait = Wait::Nothing;
@@ -143,15 +151,14 @@ impl Call {
         match self.stage {
             Stage::Done(result) => Progress::Ends(result),
             Stage::Removed => unreachable!("the call has ended above"),
-            Stage::Settling => Progress::Requests(Request::Settle),
-            Stage::Writing(_) | Stage::Announcing | Stage::Leaving if is_late => {
-                Progress::Ends(Err(self.failure))
-            }
+            Stage::Settling if !self.leaves() => Progress::Requests(Request::Settle),
+            _ if is_late => Progress::Ends(Err(self.failure)),
             Stage::Writing(request) => Progress::Requests(request),
-            Stage::Announcing if leaving::must_announce(view) => {
+            Stage::Announcing => {
                 Progress::Requests(Request::Announce(view.me.id, situation.announcement))
             }
-            Stage::Announcing => Progress::Requests(Request::Sync),
+            Stage::Settling => Progress::Requests(Request::Settle),
+            Stage::Confirming => Progress::Requests(Request::Sync),
             Stage::Leaving => self.try_to_leave(situation),
         }
     }

@@ -1,8 +1,15 @@
 //! When a player may leave.
 //!
-//! Only a member can release its entries, so a player must find out beforehand whether it can leave. The last voter
-//! cannot while players without a vote remain. If there are such players, each voter first announces that it leaves,
-//! and relies only on voters that have not announced it earlier. So one voter always stays.
+//! Only a member can release its entries, so a player must know beforehand that it can leave. The last voter cannot
+//! while learners remain. One rule orders all players that leave at once:
+//!
+//! 1. A player that has or may get a vote *announces* in the log that it leaves.
+//! 2. From then on, the leader gives it no vote. Once all voters of a lobby without learners have announced that, it
+//!    admits nobody. The player waits for the change that the leader may have begun earlier.
+//! 3. The player decides. If there are learners, it needs a voter that has not announced earlier. Otherwise it waits.
+//!
+//! So of all voters, only the one that announces last can remain with learners, and it has released nothing then. If it
+//! sees no learner, none follows. `tests/search.rs` checks that for all orders.
 
 use hamok::{AdminRefusal, ChangeRefusal, Membership};
 
@@ -10,8 +17,16 @@ use super::legacy;
 use super::phase::{Exit, Phase};
 use super::view::{Member, Role, View};
 
+/// Whether the others could rely on the vote of this player.
 pub(super) fn must_announce(view: &View) -> bool {
-    view.own_row().is_some_and(Member::votes) && view.has_learners()
+    view.has_address || view.own_row().is_some_and(Member::votes)
+}
+
+/// Whether the leader admits nobody, since no voter would stay with a new player.
+pub(super) fn keeps_members(view: &View, phase: Phase) -> bool {
+    let stays = |voter: &Member| voter.responds && !view.is_leaving(voter);
+    // The last player may have learners that are silent.
+    phase.exit() == Some(Exit::Last) || !view.has_learners() && !view.voters().any(stays)
 }
 
 /// Returns how this player can leave now, or why the leader would refuse it.
@@ -27,7 +42,7 @@ pub(super) fn way_out(view: &View, phase: Phase, is_alone: bool) -> Result<Exit,
         return Ok(Exit::Last);
     }
 
-    // Without learners, no voter needs to stay. One that has wound down saves nothing by staying.
+    // A player decides once. After it has wound down, it saves nothing by staying.
     let gives_way = phase.exit().is_none() && view.has_learners();
     let stays = |voter: &Member| !gives_way || !view.rules.leaves_before(voter.peer.id, view.me.id);
     if !view.other_voters().any(stays) {
@@ -38,15 +53,4 @@ pub(super) fn way_out(view: &View, phase: Phase, is_alone: bool) -> Result<Exit,
         return Err(AdminRefusal::NoResponsiveMajority);
     }
     Ok(Exit::Removal)
-}
-
-/// Whether this player admits and promotes nobody, since a new learner could keep it from leaving.
-///
-/// Without learners, all other voters may be leaving unannounced. A learner that exists may become its successor.
-pub(super) fn keeps_members(view: &View, phase: Phase) -> bool {
-    match phase.exit() {
-        Some(Exit::Last) => true,
-        Some(Exit::Removal) => !view.has_learners(),
-        None => false,
-    }
 }

@@ -130,7 +130,9 @@ impl Player {
 
     fn on_call(&mut self, view: &View, id: RequestId, kind: LobbyCall) {
         let deadline = view.uptime.get().saturating_add(self.timeouts.request.get());
-        let call = Call::new(id, kind, Ticks::new(deadline));
+        let has_announced = kind == LobbyCall::Leave && self.phase.exit().is_some();
+        let announces = leaving::must_announce(view) && !has_announced;
+        let call = Call::new(id, kind, Ticks::new(deadline), announces);
 
         let begins_to_leave = match self.phase {
             Phase::Joining | Phase::Playing => call.leaves(),

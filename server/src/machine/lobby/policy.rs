@@ -76,6 +76,7 @@ fn promotable(view: &View) -> Vec<Peer> {
         let fits =
             |other: &&Member| has_old_player || other.is_old || are_connected(other, learner);
         if learner.role == (Role::Learner { wants_vote: true })
+            && !view.is_leaving(learner)
             && may_vote(view, learner)
             && chosen.iter().all(fits)
         {
@@ -107,6 +108,7 @@ mod tests {
         for (members, expected) in [
             ("a, b learner", "b"),
             ("a, b guest", ""),
+            ("a, b learner leaving", ""),
             ("a dialed=, b learner", ""),
             ("a, b learner dialed=", ""),
             ("a, b dialed=a, c learner", ""),

@@ -12,7 +12,7 @@ pub(crate) struct Rules {
     pub(super) has_ended: bool,
     /// Whether the host has forbidden a later format version.
     pub(super) keeps_version: bool,
-    /// The voters that are about to leave, in the order of their announcements.
+    /// The players that are about to leave, in the order of their announcements.
     pub(super) leaving: Vec<NodeId>,
 }
 

@@ -109,6 +109,11 @@ impl View {
         self.members.iter().any(|member| !member.votes())
     }
 
+    /// Whether a member has announced that it leaves.
+    pub(super) fn is_leaving(&self, member: &Member) -> bool {
+        self.rules.leaving.contains(&member.peer.id)
+    }
+
     /// Returns the other members that respond.
     pub(super) fn others(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|member| member.peer != self.me && member.responds)

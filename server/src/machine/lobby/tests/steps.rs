@@ -78,9 +78,10 @@ impl Bench {
 fn a_voter_announces_that_it_leaves_and_is_removed_after_its_second_call() {
     let mut bench = Bench::new("a, b, c guest");
     assert_eq!(bench.call(LobbyCall::PrepareLeave), Did::Request(ANNOUNCE));
+    assert_eq!(bench.reply(Ok(())), Did::Request(Request::Settle));
     assert_eq!(bench.reply(Ok(())), Did::Reply(Ok(())));
 
-    assert_eq!(bench.call(LobbyCall::Leave), Did::Request(ANNOUNCE));
+    assert_eq!(bench.call(LobbyCall::Leave), Did::Request(Request::Sync));
     assert_eq!(bench.reply(Ok(())), Did::Request(Request::Leave));
     assert_eq!(bench.player.stops_at(), None);
     assert_eq!(bench.reply(Ok(())), Did::Reply(Ok(())));
@@ -88,10 +89,24 @@ fn a_voter_announces_that_it_leaves_and_is_removed_after_its_second_call() {
 }
 
 #[test]
+fn a_player_that_has_wound_down_no_longer_gives_way_to_an_earlier_one() {
+    let mut bench = Bench::new("a, b, c silent");
+    bench.call(LobbyCall::PrepareLeave);
+    bench.view.rules.leaving = vec![id('b'), id('a')];
+    bench.reply(Ok(()));
+    assert_eq!(bench.reply(Ok(())), Did::Reply(Ok(())));
+
+    bench.view.members = view("a, b, c learner silent").members;
+    bench.call(LobbyCall::Leave);
+    assert_eq!(bench.reply(Ok(())), Did::Request(Request::Leave));
+}
+
+#[test]
 fn the_last_voter_is_refused_at_its_deadline_and_withdraws_its_announcement() {
     let mut bench = Bench::new("a, b guest");
     bench.call(LobbyCall::PrepareLeave);
     bench.view = view("a leaving, b guest");
+    bench.reply(Ok(()));
     assert_eq!(bench.reply(Ok(())), Did::Nothing);
     assert_eq!(bench.at(4_950), Did::Nothing);
 
@@ -108,6 +123,7 @@ fn an_unknown_outcome_of_the_removal_outlasts_later_failures() {
     let mut bench = Bench::new("a, b");
     bench.call(LobbyCall::Leave);
     bench.reply(Ok(()));
+    bench.reply(Ok(()));
     assert_eq!(bench.reply(Err(unknown)), Did::Nothing);
 
     assert_eq!(bench.at(100), Did::Request(Request::Leave));
@@ -119,6 +135,7 @@ fn an_unknown_outcome_of_the_removal_outlasts_later_failures() {
 fn a_player_that_has_prepared_and_never_leaves_admits_players_again() {
     let mut bench = Bench::new("a");
     bench.call(LobbyCall::PrepareLeave);
+    bench.reply(Ok(()));
     bench.reply(Ok(()));
     bench.at(14_950);
     assert!(!bench.admits);
