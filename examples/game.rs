@@ -20,8 +20,10 @@ use std::task::Waker;
 use std::time::Duration;
 use std::{env, io, thread};
 
-use hamok::{Failure, Map};
-use hamok_server::{Cause, Handle, Input, Lookup, Pending, Server, Settings, os};
+use hamok::Map;
+use hamok_server::{
+    Cause, Handle, Input, LobbyPhase, LobbyRefusal, Lookup, Pending, Server, Settings, os,
+};
 
 /// The owner of each coin.
 const COINS: Map<String, String> = Map::new("coins");
@@ -36,8 +38,6 @@ pub(crate) struct Game {
     pub(crate) folder: PathBuf,
     /// It is set when the server has started, and again after a recovery.
     node: Option<Handle>,
-    /// It is set until the node is ready or refused.
-    joining: Option<Pending<std::result::Result<(), Failure>>>,
     frame: Duration,
     controls: Receiver<String>,
     actions: Vec<Pending<Result<String>>>,
@@ -71,7 +71,6 @@ impl Game {
             listen,
             folder,
             node: None,
-            joining: None,
             frame,
             controls,
             actions: Vec::new(),
@@ -81,13 +80,11 @@ impl Game {
     }
 
     pub(crate) fn on_started(&mut self, node: Handle) {
-        self.node = Some(node.clone());
-        self.joining = Some(Pending::new(async move { node.ready().await }));
+        self.node = Some(node);
     }
 
     /// Reads the controls, draws, and waits for the next frame.
     pub(crate) fn frame(&mut self) {
-        self.joining.take_if(|joining| joining.try_take().is_some());
         if let Some(node) = &self.node {
             for line in self.controls.try_iter() {
                 self.actions.push(Pending::new(act(node.clone(), line)));
@@ -97,7 +94,7 @@ impl Game {
                 println!("{}", result.unwrap_or_else(|error| format!("failed: {error}")));
                 false
             });
-            let screen = draw(node, self.joining.is_some());
+            let screen = draw(node);
             if screen != self.screen {
                 println!("{screen}");
                 self.screen = screen;
@@ -149,18 +146,31 @@ async fn act(node: Handle, line: String) -> Result<String> {
     Ok("done".into())
 }
 
-fn draw(node: &Handle, is_joining: bool) -> String {
-    let status = node.status();
-    if let Some(problem) = status.problem {
-        return format!("{:?}: {problem}", problem.kind());
-    } else if is_joining {
-        return "joining".into();
-    }
+fn draw(node: &Handle) -> String {
+    let lobby = node.lobby_status().expect("the server is in a lobby");
+    let text = match lobby.phase {
+        LobbyPhase::Playing => return draw_match(node, lobby.successors.len()),
+        LobbyPhase::Joining | LobbyPhase::Replaced => "joining",
+        LobbyPhase::Refused(LobbyRefusal::Full) => "the game is full",
+        LobbyPhase::Refused(LobbyRefusal::WrongVersion) => "update the game to join",
+        LobbyPhase::Refused(_) => "this game does not admit you; ask for a new invitation",
+        LobbyPhase::Reconnecting => "reconnecting",
+        LobbyPhase::Stranded { can_recover: true } => {
+            "players are missing; wait, `recover` or `quit`"
+        }
+        LobbyPhase::Stranded { can_recover: false } => "players are missing; wait or `quit`",
+        LobbyPhase::Superseded => "the game continues without you; `recover` to join it, or `quit`",
+        LobbyPhase::Leaving => "leaving",
+        LobbyPhase::Over => "the game is over",
+    };
+    text.into()
+}
 
+fn draw_match(node: &Handle, successors: usize) -> String {
+    let status = node.status();
     let players = status.configuration.members().count();
     let coins = node.read(|view| view.map(&COINS).len());
     let voters = status.configuration.voters().count();
-    let successors = node.lobby_status().expect("the server is in a lobby").successors.len();
     let invitation = node.invitation().expect("the server is in a lobby");
     format!(
         "{players} players, {coins} coins, {voters} voters, {successors} successors, invitation {invitation}"

@@ -18,17 +18,16 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 use std::{env, io, thread};
 
-use hamok_tokio::{Builder, Map, Node, Pending};
+use hamok_tokio::{Builder, LobbyPhase, LobbyRefusal, Map, Node, Pending};
 
 /// The owner of each coin.
 const COINS: Map<String, String> = Map::new("coins");
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// What has happened after a control, or by itself.
+/// What has happened after a control.
 enum Outcome {
     Message(String),
-    Ready,
     Recovered(Node),
     Stopped,
 }
@@ -40,8 +39,7 @@ fn main() -> Result<()> {
     let typed = || io::stdin().lines().map_while(io::Result::ok).chain(["quit".into()]);
     thread::spawn(move || typed().try_for_each(|line| lines.send(line)));
 
-    let mut actions = vec![Pending::new(become_ready(node.clone()))];
-    let mut is_ready = false;
+    let mut actions = Vec::new();
     let mut screen = String::new();
     loop {
         for line in controls.try_iter() {
@@ -52,26 +50,23 @@ fn main() -> Result<()> {
             match action.try_take() {
                 None => actions.push(action),
                 Some(Ok(Outcome::Message(text))) => println!("{text}"),
-                Some(Ok(Outcome::Ready)) => is_ready = true,
-                Some(Ok(Outcome::Recovered(recovered))) => {
-                    node = recovered;
-                    is_ready = false;
-                    actions.push(Pending::new(become_ready(node.clone())));
-                }
+                Some(Ok(Outcome::Recovered(recovered))) => node = recovered,
                 Some(Ok(Outcome::Stopped)) => return Ok(node.blocking_stopped()?),
                 Some(Err(error)) => println!("failed: {error}"),
             }
         }
 
-        if node.lobby_status().is_some_and(|lobby| lobby.has_ended) {
-            println!("the game has ended");
-            return Ok(node.blocking_stopped()?);
-        }
-
-        let next = draw(&node, is_ready);
+        let phase = node.lobby_status().expect("the node is in a lobby").phase;
+        let next = draw(&node, phase);
         if next != screen {
             println!("{next}");
             screen = next;
+        }
+
+        if phase == LobbyPhase::Over {
+            return Ok(node.blocking_stopped()?);
+        } else if phase == LobbyPhase::Replaced && actions.is_empty() {
+            actions.push(Pending::new(act(node.clone(), "recover".into())));
         }
         thread::sleep(Duration::from_secs(1) / 60);
     }
@@ -85,7 +80,7 @@ fn start() -> Result<Node> {
         [addresses, invitation] => player_at(addresses).join(invitation.parse()?),
         _ => return Err("expected ADDRESS[,ADDRESS…], INVITATION, or both".into()),
     };
-    Ok(builder.in_memory().blocking_start()?)
+    Ok(builder.follows_recovery().in_memory().blocking_start()?)
 }
 
 /// The player listens at the first address.
@@ -94,12 +89,6 @@ fn player_at(addresses: &str) -> Builder {
         Some((first, further)) => Node::builder(first).further_addresses(further.split(',')),
         None => Node::builder(addresses),
     }
-}
-
-async fn become_ready(node: Node) -> Result<Outcome> {
-    // The screen shows the cause of a failure, and the node keeps trying.
-    let _ = node.ready().await;
-    Ok(Outcome::Ready)
 }
 
 async fn act(node: Node, line: String) -> Result<Outcome> {
@@ -113,7 +102,7 @@ async fn act(node: Node, line: String) -> Result<Outcome> {
         ("recover", _) => return Ok(Outcome::Recovered(node.recover().await?)),
         ("leave", _) => node.leave().await?,
         // The node stops in any case, and `main` returns its failure.
-        ("quit", _) => _ = node.quit().await,
+        ("quit", _) => _ = node.quit_now().await,
         ("end", _) => node.end().await?,
         _ => return Err("expected `pick COIN`, `recover`, `leave`, `quit` or `end`".into()),
     }
@@ -127,17 +116,30 @@ fn name_of(node: &Node) -> String {
     member.and_then(|member| member.address).unwrap_or_else(|| id.to_string())
 }
 
-fn draw(node: &Node, is_ready: bool) -> String {
-    let status = node.status();
-    if let Some(problem) = status.problem {
-        return format!("{:?}: {problem}", problem.kind());
-    } else if !is_ready {
-        return "joining".into();
-    }
+fn draw(node: &Node, phase: LobbyPhase) -> String {
+    let text = match phase {
+        LobbyPhase::Playing => return draw_match(node),
+        LobbyPhase::Joining | LobbyPhase::Replaced => "joining",
+        LobbyPhase::Refused(LobbyRefusal::Full) => "the game is full",
+        LobbyPhase::Refused(LobbyRefusal::WrongVersion) => "update the game to join",
+        LobbyPhase::Refused(_) => "this game does not admit you; ask for a new invitation",
+        LobbyPhase::Reconnecting => "reconnecting",
+        LobbyPhase::Stranded { can_recover: true } => {
+            "players are missing; wait, `recover` or `quit`"
+        }
+        LobbyPhase::Stranded { can_recover: false } => "players are missing; wait or `quit`",
+        LobbyPhase::Superseded => "the game continues without you; `recover` to join it, or `quit`",
+        LobbyPhase::Leaving => "leaving",
+        LobbyPhase::Over => "the game is over",
+    };
+    text.into()
+}
 
-    let players = status.configuration.members().count();
+fn draw_match(node: &Node) -> String {
+    let members = node.status().configuration;
+    let players = members.members().count();
     let coins = node.read(|view| view.map(&COINS).len());
-    let voters = status.configuration.voters().count();
+    let voters = members.voters().count();
     let successors = node.lobby_status().expect("the node is in a lobby").successors.len();
     let invitation = node.invitation().expect("the node is in a lobby");
     format!(

@@ -80,6 +80,14 @@ pub struct Settings {
     /// Whether a lobby never [switches](hamok::manual::lobbies#format-versions) to a later format version, so that
     /// players of earlier releases can always join. Only a [host](Settings::host) uses it. Default false.
     pub keeps_format_version: bool,
+    /// Whether a lobby has [one voter instead of two](hamok::manual::lobbies#votes), so that only the crash of that
+    /// player stops it. A recovery can then lose acknowledged writes. Only a [host](Settings::host) uses it.
+    /// Default false.
+    pub avoids_two_voters: bool,
+    /// Whether a player without a vote joins a lobby that another one has [recovered](crate::Handle::recover), once
+    /// its own group has no majority. It discards its data then, and never founds a group. Its guards end first, its
+    /// pending calls end as `Unknown`, and the server emits [`Started`](crate::Output::Started) again. Default false.
+    pub follows_recovery: bool,
     /// Returns to a seat without a data folder. It is ignored if it belongs to another lobby, or if the folder has
     /// data of this lobby.
     pub ticket: Option<Ticket>,
@@ -127,6 +135,8 @@ impl Settings {
             lobby_key: None,
             max_players: None,
             keeps_format_version: false,
+            avoids_two_voters: false,
+            follows_recovery: false,
             ticket: None,
             replaces_other_lobby: false,
             omits_change_events: false,

@@ -104,6 +104,11 @@ impl Node {
         block_on(self.quit())
     }
 
+    /// Like [`quit_now`](Self::quit_now), but blocks the thread.
+    pub fn blocking_quit_now(&self) -> Result<Quit, StopError> {
+        block_on(self.quit_now())
+    }
+
     /// Like [`end`](Self::end), but blocks the thread.
     pub fn blocking_end(&self) -> Result<(), LobbyError> {
         block_on(self.end())

@@ -159,6 +159,25 @@ impl Builder {
         self
     }
 
+    /// Gives a new lobby [one voter instead of two](hamok::manual::lobbies#votes), so that only the crash of that
+    /// player stops it. **A recovery can then lose acknowledged writes.**
+    ///
+    /// Only a [host](Builder::host) uses it. The lobby stores it, so it also holds after the host has left.
+    pub fn avoids_two_voters(mut self) -> Self {
+        self.settings.avoids_two_voters = true;
+        self
+    }
+
+    /// Lets a player without a vote join a lobby that another one has [recovered](crate::Node::recover), once its own
+    /// group has no majority. It **discards its data** then, and never founds a group.
+    ///
+    /// Its guards end first, and its pending calls end as `Unknown`. The phase of its node is then
+    /// [`Replaced`](crate::LobbyPhase::Replaced), and [`recover`](crate::Node::recover) returns the next node.
+    pub fn follows_recovery(mut self) -> Self {
+        self.settings.follows_recovery = true;
+        self
+    }
+
     /// Returns to the seat of a stored [ticket](crate::Node::ticket), even if the lobby is full or closed.
     ///
     /// The ticket is ignored if it belongs to another lobby, or if the folder has data of this lobby.

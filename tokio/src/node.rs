@@ -241,7 +241,8 @@ impl Node {
         self.app.ticket()
     }
 
-    /// Returns who can take over, and whom the lobby admits. Returns `None` if the node is not in a lobby.
+    /// Returns what this player is doing, who can take over, and whom the lobby admits. Returns `None` if the node is
+    /// not in a lobby.
     #[must_use]
     pub fn lobby_status(&self) -> Option<LobbyStatus> {
         self.app.lobby_status()
@@ -345,6 +346,21 @@ impl Node {
     /// As for [`shutdown`](Node::shutdown).
     pub async fn quit(&self) -> Result<Quit, StopError> {
         let result = self.app.quit().await;
+        self.stopped().await?;
+        result.map_err(StopError::of)
+    }
+
+    /// Leaves the lobby, or [ends](Node::end) it if no other player can get a vote. Call it when the player closes the
+    /// window.
+    ///
+    /// The node begins to stop after two election timeouts at the latest, which are 2 seconds by default. It waits at
+    /// most 250 ms for jobs and guards. A [stranded](crate::LobbyPhase::Stranded) player stops at once. Outside a
+    /// lobby, this is [`quit`](Node::quit) with these shorter times.
+    ///
+    /// # Errors
+    /// As for [`shutdown`](Node::shutdown).
+    pub async fn quit_now(&self) -> Result<Quit, StopError> {
+        let result = self.app.quit_now().await;
         self.stopped().await?;
         result.map_err(StopError::of)
     }

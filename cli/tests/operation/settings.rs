@@ -13,6 +13,7 @@ const WITHOUT_FLAG: &[(&str, &str)] = &[
     ("the server chooses them", "id incarnation seed tick"),
     ("it runs no application", "max_keys max_values max_stream_bytes stuck_after"),
     ("it has no lobby", "host host_encrypted join replaces_other_lobby keeps_format_version"),
+    ("it is no player", "avoids_two_voters follows_recovery"),
     ("it has no external store", "remote_retry plain_store store_executes_batches"),
     ("they are for code", "new configure with_fallible_check"),
 ];

@@ -94,7 +94,7 @@ fn play(command: impl Fn(usize) -> Command) {
     cyd.exits_after("leave");
     bob.sees("2 players");
     drop(ada);
-    bob.sees("MajorityLost");
+    bob.sees("players are missing; wait, `recover`");
     bob.enter("recover");
     bob.sees("1 players, 21 coins");
     bob.enter("pick silver");

@@ -14,7 +14,7 @@ use hamok_app::AppNode;
 use crate::error::Error;
 use crate::hosted::overview::{Overview, Recovered, Stop, Successor};
 use crate::lobby::{Invitation, LobbyError, LobbyStatus, Quit, RecoverError, Ticket};
-use crate::machine::io::LobbyCall;
+use crate::machine::io::{Command, LobbyCall};
 use crate::machine::lobby::check_recovery;
 
 /// A running server, as its application uses it. It dereferences to [`AppNode`].
@@ -30,8 +30,9 @@ pub struct Handle {
     pub(crate) invitation: Option<Invitation>,
 }
 
-/// How long `quit` waits for jobs and guards, so that time remains for leaving.
+/// How long `quit` and `quit_now` wait for jobs and guards, so that time remains for leaving.
 const QUIT_PATIENCE: Duration = Duration::from_secs(1);
+const QUIT_NOW_PATIENCE: Duration = Duration::from_millis(250);
 
 impl Handle {
     /// Returns the address of this server or of a member, if it is known.
@@ -61,7 +62,8 @@ impl Handle {
         })
     }
 
-    /// Returns who can take over, and whom the lobby admits. Returns `None` if the server is not in a lobby.
+    /// Returns what this player is doing, who can take over, and whom the lobby admits. Returns `None` if the server
+    /// is not in a lobby.
     #[must_use]
     pub fn lobby_status(&self) -> Option<LobbyStatus> {
         self.invitation.is_some().then(|| self.overview.state().lobby.clone())
@@ -179,11 +181,28 @@ impl Handle {
     /// # Errors
     /// As for [`shutdown`](Handle::shutdown).
     pub async fn quit(&self) -> Result<Quit, Error> {
-        self.overview.state().wants_to_quit = true;
+        self.quit_with(Command::StopAfterTimeout, QUIT_PATIENCE).await
+    }
+
+    /// Leaves the lobby, or [ends](Handle::end) it if no other player can get a vote. Call it when the player closes the
+    /// window.
+    ///
+    /// The server begins to stop after two election timeouts at the latest, which are 2 seconds by default. It waits at
+    /// most 250 ms for jobs and guards. A [stranded](crate::LobbyPhase::Stranded) player stops at once. Outside a
+    /// lobby, this is [`quit`](Handle::quit) with these shorter times.
+    ///
+    /// # Errors
+    /// As for [`shutdown`](Handle::shutdown).
+    pub async fn quit_now(&self) -> Result<Quit, Error> {
+        self.quit_with(Command::StopSoon, QUIT_NOW_PATIENCE).await
+    }
+
+    async fn quit_with(&self, deadline: Command, patience: Duration) -> Result<Quit, Error> {
+        self.overview.state().quits.push(deadline);
         self.overview.waker.wake_by_ref();
 
         // The lobby may also end after this has failed, so the result comes from the server.
-        let _ = self.leave_with(self.shutdown_timeout.min(QUIT_PATIENCE)).await;
+        let _ = self.leave_with(self.shutdown_timeout.min(patience)).await;
         self.stop(Stop::Requested).await?;
         Ok(if self.overview.state().has_left { Quit::Left } else { Quit::Stopped })
     }

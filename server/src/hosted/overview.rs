@@ -11,8 +11,8 @@ use hamok::{Failure, NodeId, NodeView, Status};
 use hamok_app::{AppNode, Platform};
 
 use crate::error::Error;
-use crate::lobby::{LobbyError, LobbyStatus, RecoverError};
-use crate::machine::io::LobbyCall;
+use crate::lobby::{LobbyError, LobbyPhase, LobbyStatus, RecoverError};
+use crate::machine::io::{Command, LobbyCall};
 use crate::machine::survey_problem::SurveyProblem;
 
 /// The platform of the node: that of the adapter, with the problems that the server has found.
@@ -40,8 +40,8 @@ pub(crate) struct State {
     pub(crate) has_left: bool,
     /// The calls on the lobby that the server has not taken yet.
     pub(crate) lobby_calls: Vec<(LobbyCall, LobbyCaller)>,
-    /// Whether `quit` was called since the last step.
-    pub(crate) wants_to_quit: bool,
+    /// The deadlines that calls of `quit` and `quit_now` have set since the last step.
+    pub(crate) quits: Vec<Command>,
     /// What a handle asks of the server.
     pub(crate) request: Option<Stop>,
     /// The calls of `recover` that wait for a decision.
@@ -91,7 +91,13 @@ impl Overview {
 
     /// Stores how the server has ended, unless that is known.
     pub(crate) fn end(&self, result: Result<(), Error>) {
-        self.state().ending.get_or_insert(result);
+        let mut state = self.state();
+        state.ending.get_or_insert(result);
+        if !state.is_replaced {
+            state.lobby.phase = LobbyPhase::Over;
+        }
+        drop(state);
+
         self.state().recoveries.clear();
         self.state().lobby_calls.clear();
         self.ended.notify(usize::MAX);
@@ -100,6 +106,7 @@ impl Overview {
     /// Records that a recovery replaces the node. Returns the overview for the next node.
     pub(crate) fn replace(&self) -> Self {
         self.state().is_replaced = true;
+        self.state().lobby.phase = LobbyPhase::Replaced;
         Self::new(Arc::clone(&self.platform), self.waker.clone())
     }
 

@@ -208,9 +208,7 @@ impl Server {
 
     fn pass_lobby_calls(&mut self) {
         let mut state = self.machine.slot.overview.state();
-        if mem::take(&mut state.wants_to_quit) {
-            self.inputs.push(machine::Input::Command(Command::StopAfterTimeout));
-        }
+        self.inputs.extend(state.quits.drain(..).map(machine::Input::Command));
 
         for (call, caller) in state.lobby_calls.drain(..) {
             self.lobby_calls += 1;

@@ -10,7 +10,8 @@ use hamok::{
 
 use super::testing::{GUEST, Party};
 use crate::{
-    Handle, LobbyError, LobbyKey, LobbyStatus, Pending, Quit, RecoverError, Server, Settings,
+    Handle, LobbyError, LobbyKey, LobbyPhase, LobbyRefusal, LobbyStatus, Pending, Quit,
+    RecoverError, Server, Settings,
 };
 
 const ONLINE: Map<u64, ()> = Map::new("online").owned();
@@ -29,6 +30,10 @@ async fn leave(node: Handle) -> Result<(), Failure> {
 
 async fn quit(node: Handle) -> Quit {
     node.quit().await.expect("it has no disk that could fail")
+}
+
+async fn quit_now(node: Handle) -> Quit {
+    node.quit_now().await.expect("it has no disk that could fail")
 }
 
 async fn close(node: Handle) {
@@ -57,6 +62,10 @@ fn version(party: &Party, player: usize) -> u8 {
 
 fn lobby(party: &Party, player: usize) -> LobbyStatus {
     party.node(player).lobby_status().expect("it is a player")
+}
+
+fn phase(party: &Party, player: usize) -> LobbyPhase {
+    lobby(party, player).phase
 }
 
 fn is_online(party: &Party, reader: usize, player: usize) -> bool {
@@ -186,6 +195,71 @@ fn without_guests_a_voter_does_not_wait_for_one_that_leaves_slowly() {
 }
 
 #[test]
+fn a_host_that_quits_now_hands_over_or_ends_the_lobby() {
+    for (second, expected) in [("open", LobbyPhase::Playing), (GUEST, LobbyPhase::Over)] {
+        let mut party = Party::new(&["open", second, GUEST]);
+        let begun = party.now();
+        assert_eq!(party.call(0, quit_now), Quit::Left);
+        assert!(party.now() - begun < Duration::from_millis(2_100));
+
+        party.run_for(1);
+        assert_eq!([0, 1, 2].map(|n| phase(&party, n)), [LobbyPhase::Over, expected, expected]);
+        assert_eq!(lobby(&party, 2).has_ended, expected == LobbyPhase::Over);
+    }
+}
+
+#[test]
+fn a_lobby_that_avoids_two_voters_has_one_or_three_and_hands_over() {
+    let voters = |party: &Party, player| party.node(player).status().configuration.voters().count();
+    let mut party = Party::default();
+    party.start("open", |settings| settings.avoids_two_voters = true);
+    let [guest, friend] = [GUEST, "open"].map(|home| party.start(home, |_| {}));
+    assert_eq!(party.ready(friend), Ok(()));
+    party.wait(|party| lobby(party, 0).successors == [party.id(friend)]);
+
+    let friend = come_back(&mut party, friend, "open");
+    assert_eq!(party.call_all(&[guest, friend], appear), [Ok(()), Ok(())]);
+    party.run_for(2);
+    assert_eq!(voters(&party, 0), 1);
+
+    let third = party.start("open", |_| {});
+    party.wait(|party| voters(party, 0) == 3);
+    assert_eq!(party.call(third, leave), Ok(()));
+    party.wait(|party| voters(party, 0) == 1);
+
+    assert_eq!(party.call(0, quit_now), Quit::Left);
+    assert_eq!(party.call(guest, appear), Ok(()));
+    assert!(party.votes(friend) && voters(&party, friend) == 1);
+}
+
+#[test]
+fn a_guest_follows_a_recovery_only_with_its_setting_and_founds_nothing() {
+    let mut party = Party::new(&["open", "open", GUEST]);
+    let [host, friend, guest] = [0, 1, 2];
+    let follower = party.start(GUEST, |settings| settings.follows_recovery = true);
+    assert_eq!(party.ready(follower), Ok(()));
+    assert_eq!(phase(&party, follower), LobbyPhase::Playing);
+    let former = party.node(follower);
+
+    party.crash(friend);
+    party.wait(|party| phase(party, follower) == LobbyPhase::Reconnecting);
+    party.wait(|party| phase(party, follower) == LobbyPhase::Stranded { can_recover: true });
+    let mut call = Pending::new(appear(former.clone()));
+    assert_eq!(call.try_take(), None);
+    party.run_for(1);
+    assert!(!former.is_replaced());
+
+    assert_eq!(party.call(host, recover), Ok(()));
+    party.wait(|party| phase(party, follower) == LobbyPhase::Playing);
+    assert_eq!(party.node(follower).status().group, party.node(host).status().group);
+    assert!(matches!(call.try_take(), Some(Err(_))));
+    assert_eq!(former.lobby_status().map(|lobby| lobby.phase), Some(LobbyPhase::Replaced));
+    assert_eq!(Pending::new(recover(former)).try_take(), Some(Ok(())));
+
+    party.wait(|party| phase(party, guest) == LobbyPhase::Superseded);
+}
+
+#[test]
 fn a_guest_ends_the_lobby_for_all() {
     let mut party = Party::new(&["open", "open", GUEST, "bob"]);
     assert_eq!(party.call(2, |node| async move { node.end().await }), Ok(()));
@@ -271,6 +345,7 @@ fn a_closed_lobby_admits_a_player_that_was_silent_but_none_that_was_removed() {
 
     let stranger = party.start(GUEST, |_| {});
     assert_eq!(party.refusal(stranger).kind(), ProblemKind::LobbyClosed);
+    assert_eq!(phase(&party, stranger), LobbyPhase::Refused(LobbyRefusal::Closed));
     let returned = come_back(&mut party, 1, GUEST);
     assert_eq!(party.ready(returned), Ok(()));
 
@@ -278,6 +353,7 @@ fn a_closed_lobby_admits_a_player_that_was_silent_but_none_that_was_removed() {
     let remove =
         |node: Handle| async move { node.call(change_members([MemberChange::Remove(id)])).await };
     assert_eq!(party.call(0, remove), Ok(()));
+    party.wait(|party| phase(party, returned) == LobbyPhase::Refused(LobbyRefusal::Removed));
     let removed = come_back(&mut party, returned, GUEST);
     assert_eq!(party.refusal(removed).kind(), ProblemKind::LobbyClosed);
 }
@@ -316,6 +392,12 @@ fn guests_whose_host_is_gone_found_no_groups() {
     party.run_for(3);
     assert_eq!(party.call_all(&[1, 2], recover), [Err(RecoverError::Unreachable); 2]);
     assert!(party.refusal(2).to_string().contains("cannot take over"));
+    assert_eq!(phase(&party, 2), LobbyPhase::Stranded { can_recover: false });
+
+    let begun = party.now();
+    assert_eq!(party.call(2, quit_now), Quit::Stopped);
+    assert!(party.now() - begun < Duration::from_millis(100));
+    assert_eq!(phase(&party, 2), LobbyPhase::Over);
 }
 
 #[test]
@@ -329,6 +411,8 @@ fn a_refusal_names_its_cause_and_is_final_if_no_other_address_remains() {
     let waiting =
         party.start(GUEST, |settings| settings.seeds = vec!["stranger".into(), "bob.9".into()]);
     assert_eq!(party.refusal(refused).kind(), ProblemKind::Incompatible);
+    assert_eq!(phase(&party, refused), LobbyPhase::Refused(LobbyRefusal::WrongInvitation));
+    assert_eq!(phase(&party, waiting), LobbyPhase::Joining);
     party.run_for(10);
     let problem = party.node(waiting).status().problem.expect("it has not joined");
     assert!(problem.kind() == ProblemKind::Waiting && problem.to_string().contains("another key"));

@@ -8,7 +8,8 @@ use serde::Serialize;
 #[non_exhaustive]
 pub struct LobbyStatus {
     /// Who can take over if this player leaves: the other voters that all remaining players have connected to.
-    /// Only players that respond count.
+    /// Only players that respond count. A player that [waits](crate::Settings::avoids_two_voters) for its vote counts
+    /// for the only voter.
     pub successors: Vec<NodeId>,
     /// Whether the lobby refuses new players.
     pub is_closed: bool,
@@ -16,9 +17,63 @@ pub struct LobbyStatus {
     pub max_players: Option<usize>,
     /// Whether the lobby has ended. The server then stops by itself.
     pub has_ended: bool,
+    /// What this player is doing, and what it can do now.
+    pub phase: LobbyPhase,
 }
 
-/// How a server has stopped. Returned by [`Handle::quit`](crate::Handle::quit).
+/// What a player is doing. A game chooses its screen by it.
+///
+/// [`Status::problem`](hamok::Status::problem) has the details for a log, with addresses.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
+pub enum LobbyPhase {
+    /// It looks for its lobby, or receives the data. Wait, or quit.
+    #[default]
+    Joining,
+    /// The lobby does not admit it. Quit.
+    Refused(LobbyRefusal),
+    /// It has the data, and the lobby has a leader.
+    Playing,
+    /// It has lost contact with the leader. Wait, or quit.
+    Reconnecting,
+    /// The lobby has [lost its majority](hamok::manual::lobbies#after-a-lost-majority). Wait for the missing players,
+    /// or quit.
+    Stranded {
+        /// Whether the remaining players can also continue with [`recover`](crate::Handle::recover). Let them decide.
+        can_recover: bool,
+    },
+    /// Another player has recovered the lobby. Call [`recover`](crate::Handle::recover) to discard the data of this
+    /// player and join, or quit.
+    Superseded,
+    /// A recovery has ended the node of this handle. [`recover`](crate::Handle::recover) returns the handle of the next
+    /// node, unless an earlier call has done so.
+    Replaced,
+    /// It has begun to leave. If that fails, it continues to play.
+    Leaving,
+    /// It has left, the lobby [has ended](LobbyStatus::has_ended), or the server has stopped. Wait for
+    /// [`stopped`](crate::Handle::stopped).
+    Over,
+}
+
+/// Why a lobby does not admit a player.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
+#[non_exhaustive]
+pub enum LobbyRefusal {
+    /// All seats are taken.
+    Full,
+    /// It admits no new players.
+    Closed,
+    /// It has ended before the player has joined.
+    Ended,
+    /// It needs a later version of the game.
+    WrongVersion,
+    /// The addresses of the invitation lead to other lobbies, or refuse its key.
+    WrongInvitation,
+    /// Another player has removed this one.
+    Removed,
+}
+
+/// How a server has stopped. Returned by [`Handle::quit`](crate::Handle::quit) and
+/// [`quit_now`](crate::Handle::quit_now).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Quit {
     /// It has left, or its lobby has ended. Its folder is free for the next match.

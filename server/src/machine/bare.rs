@@ -12,7 +12,7 @@ use super::lifecycle::{Lifecycle, Phase};
 use super::members::MemberReport;
 use super::slot::Owned;
 use crate::error::Error;
-use crate::lobby::{Invitation, LobbyStatus, Ticket};
+use crate::lobby::{Invitation, LobbyPhase, LobbyStatus, Ticket};
 use crate::settings::Settings;
 
 /// A whole server as one deterministic state machine. [The module](super) explains how to run it.
@@ -114,7 +114,13 @@ impl Machine {
     /// Returns the state of the lobby, from [`Output::Started`] on.
     #[must_use]
     pub fn lobby_status(&self) -> Option<LobbyStatus> {
-        Some(self.lifecycle.lobby()?.status.clone())
+        let mut status = self.lifecycle.lobby()?.status.clone();
+        match self.lifecycle.phase {
+            Phase::Opening | Phase::Claiming(_) => status.phase = LobbyPhase::Joining,
+            Phase::Running | Phase::Leaving { .. } => {}
+            Phase::Closing { .. } | Phase::Stopped => status.phase = LobbyPhase::Over,
+        }
+        Some(status)
     }
 
     /// Returns the last known address of a node.

@@ -179,6 +179,9 @@ pub enum Command {
     /// Stops the server after a [request timeout](hamok::Config::request_timeout), unless it has left by then.
     /// A player that has not reached its lobby stops at once.
     StopAfterTimeout,
+    /// Does the same after two [election timeouts](hamok::Config::election_timeout). A player that tries to leave in
+    /// that time ends its lobby if no other player can get a vote. A player without a majority stops at once.
+    StopSoon,
 }
 
 /// Identifies a connection of one server.

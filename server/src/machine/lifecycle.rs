@@ -13,7 +13,7 @@ use std::mem;
 use std::time::Duration;
 
 use hamok::clients::Gateway;
-use hamok::{Failure, NotExecuted, Request, RequestId, Role};
+use hamok::{Config, Failure, NotExecuted, Request, RequestId, Role, Ticks};
 
 use super::health::Checks;
 use super::identity::card::Progress;
@@ -28,7 +28,7 @@ use super::stepper::{Stepper, turn_away};
 use super::storage::Storage;
 use crate::disk::{Ending, Job, Outcome};
 use crate::error::Error;
-use crate::lobby::{LobbyError, RecoverError};
+use crate::lobby::{LobbyError, LobbyPhase, RecoverError};
 use crate::settings::Settings;
 
 /// The state machine behind [`Machine`](super::Machine) and [`Server`](crate::Server). They differ in their slot.
@@ -43,8 +43,8 @@ pub(crate) struct Lifecycle<S> {
     pub(crate) running: Option<Running>,
     /// Whether an [`Input::Recover`] waits for the verdict of a survey.
     pub(super) wants_recovery: bool,
-    /// The deadline of [`Command::StopAfterTimeout`].
-    stops_at: Option<Duration>,
+    /// The deadline of [`Command::StopAfterTimeout`] or [`Command::StopSoon`].
+    pub(super) stops_at: Option<Duration>,
     /// Whether the server has set its log aside, or does so when it stops.
     pub(crate) has_left: bool,
 }
@@ -252,7 +252,10 @@ impl<S: Slot> Lifecycle<S> {
             Input::TokenDigest(digest) => self.endpoint.network.token_digest = Some(digest),
             Input::Command(Command::Survey) => self.begin_survey(),
             Input::Command(Command::Stop) => self.close(Ok(())),
-            Input::Command(Command::StopAfterTimeout) => self.stop_after_timeout(),
+            Input::Command(Command::StopAfterTimeout) => {
+                _ = self.stop_after(|config| config.request_timeout)
+            }
+            Input::Command(Command::StopSoon) => self.stop_soon(),
             Input::Lobby(id, call) => self.on_lobby_call(id, call),
             Input::StopAfterLeaving => self.begin_to_leave(),
             Input::Recover => self.on_recover(),
@@ -335,7 +338,8 @@ impl<S: Slot> Lifecycle<S> {
         self.phase = Phase::Leaving { until: self.endpoint.network.context.now + MAX_LEAVE_TIME };
     }
 
-    fn stop_after_timeout(&mut self) {
+    /// Sets the deadline for a server that tries to leave, unless it has an earlier one. Returns the deadline.
+    fn stop_after(&mut self, timeout: fn(&Config) -> Ticks) -> Option<Duration> {
         match (&self.phase, &self.running) {
             // A player that has not asked to join has nothing to leave.
             (Phase::Running, Some(Running { lobby: Some(_), watch, .. }))
@@ -344,10 +348,25 @@ impl<S: Slot> Lifecycle<S> {
                 self.close(Ok(()))
             }
             (Phase::Running | Phase::Leaving { .. }, Some(running)) => {
-                let timeout = self.settings.duration(running.config.request_timeout);
-                self.stops_at.get_or_insert(self.endpoint.network.context.now + timeout);
+                let timeout = self.settings.duration(timeout(&running.config));
+                let deadline = self.endpoint.network.context.now + timeout;
+                self.stops_at = Some(self.stops_at.map_or(deadline, |at| at.min(deadline)));
             }
             _ => self.close(Ok(())),
+        }
+        self.stops_at
+    }
+
+    fn stop_soon(&mut self) {
+        let two_elections =
+            |config: &Config| Ticks::new(config.election_timeout.get().saturating_mul(2));
+        let Some(stops_at) = self.stop_after(two_elections) else { return };
+        let Some(Running { lobby: Some(lobby), .. }) = &mut self.running else { return };
+
+        if matches!(lobby.status.phase, LobbyPhase::Stranded { .. } | LobbyPhase::Superseded) {
+            self.close(Ok(()));
+        } else {
+            lobby.events.push(lobby::Event::StopsAt(stops_at));
         }
     }
 

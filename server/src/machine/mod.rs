@@ -99,7 +99,7 @@
 //! | shut down | Request [`end_process`](hamok::end_process), and on a leader [`transfer_leadership`](hamok::transfer_leadership). Wait for their replies, and then pass [`Command::Stop`](crate::Command::Stop). |
 //! | leave the group | Request [`leave`](hamok::leave). If that succeeds, pass [`Input::StopAfterLeaving`]. |
 //! | leave, end, limit or close a lobby | Pass [`Input::Lobby`]. |
-//! | quit | Pass [`Command::StopAfterTimeout`](crate::Command::StopAfterTimeout), and leave. |
+//! | quit | Pass [`Command::StopAfterTimeout`](crate::Command::StopAfterTimeout) or [`StopSoon`](crate::Command::StopSoon), and leave. |
 //! | recover a lobby | Pass [`Input::Recover`]. |
 //!
 //! # Replay a run

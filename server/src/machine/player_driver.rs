@@ -89,7 +89,7 @@ impl PlayerDriver {
         stepper: &mut Stepper,
         problem: &mut SurveyProblem,
     ) {
-        let status = slot.status();
+        let mut status = slot.status();
         self.view.uptime = stepper.uptime;
         self.update_view(slot, &status, network);
         for reply in mem::take(&mut stepper.own_replies) {
@@ -121,6 +121,9 @@ impl PlayerDriver {
                 Action::SetProblem(found) => *problem = SurveyProblem(found),
             }
         }
+
+        problem.complete(&mut status);
+        self.status.phase = self.player.phase_for_game(&status);
     }
 
     fn update_view(&mut self, slot: &impl Slot, status: &Status, network: &Network) {

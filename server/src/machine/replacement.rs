@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use hamok::Node;
+use hamok::{Membership, Node};
 
 use super::io::{Level, Output};
 use super::lifecycle::{Lifecycle, Phase};
@@ -13,6 +13,7 @@ use super::slot::Slot;
 use super::start::{Claim, Contents};
 use crate::address::NO_ADDRESS;
 use crate::error::Error;
+use crate::lobby::LobbyPhase;
 use crate::settings::Settings;
 
 impl<S: Slot> Lifecycle<S> {
@@ -20,6 +21,9 @@ impl<S: Slot> Lifecycle<S> {
     pub(super) fn answer_recovery(&mut self) -> Result<(), Error> {
         let running = self.running.as_mut().expect("a node runs in this phase");
         let verdict = mem::replace(&mut running.watch.verdict, Verdict::Undecided);
+        if verdict == Verdict::Recover(Recovery::Join) && self.follows_recovery() {
+            self.wants_recovery = true;
+        }
         if !self.wants_recovery {
             return Ok(());
         }
@@ -36,6 +40,14 @@ impl<S: Slot> Lifecycle<S> {
             }
         }
         Ok(())
+    }
+
+    /// Whether the player joins a recovered lobby without a call. The former group may still need a voter.
+    fn follows_recovery(&self) -> bool {
+        self.settings.follows_recovery
+            && self.stops_at.is_none()
+            && self.lobby().is_some_and(|lobby| lobby.status.phase == LobbyPhase::Superseded)
+            && self.slot.status().membership != Membership::Voter
     }
 
     /// Ends the node of a lobby, and claims the seat for another one. Its first write replaces the log.

@@ -50,6 +50,13 @@ impl Core {
         })
     }
 
+    /// Returns the configuration in which the voter that the policy names is a learner.
+    pub(super) fn demotion_by_policy(&self) -> Option<Configuration> {
+        let policy = self.seats.lobby.as_ref()?;
+        let voter = policy.demoted.filter(|_| policy.index == self.configurations.index())?;
+        self.configurations.configuration().demoted(voter).ok()
+    }
+
     pub(super) fn is_replaced_player(&self, voter: Peer) -> bool {
         self.seats.lobby.as_ref().is_some_and(|policy| policy.replaced == Some(voter))
     }

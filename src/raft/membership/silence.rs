@@ -20,8 +20,8 @@ use crate::raft::state::Core;
 use crate::types::{Configuration, Peer};
 
 impl Leader {
-    /// Removes or demotes a member that has been silent for too long. Does nothing while another
-    /// change is in progress, so there is one such change at a time.
+    /// Removes or demotes a member that has been silent for too long. A lobby also demotes its second voter.
+    /// Does nothing while another change is in progress, so there is one such change at a time.
     pub(in crate::raft) fn change_silent_members(&mut self, core: &mut Core) {
         if !self.may_begin_change(core) {
             return;
@@ -29,7 +29,9 @@ impl Leader {
         if let Some(target) = self.silent_removal(core) {
             core.counters.silent_removals += 1;
             self.append_configuration(core, target);
-        } else if let Some(target) = self.silent_demotion(core) {
+        } else if let Some(target) =
+            self.silent_demotion(core).or_else(|| core.demotion_by_policy())
+        {
             core.counters.demotions += 1;
             self.append_configuration(core, target);
         }

@@ -5,8 +5,10 @@
 //! | `End`, `SetMaxPlayers`, `SetClosed` | `Writing`, `Settling` |
 //! | `PrepareLeave`, `Leave` | `Announcing`, `Settling`, `Leaving` |
 //! | the same, of a player that needs no announcement or has made it | `Confirming`, `Leaving` |
+//!
+//! A player that cannot leave and must stop soon continues with `Writing`, to end the lobby.
 
-use hamok::{Membership, NotExecuted, RequestId, Ticks};
+use hamok::{AdminRefusal, ChangeRefusal, Membership, NotExecuted, RequestId, Ticks};
 
 use super::io::{CallFailure, Request, RequestNumber};
 use super::leaving;
@@ -70,6 +72,8 @@ pub(super) struct Situation<'a> {
     pub(super) phase: Phase,
     /// Whether all other members have left, or have been silent for a while.
     pub(super) is_alone: bool,
+    /// Whether the player ends the lobby instead of waiting for a successor.
+    pub(super) may_end: bool,
     /// How long an announcement lasts.
     pub(super) announcement: Ticks,
 }
@@ -132,7 +136,9 @@ impl Call {
             return Progress::Ends(Ok(()));
         }
 
-        if self.leaves() && self.stage != Stage::Leaving {
+        if self.leaves()
+            && matches!(self.stage, Stage::Announcing | Stage::Settling | Stage::Confirming)
+        {
             if view.membership == Membership::Removed {
                 self.stage = Stage::Leaving;
                 self.wait = Wait::Nothing;
@@ -168,6 +174,10 @@ impl Call {
             Ok(exit) if self.kind == LobbyCall::PrepareLeave => Progress::Prepared(exit),
             Ok(Exit::Removal) => Progress::Requests(Request::Leave),
             Ok(Exit::Last) => Progress::Left(Exit::Last),
+            Err(AdminRefusal::Change(ChangeRefusal::NoVoterLeft)) if situation.may_end => {
+                self.stage = Stage::Writing(Request::End);
+                Progress::Requests(Request::End)
+            }
             Err(reason) => {
                 self.record(CallFailure::NotExecuted(NotExecuted::Declined(reason)));
                 Progress::Waits

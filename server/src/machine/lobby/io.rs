@@ -24,6 +24,8 @@ pub(crate) enum Event {
     Reply(RequestNumber, Result<(), CallFailure>),
     /// The leader does not admit this player.
     Refused(JoinRefusal),
+    /// The server stops at this time, which is soon. If the player cannot leave until then, it ends the lobby.
+    StopsAt(Duration),
 }
 
 /// What the server does for a player.
@@ -37,7 +39,7 @@ pub(crate) enum Action {
     WakeAt(Duration),
     /// Instruct the node. It may be the same policy as before.
     SetPolicy(LobbyPolicy),
-    /// Show this status to the program. `ready` need not wait for a promotion if the player gets no vote.
+    /// Show this status, except for its phase. `ready` need not wait for a promotion if the player gets no vote.
     SetStatus { status: LobbyStatus, gets_no_vote: bool },
     /// Publish how well this player is reached, for its rank in a recovery.
     SetReach(Reach),

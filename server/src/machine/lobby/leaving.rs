@@ -13,9 +13,9 @@
 
 use hamok::{AdminRefusal, ChangeRefusal, Membership};
 
-use super::legacy;
 use super::phase::{Exit, Phase};
 use super::view::{Member, Role, View};
+use super::{legacy, policy};
 
 /// Whether the others could rely on the vote of this player.
 pub(super) fn must_announce(view: &View) -> bool {
@@ -27,6 +27,12 @@ pub(super) fn keeps_members(view: &View, phase: Phase) -> bool {
     let stays = |voter: &Member| voter.responds && !view.is_leaving(voter);
     // The last player may have learners that are silent.
     phase.exit() == Some(Exit::Last) || !view.has_learners() && !view.voters().any(stays)
+}
+
+/// Whether another player that stays has a vote, or may get one.
+pub(super) fn may_find_successor(view: &View) -> bool {
+    let stays = |voter: &Member| voter.peer != view.me && !view.is_leaving(voter);
+    view.voters().any(stays) || !policy::promotable(view).is_empty()
 }
 
 /// Returns how this player can leave now, or why the leader would refuse it.

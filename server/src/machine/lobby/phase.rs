@@ -11,9 +11,11 @@
 
 use std::time::Duration;
 
-use hamok::{JoinRefusal, Problem, ProblemKind, Ticks};
+use hamok::{JoinRefusal, Problem, ProblemKind, Status, Ticks};
 
 use super::legacy::{CLOSED, ENDED, FULL};
+use super::view::View;
+use crate::lobby::{LobbyPhase, LobbyRefusal};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Phase {
@@ -64,6 +66,11 @@ impl Phase {
         if let Self::Over { ending, .. } = self { Some(ending) } else { None }
     }
 
+    /// A player that has left may still apply the end.
+    pub(super) fn has_lobby_ended(self, view: &View) -> bool {
+        view.rules.has_ended || self.ending() == Some(Ending::Ended)
+    }
+
     /// Returns the way out of a player that winds down.
     pub(super) fn exit(self) -> Option<Exit> {
         if let Self::Leaving(Step::WindingDown { exit, .. }) = self { Some(exit) } else { None }
@@ -73,6 +80,20 @@ impl Phase {
     pub(super) fn final_refusal(self) -> Option<JoinRefusal> {
         let Self::Refused { reason, .. } = self else { return None };
         refusal_problem(reason).kind().is_refusal().then_some(reason)
+    }
+
+    /// Returns the phase that a game sees. `stranded` is the one that it has if the lobby has lost its majority.
+    pub(super) fn for_game(self, status: &Status, stranded: LobbyPhase) -> LobbyPhase {
+        let problem = status.problem.as_ref().map(Problem::kind);
+        match (self, problem.and_then(refusal_of)) {
+            (Self::Over { .. }, _) => LobbyPhase::Over,
+            (Self::Leaving(_), _) => LobbyPhase::Leaving,
+            (_, Some(refusal)) => LobbyPhase::Refused(refusal),
+            _ if problem == Some(ProblemKind::MajorityLost) => stranded,
+            _ if status.ready => LobbyPhase::Playing,
+            (Self::Playing, None) => LobbyPhase::Reconnecting,
+            (Self::Joining | Self::Refused { .. }, None) => LobbyPhase::Joining,
+        }
     }
 
     /// Returns the problem that has precedence over what a survey finds.
@@ -110,6 +131,19 @@ pub(super) fn refusal_problem(reason: JoinRefusal) -> Problem {
                 "waiting for the leader, which replies: {reason}; ask a player to add this one"
             ),
         ),
+    }
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "the list of problems is open")]
+fn refusal_of(problem: ProblemKind) -> Option<LobbyRefusal> {
+    match problem {
+        ProblemKind::LobbyFull => Some(LobbyRefusal::Full),
+        ProblemKind::LobbyClosed => Some(LobbyRefusal::Closed),
+        ProblemKind::LobbyEnded => Some(LobbyRefusal::Ended),
+        ProblemKind::WrongVersion => Some(LobbyRefusal::WrongVersion),
+        ProblemKind::Incompatible | ProblemKind::WrongGroup => Some(LobbyRefusal::WrongInvitation),
+        ProblemKind::Removed => Some(LobbyRefusal::Removed),
+        _ => None,
     }
 }
 

@@ -12,7 +12,7 @@ use super::phase::{Ending, Exit, Phase, Step};
 use super::recovery::{Assessment, Observer};
 use super::view::View;
 use super::{leaving, legacy, policy};
-use crate::lobby::LobbyStatus;
+use crate::lobby::{LobbyPhase, LobbyStatus};
 use crate::machine::identity::card::Card;
 use crate::machine::identity::survey::Survey;
 use crate::machine::io::LobbyCall;
@@ -22,6 +22,8 @@ use crate::machine::io::LobbyCall;
 pub(crate) struct Player {
     timeouts: Timeouts,
     phase: Phase,
+    /// The time of [`Event::StopsAt`].
+    deadline: Option<Duration>,
     calls: Vec<Call>,
     /// What the next request to withdraw an announcement waits for.
     withdrawal: Wait,
@@ -58,6 +60,7 @@ impl Player {
         Self {
             timeouts,
             phase: Phase::Joining,
+            deadline: None,
             calls: Vec::new(),
             withdrawal: Wait::Nothing,
             next_request: RequestNumber::default(),
@@ -70,7 +73,7 @@ impl Player {
 
     /// Takes the events since the last step. Call it before the first step of the node, and after each.
     pub(crate) fn step(&mut self, now: Duration, view: &View, events: &[Event]) -> Vec<Action> {
-        let former_problem = self.problem();
+        let former_phase = self.phase;
         let mut actions = Vec::new();
 
         for event in events {
@@ -79,23 +82,28 @@ impl Player {
                 Event::Call(id, call) => self.on_call(view, id, call),
                 Event::Reply(number, result) => self.on_reply(view, number, result),
                 Event::Refused(reason) => self.on_refused(now, reason),
+                Event::StopsAt(time) => self.deadline = Some(time),
             }
         }
         if view.rules.has_ended && self.phase.ending().is_none() {
             self.end(now, Ending::Ended);
         }
 
+        if self.phase == Phase::Joining && view.is_ready {
+            self.phase = Phase::Playing;
+        }
+
         self.advance_calls(now, view, &mut actions);
         self.withdraw_announcement(view, &mut actions);
 
         let decides = view.leads_with_latest_rules && !leaving::keeps_members(view, self.phase);
-        if decides != self.decides || now >= self.next_review {
+        if self.phase != former_phase || decides != self.decides || now >= self.next_review {
             self.decides = decides;
             self.review(now, view, &mut actions);
         }
 
         let problem = self.problem();
-        if problem != former_problem {
+        if problem != former_phase.problem() {
             actions.push(Action::SetProblem(problem));
         }
         actions
@@ -113,6 +121,11 @@ impl Player {
         self.observer.on_survey(me, status, survey, now)
     }
 
+    /// Returns the phase that a game sees. `status` includes the problem that the server has found.
+    pub(crate) fn phase_for_game(&self, status: &Status) -> LobbyPhase {
+        self.phase.for_game(status, self.observer.stranded)
+    }
+
     /// Returns why the leader refuses this player, or that the lobby has ended.
     pub(crate) fn problem(&self) -> Option<Problem> {
         self.phase.problem()
@@ -125,7 +138,8 @@ impl Player {
 
     /// Returns when the server stops, if the player has left or its lobby has ended.
     pub(crate) fn stops_at(&self) -> Option<Duration> {
-        if let Phase::Over { stops_at, .. } = self.phase { Some(stops_at) } else { None }
+        let Phase::Over { stops_at, .. } = self.phase else { return None };
+        Some(self.deadline.map_or(stops_at, |deadline| deadline.min(stops_at)))
     }
 
     fn on_call(&mut self, view: &View, id: RequestId, kind: LobbyCall) {
@@ -171,9 +185,14 @@ impl Player {
         let is_alone = self.connectivity.observe_company(view, now);
         let announcement = Ticks::new(self.timeouts.request.get().saturating_mul(ANNOUNCEMENT));
 
+        // The end needs an election timeout to reach the others.
+        let may_end = self.deadline.is_some_and(|deadline| {
+            now + self.timeouts.election >= deadline || !leaving::may_find_successor(view)
+        });
+
         let mut has_failed_to_leave = false;
         for mut call in mem::take(&mut self.calls) {
-            let situation = Situation { view, phase: self.phase, is_alone, announcement };
+            let situation = Situation { view, phase: self.phase, is_alone, may_end, announcement };
             let progress = call.advance(&situation);
             let Some(result) = self.follow(now, view, &mut call, progress, actions) else {
                 self.calls.push(call);
@@ -254,26 +273,24 @@ impl Player {
         self.next_review = now + REVIEW_INTERVAL;
         self.review_phase(now, view);
 
-        let has_ended = view.rules.has_ended || self.phase.ending() == Some(Ending::Ended);
         let status = LobbyStatus {
             successors: policy::successors(view),
             is_closed: view.rules.is_closed,
             max_players: view.rules.max_players,
-            has_ended,
+            has_ended: self.phase.has_lobby_ended(view),
+            ..LobbyStatus::default()
         };
         let had_dial_time = self.connectivity.observe_dial_time(view, now);
-        let may_vote = || view.own_row().is_some_and(|me| policy::may_vote(view, me));
-        let gets_no_vote = !view.has_address || had_dial_time && !may_vote();
+        let gets_no_vote = policy::gets_no_vote(view, had_dial_time);
         self.connectivity.observe_reach(view, now);
 
         actions.push(Action::SetStatus { status, gets_no_vote });
-        actions.push(Action::SetPolicy(policy::policy(view, self.decides, has_ended)));
+        actions.push(Action::SetPolicy(policy::policy(view, self.phase, self.decides)));
         actions.push(Action::SetReach(self.connectivity.reach));
     }
 
     fn review_phase(&mut self, now: Duration, view: &View) {
         match self.phase {
-            Phase::Joining if view.is_ready => self.phase = Phase::Playing,
             Phase::Refused { reason, at } => {
                 let has_expired = reason != JoinRefusal::Change(legacy::ENDED)
                     && now - at >= self.timeouts.election * REFUSAL_TIME;
@@ -306,6 +323,5 @@ impl Player {
             Ending::Ended => now + self.timeouts.election.mul_f64(END_TIME),
         };
         self.phase = Phase::Over { ending, stops_at };
-        self.next_review = now;
     }
 }

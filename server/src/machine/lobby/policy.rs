@@ -2,18 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{ChangeRefusal, Index, LobbyPolicy, NodeId, Peer};
+use hamok::{ChangeRefusal, Index, LobbyPolicy, NodeId};
 
+use super::phase::Phase;
 use super::view::{Member, Role, View};
 use super::{legacy, versions};
 
 /// Returns the instructions for the node. Unless the player `decides`, the node admits and promotes nobody.
-pub(super) fn policy(view: &View, decides: bool, has_ended: bool) -> LobbyPolicy {
+pub(super) fn policy(view: &View, phase: Phase, decides: bool) -> LobbyPolicy {
     let mut policy = LobbyPolicy {
         index: Index::ZERO,
         promotable: Vec::new(),
         refusal: None,
         replaced: None,
+        demoted: None,
         default_version: versions::default_version(view, decides),
         max_version: versions::max_version(view, decides),
         hides_later_versions: versions::hides_later_versions(view),
@@ -22,19 +24,59 @@ pub(super) fn policy(view: &View, decides: bool, has_ended: bool) -> LobbyPolicy
         return policy;
     }
 
+    let has_ended = phase.has_lobby_ended(view);
     policy.index = view.members_index;
     policy.refusal = refusal(view, has_ended);
     policy.replaced = view.voters().find(|voter| voter.is_replaced).map(|voter| voter.peer);
 
     // After the end, a voter that stops would make room for a learner that stops next.
-    if !has_ended {
-        policy.promotable = promotable(view);
+    if has_ended {
+        return policy;
+    }
+
+    // A leader that leaves needs the second voter.
+    let is_leaving = matches!(phase, Phase::Leaving(_));
+    if is_leaving || standby(view).is_none() {
+        policy.promotable = promotable(view).iter().map(|learner| learner.peer).collect();
+    }
+    if !is_leaving && policy.promotable.is_empty() {
+        policy.demoted = second_voter(view).map(|voter| voter.peer);
     }
     policy
 }
 
+/// Returns the learner that waits, since it would be the second voter of a lobby that avoids two.
+fn standby(view: &View) -> Option<&Member> {
+    if !view.rules.avoids_two_voters || view.voters().count() != 1 {
+        return None;
+    }
+
+    // The `ready` of an old player waits for its vote.
+    match promotable(view)[..] {
+        [learner] if !learner.is_old => Some(learner),
+        _ => None,
+    }
+}
+
+/// Returns the voter that becomes a [standby], if this player is the only other one.
+fn second_voter(view: &View) -> Option<&Member> {
+    if !view.rules.avoids_two_voters || view.voters().count() != 2 {
+        return None;
+    }
+    view.other_voters().find(|voter| !voter.is_old && !view.is_leaving(voter))
+}
+
+/// Whether `ready` need not wait for a promotion. `had_dial_time` if the voters have had the time to dial this player.
+pub(super) fn gets_no_vote(view: &View, had_dial_time: bool) -> bool {
+    let standby = standby(view);
+    if !view.has_address || standby.is_some_and(|learner| learner.peer == view.me) {
+        return true;
+    }
+    had_dial_time && (standby.is_some() || !view.own_row().is_some_and(|me| may_vote(view, me)))
+}
+
 /// Whether the connections of a learner allow its promotion.
-pub(super) fn may_vote(view: &View, learner: &Member) -> bool {
+fn may_vote(view: &View, learner: &Member) -> bool {
     if learner.is_old || legacy::has_old_player(view) {
         return legacy::may_vote(view, learner);
     }
@@ -43,8 +85,11 @@ pub(super) fn may_vote(view: &View, learner: &Member) -> bool {
 
 /// See [`LobbyStatus::successors`](crate::LobbyStatus::successors).
 pub(super) fn successors(view: &View) -> Vec<NodeId> {
+    let votes = view.own_row().is_some_and(Member::votes);
+    let standby = standby(view).filter(|_| votes);
+
     let mut successors = Vec::new();
-    for voter in view.other_voters() {
+    for voter in view.other_voters().chain(standby) {
         if view.others().all(|player| reaches(player, voter)) && !voter.is_missed_by_hidden_member {
             successors.push(voter.peer.id);
         }
@@ -69,7 +114,7 @@ fn refusal(view: &View, has_ended: bool) -> Option<ChangeRefusal> {
 }
 
 /// Returns learners that may become voters together.
-fn promotable(view: &View) -> Vec<Peer> {
+pub(super) fn promotable(view: &View) -> Vec<&Member> {
     let has_old_player = legacy::has_old_player(view);
     let mut chosen: Vec<&Member> = Vec::new();
     for learner in &view.members {
@@ -83,7 +128,7 @@ fn promotable(view: &View) -> Vec<Peer> {
             chosen.push(learner);
         }
     }
-    chosen.iter().map(|learner| learner.peer).collect()
+    chosen
 }
 
 fn reaches(player: &Member, voter: &Member) -> bool {
@@ -100,6 +145,8 @@ fn are_connected(one: &Member, other: &Member) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::lobby::Absent;
+    use crate::machine::lobby::phase::Step;
     use crate::machine::lobby::testing::{letters, view};
     use crate::machine::testing::id;
 
@@ -119,15 +166,39 @@ mod tests {
             ("a, b old, c learner dialed=", "c"),
             ("a dialed=, b old, c learner", ""),
         ] {
-            let promotable = policy(&view(members), true, false).promotable;
+            let promotable = policy(&view(members), Phase::Playing, true).promotable;
             assert_eq!(letters(promotable.iter().map(|peer| peer.id)), expected, "{members}");
         }
     }
 
     #[test]
     fn nobody_is_promoted_after_the_end_or_by_a_player_that_does_not_decide() {
-        for (decides, has_ended) in [(true, true), (false, false)] {
-            assert_eq!(policy(&view("a, b learner"), decides, has_ended).promotable, []);
+        let mut view = view("a, b learner");
+        assert_eq!(policy(&view, Phase::Playing, false).promotable, []);
+        view.rules.has_ended = true;
+        assert_eq!(policy(&view, Phase::Playing, true).promotable, []);
+    }
+
+    #[test]
+    fn a_lobby_that_avoids_two_voters_has_them_only_for_a_handover_or_an_old_player() {
+        let leaving = Phase::Leaving(Step::Checking);
+        for (members, phase, promotable, demoted) in [
+            ("a, b learner", Phase::Playing, "", ""),
+            ("a, b learner", leaving, "b", ""),
+            ("a, b learner, c learner", Phase::Playing, "bc", ""),
+            ("a, b learner old", Phase::Playing, "b", ""),
+            ("a, b, c guest", Phase::Playing, "", "b"),
+            ("a, b, c learner", Phase::Playing, "c", ""),
+            ("a, b, c", Phase::Playing, "", ""),
+            ("a, b", leaving, "", ""),
+            ("a, b leaving", Phase::Playing, "", ""),
+            ("a, b old", Phase::Playing, "", ""),
+        ] {
+            let mut view = view(members);
+            view.rules.avoids_two_voters = true;
+            let policy = policy(&view, phase, true);
+            assert_eq!(letters(policy.promotable.iter().map(|it| it.id)), promotable, "{members}");
+            assert_eq!(letters(policy.demoted.map(|it| it.id)), demoted, "{members}");
         }
     }
 
@@ -153,11 +224,7 @@ mod tests {
         view.rules.max_players = Some(3);
         assert_eq!(refusal(&view, false), None);
 
-        view.absent.push(crate::machine::lobby::Absent {
-            id: id('c'),
-            is_old: false,
-            was_met: true,
-        });
+        view.absent.push(Absent { id: id('c'), is_old: false, was_met: true });
         assert_eq!(refusal(&view, false), Some(legacy::FULL));
         view.rules.is_closed = true;
         assert_eq!(refusal(&view, false), Some(legacy::CLOSED));

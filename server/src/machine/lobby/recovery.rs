@@ -7,7 +7,8 @@ use hamok::{Membership, NodeId, Peer, Problem, ProblemKind, Status};
 use super::connectivity::Reach;
 use super::joining::{has_leader, incompatible_seed};
 use super::legacy;
-use crate::lobby::RecoverError;
+use crate::address::{can_be_dialed, is_private};
+use crate::lobby::{LobbyPhase, RecoverError};
 use crate::machine::identity::card::{Card, LastEntry};
 use crate::machine::identity::diagnosis;
 use crate::machine::identity::survey::Survey;
@@ -29,6 +30,8 @@ pub(crate) struct Observer {
     /// Whether the player has returned to a lobby that was recovered without it. Its node then sends nothing,
     /// so that a majority of such players does not revive the former group.
     pub(crate) is_superseded: bool,
+    /// What the player can do without a majority, according to the last survey that has found none.
+    pub(super) stranded: LobbyPhase,
 }
 
 /// Since when a survivor has had the highest rank, with this number of replies.
@@ -81,6 +84,7 @@ impl Observer {
             reach: Reach::All,
             had_leader: false,
             is_superseded: false,
+            stranded: LobbyPhase::Stranded { can_recover: false },
         }
     }
 
@@ -98,9 +102,7 @@ impl Observer {
         survey: &Survey,
         now: Duration,
     ) -> Assessment {
-        // A voter that has recovered keeps its incarnation, but votes in the new group.
-        let group = survey.cards().filter(|card| !card.is_foreign_to(me)).chain([me]);
-        let is_present = |peer| group.clone().any(|card| card.is_of(peer));
+        let is_present = |peer| cards_of(peer, me, survey).next().is_some();
         let voters = &status.configuration;
 
         let successor = survey.cards().find(|card| card.is_foreign_to(me) && has_leader(card));
@@ -109,8 +111,7 @@ impl Observer {
 
         let has_majority =
             !self.is_superseded && !voters.is_empty() && voters.is_quorum(is_present);
-        let agrees =
-            |peer| group.clone().any(|card| card.is_of(peer) && !disputes_majority(card, status));
+        let agrees = |peer| cards_of(peer, me, survey).any(|card| !disputes_majority(card, status));
         let is_outdated = self.has_lasting_dispute(has_majority && !voters.is_quorum(agrees), now);
         if is_led || has_majority && !is_outdated {
             self.had_majority_at = now;
@@ -125,6 +126,7 @@ impl Observer {
                 "the lobby has continued without this player, as a new group at {address}; call \
                  `recover` to discard this player's data and join it"
             );
+            self.stranded = LobbyPhase::Superseded;
             let problem = Some(Problem::new(ProblemKind::MajorityLost, text));
             return Assessment { problem, verdict: Verdict::Recover(Recovery::Join) };
         }
@@ -139,19 +141,12 @@ impl Observer {
             Verdict::Undecided
         };
 
-        let mut missing =
-            diagnosis::addresses(me, voters.voters().filter(|peer| !is_present(*peer)));
-        if voters.is_empty() {
-            missing = survey.seeds.join(", ");
-        } else if is_outdated {
-            missing = "voters that the other players need".into();
-        }
-        if let Some(refusal) = incompatible_seed(me, survey) {
-            missing = format!("{missing}; {refusal}");
-        }
-
+        let missing = missing_voters(me, status, survey, is_outdated);
         let founder = self.founder(me, first, status, survey);
-        Assessment { problem: Some(self.no_majority(&missing, founder, now)), verdict }
+        self.stranded = LobbyPhase::Stranded { can_recover: founder.is_ok() };
+        let may_return =
+            voters.is_empty() || voters.is_quorum(|peer| !has_lost_data(peer, me, survey));
+        Assessment { problem: Some(self.no_majority(&missing, may_return, founder, now)), verdict }
     }
 
     /// Returns the player that a recovery would choose, or why there is none. `first` outranks this one.
@@ -212,7 +207,14 @@ impl Observer {
             && survey.replies.is_empty()
     }
 
-    fn no_majority(&self, missing: &str, founder: Result<&Card, &str>, now: Duration) -> Problem {
+    /// `may_return` is false if too many voters run again without their data.
+    fn no_majority(
+        &self,
+        missing: &str,
+        may_return: bool,
+        founder: Result<&Card, &str>,
+        now: Duration,
+    ) -> Problem {
         if now - self.had_majority_at < self.lock_timeout {
             let text = format!("waiting for a majority of the players: no reply from {missing}");
             return Problem::new(ProblemKind::Waiting, text);
@@ -220,6 +222,11 @@ impl Observer {
 
         let way_out = "call `quit`, and start the next match with `replaces_other_lobby`";
         let text = match founder {
+            Ok(founder) if !may_return => format!(
+                "the lobby has lost its majority, since voters have returned without their data; call \
+                 `recover` on each remaining player to continue with the data of {}",
+                founder.name()
+            ),
             Ok(founder) => format!(
                 "the lobby has lost its majority: no reply from {missing}; if it has ended, {way_out}; \
                  otherwise wait for them, or call `recover` on each remaining player to continue with \
@@ -267,6 +274,38 @@ pub(crate) fn check_recovery(status: &Status) -> Result<(), RecoverError> {
         Err(RecoverError::HasMajority)
     } else {
         Ok(())
+    }
+}
+
+/// Returns the replies of a member. A voter that has recovered keeps its incarnation, but votes in the new group.
+fn cards_of<'a>(peer: Peer, me: &'a Card, survey: &'a Survey) -> impl Iterator<Item = &'a Card> {
+    let group = survey.cards().filter(|card| !card.is_foreign_to(me)).chain([me]);
+    group.filter(move |card| card.is_of(peer))
+}
+
+/// Whether a player without a group has the seat or the address of a member. A private address proves nothing.
+fn has_lost_data(peer: Peer, me: &Card, survey: &Survey) -> bool {
+    let address = me.address_of(peer.id).filter(|it| can_be_dialed(it) && !is_private(it));
+    let replaces = |card: &Card| card.id == peer.id || Some(card.address.as_str()) == address;
+    cards_of(peer, me, survey).next().is_none()
+        && survey.cards().any(|card| !card.has_group && replaces(card))
+}
+
+/// Names the voters that a player waits for. `is_outdated` if the others have a log with further ones.
+fn missing_voters(me: &Card, status: &Status, survey: &Survey, is_outdated: bool) -> String {
+    let voters = &status.configuration;
+    let missing = if voters.is_empty() {
+        survey.seeds.join(", ")
+    } else if is_outdated {
+        "voters that the other players need".into()
+    } else {
+        let is_missing = |peer: &Peer| cards_of(*peer, me, survey).next().is_none();
+        diagnosis::addresses(me, voters.voters().filter(is_missing))
+    };
+
+    match incompatible_seed(me, survey) {
+        Some(refusal) => format!("{missing}; {refusal}"),
+        None => missing,
     }
 }
 
@@ -397,6 +436,19 @@ mod tests {
         ] {
             let me = card("a group=1 members=abc lobby=0");
             let found = observer().on_survey(&me, &status, &survey("", results), ms(9_000));
+            assert_problems(found.problem, expected, results);
+        }
+    }
+
+    #[test]
+    fn nobody_is_told_to_wait_for_voters_that_have_returned_without_their_data() {
+        let mut status = status(None);
+        status.last.index = hamok::Index::new(5);
+        for (results, expected) in [
+            ("b data=99, x address=c", "without their data; call `recover` … data of a"),
+            ("b data=99", "no reply from b, c … wait for them"),
+        ] {
+            let found = observer().on_survey(&card(ME), &status, &survey("", results), ms(9_000));
             assert_problems(found.problem, expected, results);
         }
     }

@@ -12,6 +12,8 @@ pub(crate) struct Rules {
     pub(super) has_ended: bool,
     /// Whether the host has forbidden a later format version.
     pub(super) keeps_version: bool,
+    /// Whether the host wants one voter instead of two.
+    pub(super) avoids_two_voters: bool,
     /// The players that are about to leave, in the order of their announcements.
     pub(super) leaving: Vec<NodeId>,
 }
@@ -25,6 +27,7 @@ const MAX_PLAYERS: &str = "max_players";
 const CLOSED: &str = "closed";
 const ENDED: &str = "ended";
 const KEEPS_VERSION: &str = "keeps_version";
+const AVOIDS_TWO_VOTERS: &str = "avoids_two_voters";
 /// The id of the player follows, and is also the value.
 const LEAVING: &str = "leaving/";
 const NO_LIMIT: u64 = u64::MAX;
@@ -38,6 +41,7 @@ impl Rules {
         Self {
             max_players: settings.max_players,
             keeps_version: settings.keeps_format_version,
+            avoids_two_voters: settings.avoids_two_voters,
             ..Self::default()
         }
     }
@@ -50,6 +54,9 @@ impl Rules {
         }
         if self.keeps_version {
             writes.push(RULES.set(KEEPS_VERSION, 1));
+        }
+        if self.avoids_two_voters {
+            writes.push(RULES.set(AVOIDS_TWO_VOTERS, 1));
         }
         writes.into_iter().map(request_of).collect()
     }
@@ -64,6 +71,7 @@ impl Rules {
                 CLOSED => rules.is_closed = value != 0,
                 ENDED => rules.has_ended = true,
                 KEEPS_VERSION => rules.keeps_version = true,
+                AVOIDS_TWO_VOTERS => rules.avoids_two_voters = true,
                 key if key.starts_with(LEAVING) => rules.leaving.push(NodeId::new(value)),
                 _ => {}
             }

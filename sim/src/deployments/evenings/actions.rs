@@ -28,6 +28,7 @@ pub(super) enum Action {
     SlowLink,
     NewAddress,
     Ask,
+    QuitNow,
 }
 
 impl Evening<'_> {
@@ -58,7 +59,7 @@ impl Evening<'_> {
         let is_ready = idle.is_some_and(|idle| idle.status.ready);
         match action {
             Join => player.run.is_none(),
-            Leave | Quit | Shutdown => idle.is_some(),
+            Leave | Quit | QuitNow | Shutdown => idle.is_some(),
             Recover => idle.is_some_and(|idle| idle.status.leader.is_none()),
             Remove => is_ready && idle.is_some_and(|idle| idle.seats().len() > 1),
             End | Ask => is_ready,
@@ -83,6 +84,7 @@ impl Evening<'_> {
             Action::Join => unreachable!("the player runs"),
             Action::Leave => self.begin_call(n, Call::Leave),
             Action::Quit => self.begin_call(n, Call::Quit),
+            Action::QuitNow => self.begin_call(n, Call::QuitNow),
             Action::Shutdown => self.begin_call(n, Call::Shutdown),
             Action::Recover => self.begin_call(n, Call::Recover),
             Action::End => self.begin_call(n, Call::End),
@@ -140,7 +142,7 @@ impl Action {
         use Action::*;
         match self {
             Join | Leave | Quit | Shutdown | Remove | Close | Limit | Recover | End | Lead
-            | Ask => Stream::Operator,
+            | Ask | QuitNow => Stream::Operator,
             Kill | PowerCut | Stall | Pause | Reset | SlowLink | NewAddress => Stream::ServerFault,
         }
     }
@@ -153,7 +155,7 @@ pub(super) const ALL: &[Action] = {
         Join, Join, Join, Join, Join, Join, Join, Join, Join, Join, Leave, Leave, Leave, Quit,
         Quit, Shutdown, Remove, Remove, Close, Close, Limit, Limit, Recover, Recover, End, Lead,
         Lead, Lead, Kill, Kill, Kill, PowerCut, PowerCut, Stall, Stall, Pause, Reset, SlowLink,
-        NewAddress, NewAddress, Ask, Ask,
+        NewAddress, NewAddress, Ask, Ask, QuitNow,
     ]
 };
 /// Those that only affect their own player.

@@ -8,7 +8,7 @@ use hamok_server::{Handle, Quit};
 
 use super::evening::{Call, Contents, Evening, PendingCall, Present, Rules};
 use super::reach::Bound;
-use super::rules::{DEPARTURES, QUIT_TIME};
+use super::rules::{DEPARTURES, QUIT_NOW_TIME, QUIT_TIME};
 use super::versions::MOVES;
 
 impl Evening<'_> {
@@ -28,19 +28,15 @@ impl Evening<'_> {
         };
 
         match call {
-            Call::Leave | Call::Quit => {
-                self.game.dismissed.insert(player.peer().id);
-                self.players[n].doubt_contents();
-                self.on_relay_leaving(n);
-            }
-            Call::End => {
-                self.game.may_end = true;
-                for other in &mut self.players {
-                    if other.contents == Contents::Certainly(self.game.number) {
-                        other.doubt_contents();
-                    }
+            Call::Leave | Call::Quit => self.on_leaving(&player),
+            Call::QuitNow => {
+                self.on_leaving(&player);
+                // Only a voter ends the lobby, and a player without an address never gets a vote.
+                if !self.players[n].resident.addresses.is_empty() {
+                    self.on_ending();
                 }
             }
+            Call::End => self.on_ending(),
             Call::Recover => self.players[n].doubt_contents(),
             Call::Remove(id) => _ = self.game.dismissed.insert(id),
             Call::SetClosed(_) | Call::SetMaxPlayers(_) => {
@@ -59,6 +55,21 @@ impl Evening<'_> {
             slot.replace(Some(result.map_err(|error| error.to_string())));
         });
         self.run_of(n).call = Some(pending);
+    }
+
+    fn on_leaving(&mut self, player: &Present) {
+        self.game.dismissed.insert(player.peer().id);
+        self.players[player.n].doubt_contents();
+        self.on_relay_leaving(player.n);
+    }
+
+    fn on_ending(&mut self) {
+        self.game.may_end = true;
+        for player in &mut self.players {
+            if player.contents == Contents::Certainly(self.game.number) {
+                player.doubt_contents();
+            }
+        }
     }
 
     /// Marks the pending calls of those that reach their leader through this player, and not directly.
@@ -87,8 +98,9 @@ impl Evening<'_> {
     pub(super) fn poll_call(&mut self, n: usize) {
         let Some(pending) = self.run_of(n).call.take() else { return };
         let Some(result) = pending.result.take() else {
-            let is_late = pending.call == Call::Quit
-                && self.world.now() > pending.begun.max(self.calm_at) + QUIT_TIME;
+            let elapsed = self.world.now().saturating_sub(pending.begun.max(self.calm_at));
+            let is_late = pending.call == Call::Quit && elapsed > QUIT_TIME
+                || pending.call == Call::QuitNow && elapsed > QUIT_NOW_TIME;
             self.world.require(!is_late, DEPARTURES, format_args!("player {n} still quits"));
             self.run_of(n).call = Some(pending);
             return;
@@ -103,7 +115,7 @@ impl Evening<'_> {
 
     fn on_success(&mut self, n: usize, pending: &PendingCall) {
         match pending.call {
-            Call::Leave | Call::Quit | Call::End => {
+            Call::Leave | Call::Quit | Call::QuitNow | Call::End => {
                 let pid = self.run_of(n).pid;
                 let text = format!("player {n} still runs after {:?}", pending.call);
                 self.world.require(!self.world.has_node(pid), DEPARTURES, text);
@@ -156,15 +168,11 @@ impl Evening<'_> {
     }
 }
 
-/// A `quit` that keeps the seat counts as a failure.
 async fn execute(node: &Handle, call: Call) -> Result<(), Box<dyn Error>> {
     match call {
         Call::Leave => node.leave().await?,
-        Call::Quit => {
-            if node.quit().await? == Quit::Stopped {
-                return Err("it keeps its folder".into());
-            }
-        }
+        Call::Quit => require_left(node.quit().await?)?,
+        Call::QuitNow => require_left(node.quit_now().await?)?,
         Call::Shutdown => node.shutdown().await?,
         Call::End => node.end().await?,
         Call::Recover => _ = node.recover().await?,
@@ -174,4 +182,9 @@ async fn execute(node: &Handle, call: Call) -> Result<(), Box<dyn Error>> {
         Call::Ask => _ = node.call(MOVES.ask(())).await?,
     }
     Ok(())
+}
+
+/// A `quit` that keeps the seat counts as a failure.
+fn require_left(quit: Quit) -> Result<(), &'static str> {
+    if quit == Quit::Left { Ok(()) } else { Err("it keeps its folder") }
 }

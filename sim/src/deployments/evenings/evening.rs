@@ -55,7 +55,7 @@ pub(super) struct Match {
     /// Whether a player has tried to close the lobby, and to limit it.
     pub(super) may_be_closed: bool,
     pub(super) may_be_full: bool,
-    /// Whether a player has called `end`.
+    /// Whether a player has called `end`, or one that may vote has called `quit_now`.
     pub(super) may_end: bool,
     /// The group whose host has forbidden a later format version.
     pub(super) keeps_version: Option<GroupId>,
@@ -129,6 +129,7 @@ pub(super) struct Start {
 pub(super) enum Call {
     Leave,
     Quit,
+    QuitNow,
     Shutdown,
     End,
     Recover,

@@ -176,22 +176,25 @@ impl Evening<'_> {
 
     /// Ends a match in one of the ways that players have. The remaining ones are killed.
     fn part(&mut self, mut rng: Rng) {
-        match rng.below(4) {
+        match rng.below(5) {
             0 => self.end_for_all(rng.fork()),
             1 => self.leave_in_turn(rng.fork()),
-            _ => {
-                for n in self.everyone() {
-                    self.act(&[Action::Leave, Action::Quit, Action::Kill], &[n], rng.fork());
-                    self.pass(Duration::from_millis(rng.magnitude(1, 500)));
-                }
-                self.settle(Conduct::FollowAdvice);
-            }
+            2 => self.go_at_once(&[Action::Leave, Action::QuitNow, Action::QuitNow], rng.fork()),
+            _ => self.go_at_once(&[Action::Leave, Action::Quit, Action::Kill], rng.fork()),
         }
 
         for player in &self.present {
             self.world.kill(player.pid);
         }
         self.look();
+    }
+
+    fn go_at_once(&mut self, ways: &[Action], mut rng: Rng) {
+        for n in self.everyone() {
+            self.act(ways, &[n], rng.fork());
+            self.pass(Duration::from_millis(rng.magnitude(1, 500)));
+        }
+        self.settle(Conduct::FollowAdvice);
     }
 
     fn end_for_all(&mut self, rng: Rng) {

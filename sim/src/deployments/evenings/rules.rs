@@ -43,3 +43,5 @@ pub(crate) const RULES_OF_EVENINGS: [Invariant; 10] = [
 pub(super) const SILENCE_TIME: Duration = Duration::from_secs(8);
 /// A request timeout and two election timeouts on a slow clock, and the time to close the folder.
 pub(super) const QUIT_TIME: Duration = Duration::from_secs(8);
+/// The same with two election timeouts in place of the request timeout.
+pub(super) const QUIT_NOW_TIME: Duration = Duration::from_secs(5);

@@ -79,7 +79,10 @@ impl Evening<'_> {
             self.ended.insert(run.pid, Ended { peers: run.peers, silent_since: self.world.now() });
         }
 
-        let has_asked = matches!(call, Some(Call::Leave | Call::Quit | Call::Shutdown | Call::End));
+        let has_asked = matches!(
+            call,
+            Some(Call::Leave | Call::Quit | Call::QuitNow | Call::Shutdown | Call::End)
+        );
         match self.world.processes[run.pid.0].stopped.clone() {
             None => {}
             Some(Ok(())) if has_asked => {}
@@ -129,6 +132,8 @@ impl Evening<'_> {
         settings.max_players = start.max_players;
         settings.keeps_format_version = start.keeps_format_version;
         settings.replaces_other_lobby = start.replaces_other_lobby;
+        // The rule NM must know when a folder may change, so a player with one calls `recover`.
+        settings.follows_recovery = player.rng.chance(500_000) && player.folder.is_none();
         settings.ticket.clone_from(&player.ticket);
         if player.rng.chance(200_000) && !player.resident.addresses.is_empty() {
             settings.address = "0.0.0.0:7401".to_owned();

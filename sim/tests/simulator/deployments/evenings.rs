@@ -61,6 +61,7 @@ const EVENTS: &[&str] = &[
     "completes Leave: Err",
     "completes Quit: Ok",
     "completes Quit: Err",
+    "completes QuitNow: Ok",
     "completes Shutdown: Ok",
     "completes Recover: Ok",
     "completes End: Ok",

@@ -8,7 +8,7 @@
 use std::mem;
 use std::time::Duration;
 
-use hamok::{Index, JoinRefusal, Membership, NotExecuted, RequestId, Ticks};
+use hamok::{Index, JoinRefusal, Membership, NotExecuted, Peer, RequestId, Ticks};
 
 use super::log::{LEARNER, Log, Process};
 use crate::machine::io::LobbyCall;
@@ -21,8 +21,10 @@ use crate::machine::lobby::{Player, Role, Rules, View};
 pub(super) struct Bounds {
     /// `V` is a voter and `G` a guest, which nobody can dial. `v` and `g` may join later. The first player leads.
     pub(super) players: &'static str,
-    /// How many players may call `quit` and `end` in place of `leave`.
+    pub(super) avoids_two_voters: bool,
+    /// How many players may call `quit`, `quit_now` and `end` in place of `leave`.
     pub(super) quits: u8,
+    pub(super) quits_now: u8,
     pub(super) ends: u8,
     pub(super) transfers: u8,
     /// A player that has crashed may return.
@@ -49,8 +51,8 @@ pub(super) struct Seat {
     player: Player,
     is_reachable: bool,
     pub(super) game: Game,
-    /// Whether the game stops its server even if it cannot leave.
-    quits: bool,
+    /// The second at which the server stops even if it has not left.
+    quits_at: Option<u64>,
     requests: Vec<(RequestNumber, Request)>,
     replies: Vec<(RequestNumber, Result<(), CallFailure>)>,
 }
@@ -72,6 +74,7 @@ pub(super) enum Game {
 struct Policy {
     refusal: Option<JoinRefusal>,
     promotable: Vec<usize>,
+    demoted: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -80,6 +83,7 @@ pub(super) enum Move {
     Start(usize),
     Leave(usize),
     Quit(usize),
+    QuitNow(usize),
     End(usize),
     Transfer(usize),
     Crash(usize),
@@ -92,6 +96,7 @@ pub(super) enum Move {
     FinishWindingDown(usize),
     Admit(usize),
     Promote(usize),
+    Demote(usize),
     Elect(usize),
     Detect(usize),
     Stop(usize),
@@ -103,6 +108,8 @@ pub(super) enum Move {
 pub(super) type Violation = &'static str;
 
 const TICKS_PER_SECOND: u64 = 20;
+const QUIT_TIME: u64 = 5;
+const QUIT_NOW_TIME: u64 = 2;
 /// The seconds for which a delayed player winds down.
 const DELAY: u64 = 6;
 /// Each call has ended after these seconds: two request timeouts, and a delay.
@@ -113,7 +120,7 @@ impl World {
         let mut log = Log {
             roles: Vec::new(),
             processes: Vec::new(),
-            rules: Rules::default(),
+            rules: Rules { avoids_two_voters: bounds.avoids_two_voters, ..Rules::default() },
             leader: Some(0),
         };
         let mut seats = Vec::new();
@@ -126,7 +133,7 @@ impl World {
                 player: player(),
                 is_reachable,
                 game: Game::Idle,
-                quits: false,
+                quits_at: None,
                 requests: Vec::new(),
                 replies: Vec::new(),
             });
@@ -151,6 +158,7 @@ impl World {
                 (log.processes[n] == Process::Silent && seat.game == Game::Idle, Move::Return(n)),
                 (may_call, Move::Leave(n)),
                 (may_call && bounds.quits > 0, Move::Quit(n)),
+                (may_call && bounds.quits_now > 0, Move::QuitNow(n)),
                 (may_call && bounds.ends > 0, Move::End(n)),
                 (may_lead && bounds.transfers > 0 && log.can_commit(), Move::Transfer(n)),
                 (is_active && bounds.crashes > 0, Move::Crash(n)),
@@ -182,7 +190,7 @@ impl World {
             let applies = log.roles[n].is_none() && seat.game == Game::Idle;
             let may_lead = log.roles[n] == Some(Role::Voter) && log.has_majority();
             let must_stop = seat.player.stops_at().is_some_and(|time| time <= self.now())
-                || seat.quits && seat.game == Game::Failed;
+                || seat.quits_at.is_some_and(|at| at <= self.seconds || seat.game == Game::Failed);
 
             for (is_possible, duty) in [
                 (has_news, Move::Step(n)),
@@ -190,6 +198,7 @@ impl World {
                 (has_wound_down, Move::FinishWindingDown(n)),
                 (applies && policy.is_some(), Move::Admit(n)),
                 (policy.is_some_and(|policy| policy.promotable.contains(&n)), Move::Promote(n)),
+                (policy.is_some_and(|policy| policy.demoted == Some(n)), Move::Demote(n)),
                 (may_lead && log.leader.is_none(), Move::Elect(n)),
                 (must_stop, Move::Stop(n)),
             ] {
@@ -229,9 +238,17 @@ impl World {
             if self.log.rules.leaving.contains(&peer(letter(n)).id) {
                 return Err("a player that stays has not withdrawn its announcement");
             }
-            if self.log.roles[n] == Some(LEARNER) && self.seats[n].is_reachable {
-                return Err("a player that can be dialed has no vote");
-            }
+        }
+
+        let is_reachable = |n: &usize| self.log.runs(*n) && self.seats[*n].is_reachable;
+        let waiting = self.log.with_role(LEARNER).filter(is_reachable).count();
+        let voters = self.log.with_role(Role::Voter).count();
+        let expected = match voters + waiting {
+            2 if self.bounds.avoids_two_voters => 1,
+            all => all,
+        };
+        if self.log.can_commit() && voters != expected {
+            return Err("the lobby has too few or too many voters");
         }
         Ok(())
     }
@@ -242,7 +259,13 @@ impl World {
             Move::Leave(n) => self.call(n, Game::Preparing, LobbyCall::PrepareLeave)?,
             Move::Quit(n) => {
                 self.bounds.quits -= 1;
-                self.seats[n].quits = true;
+                self.seats[n].quits_at = Some(QUIT_TIME);
+                self.call(n, Game::Preparing, LobbyCall::PrepareLeave)?;
+            }
+            Move::QuitNow(n) => {
+                self.bounds.quits_now -= 1;
+                self.seats[n].quits_at = Some(QUIT_NOW_TIME);
+                self.step(n, Event::StopsAt(Duration::from_secs(QUIT_NOW_TIME)))?;
                 self.call(n, Game::Preparing, LobbyCall::PrepareLeave)?;
             }
             Move::End(n) => {
@@ -279,6 +302,7 @@ impl World {
                 None => self.log.roles[n] = Some(LEARNER),
             },
             Move::Promote(n) => self.log.roles[n] = Some(Role::Voter),
+            Move::Demote(n) => self.log.roles[n] = Some(LEARNER),
             Move::Elect(n) => self.log.leader = Some(n),
             Move::Detect(n) => self.log.processes[n] = Process::Silent,
             Move::Stop(n) => self.stop(n)?,
@@ -290,14 +314,15 @@ impl World {
 
     fn stop(&mut self, n: usize) -> Result<(), Violation> {
         self.log.end_process(n, Process::Stopped);
-        self.had_fault |= self.seats[n].game == Game::Failed;
+        self.had_fault |=
+            self.seats[n].quits_at == Some(QUIT_TIME) && self.seats[n].game != Game::Succeeded;
         // Worlds that differ only in the past of this player are the same.
         self.seats[n].player = player();
 
-        let has_left_as_last = self.log.roles[n].is_some() && !self.log.rules.has_ended;
+        let is_missed = self.log.roles[n].is_some() && !self.log.rules.has_ended;
         let plays = |other: usize| self.log.runs(other) && self.log.roles[other].is_some();
-        if has_left_as_last && !self.had_fault && (0..self.seats.len()).any(plays) {
-            return Err("the last player has stopped, but another one plays");
+        if is_missed && !self.had_fault && (0..self.seats.len()).any(plays) {
+            return Err("a member has stopped without a fault, and has told nobody");
         }
         Ok(())
     }
@@ -348,11 +373,8 @@ impl World {
             {
                 self.policy = (policy.index == view.members_index).then(|| Policy {
                     refusal: policy.refusal.map(JoinRefusal::Change),
-                    promotable: policy
-                        .promotable
-                        .iter()
-                        .map(|it| it.id.get() as usize - 1)
-                        .collect(),
+                    promotable: policy.promotable.into_iter().map(position).collect(),
+                    demoted: policy.demoted.map(position),
                 });
             }
         }
@@ -418,4 +440,8 @@ impl World {
 
 fn letter(n: usize) -> char {
     char::from(b'a' + n as u8)
+}
+
+fn position(peer: Peer) -> usize {
+    peer.id.get() as usize - 1
 }

@@ -113,6 +113,18 @@ fn two_players_leave_quit_end_and_crash_in_any_order() {
 }
 
 #[test]
+fn a_player_that_quits_now_hands_over_or_ends_the_lobby() {
+    assert!(states(Bounds { quits_now: 1, ..lobby("VVG") }) > 1_000);
+}
+
+#[test]
+fn a_lobby_that_avoids_two_voters_returns_to_one_and_still_hands_over() {
+    for players in ["VvG", "VVv"] {
+        assert!(states(Bounds { avoids_two_voters: true, ..lobby(players) }) > 500, "{players}");
+    }
+}
+
+#[test]
 fn the_log_removes_a_member_as_real_nodes_do() {
     for (players, crashed, leaving) in [
         ("VG", None, 0),
