@@ -110,6 +110,15 @@ impl Party {
         self.call(player, |node| async move { node.ready().await })
     }
 
+    pub(crate) fn leave_at_once(&mut self, players: &[usize]) -> Vec<Result<(), Failure>> {
+        self.call_all(players, |node| async move { node.leave().await })
+    }
+
+    /// Lets the node of a player leave, without the checks of its server.
+    pub(crate) fn request_removal(&mut self, player: usize) -> Result<(), Failure> {
+        self.call(player, |node| async move { node.call(hamok::leave()).await })
+    }
+
     /// Returns the problem with which `ready` fails.
     pub(crate) fn refusal(&mut self, player: usize) -> Problem {
         let Err(Failure::Problem(problem)) = self.ready(player) else { panic!("no refusal") };

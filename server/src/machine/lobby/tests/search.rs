@@ -141,7 +141,7 @@ fn the_log_removes_a_member_as_real_nodes_do() {
             world.make(Move::Detect(crashed)).unwrap();
         }
 
-        let real = party.call(leaving, |node| async move { node.call(hamok::leave()).await });
+        let real = party.request_removal(leaving);
         assert_eq!(real, world.log.execute(leaving, Request::Leave).map_err(Failure::from));
 
         party.run_for(1);
@@ -159,7 +159,7 @@ fn the_search_contains_what_real_players_do() {
     let rests = explore(lobby("VVG")).unwrap().rests;
     for leaving in [&[0, 1][..], &[1, 2], &[2, 1, 0]] {
         let mut party = party("VVG");
-        let results = party.call_all(leaving, |node| async move { node.leave().await });
+        let results = party.leave_at_once(leaving);
 
         let mut games = [Game::Idle; 3];
         for (n, result) in leaving.iter().zip(results) {
