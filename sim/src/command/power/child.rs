@@ -67,3 +67,14 @@ fn kill(child: &mut Child) -> io::Result<()> {
     }
     child.kill().and_then(|()| child.wait()).map(drop)
 }
+
+/// Creates a shell script in a folder, and returns its path.
+#[cfg(all(test, unix))]
+pub(super) fn script(folder: &std::path::Path, text: &str) -> std::path::PathBuf {
+    let program = folder.join("program");
+    // Written by another process, so that no child of another test inherits the open file.
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"printf '#!/bin/sh\n%s' "$1" >"$0"; chmod +x "$0""#]);
+    assert!(shell.arg(&program).arg(text).status().is_ok_and(|status| status.success()));
+    program
+}

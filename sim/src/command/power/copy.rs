@@ -59,29 +59,63 @@ pub(super) fn planted_sources(
     Ok(sources)
 }
 
-/// Copies the workspace to `folder`, with the given `sources` instead of the original ones, and
-/// builds the simulator there. Returns its path.
-pub(super) fn build(
-    root: &Path,
-    folder: &Path,
-    sources: &BTreeMap<PathBuf, String>,
-) -> Result<PathBuf, Error> {
-    let folder = &std::path::absolute(folder).map_err(|error| Error::file(folder, &error))?;
-    if folder.starts_with(root) {
-        return Err(Error::file(folder, &"the copy must be outside the source tree"));
+/// A copy of the workspace with planted bugs.
+pub(super) struct Planted {
+    pub(super) folder: PathBuf,
+    /// The profile of Cargo for its builds.
+    profile: &'static str,
+}
+
+impl Planted {
+    /// Copies the workspace to `folder`, with the given `sources` instead of the original ones.
+    pub(super) fn create(
+        root: &Path,
+        folder: &Path,
+        sources: &BTreeMap<PathBuf, String>,
+        profile: &'static str,
+    ) -> Result<Self, Error> {
+        let folder = std::path::absolute(folder).map_err(|error| Error::file(folder, &error))?;
+        if folder.starts_with(root) {
+            return Err(Error::file(&folder, &"the copy must be outside the source tree"));
+        }
+        copy(root, &folder, Path::new(""), sources)?;
+        Ok(Self { folder, profile })
     }
-    copy(root, folder, Path::new(""), sources)?;
-    let target = folder.join("target");
-    note(&format!("note: building the planted bugs in {}", folder.display()));
-    let mut command = Command::new("cargo");
-    command.args(["build", "--quiet", "--release", "--package", "hamok-sim", "--target-dir"]);
-    // The temporary files of the linker are removed with the folder, too.
-    let ended =
-        child::run(command.arg(&target).current_dir(folder).env("TMPDIR", folder), u64::MAX)?;
-    if ended.status.is_some_and(|status| status.success()) {
-        return Ok(target.join(format!("release/hamok-sim{}", std::env::consts::EXE_SUFFIX)));
+
+    /// Builds the command `hamok-sim`, and returns its path.
+    pub(super) fn simulator(&self) -> Result<PathBuf, Error> {
+        note(&format!("note: building the planted bugs in {}", self.folder.display()));
+        self.build(&["build"])
     }
-    Err(Error::internal(&"a planted bug does not compile", &ended.errors))
+
+    /// Builds the unit tests of the simulator's library, and returns the path of their program.
+    pub(super) fn tests(&self) -> Result<PathBuf, Error> {
+        note("note: building the scripted tests for the bugs that have survived");
+        self.build(&["test", "--no-run", "--lib"])
+    }
+
+    fn build(&self, subcommand: &[&str]) -> Result<PathBuf, Error> {
+        let mut command = Command::new("cargo");
+        command.args(subcommand).args(["--quiet", "--package", "hamok-sim"]);
+        command.args(["--profile", self.profile, "--message-format", "json-render-diagnostics"]);
+        command.arg("--target-dir").arg(self.folder.join("target"));
+        // The temporary files of the linker are removed with the folder, too.
+        command.current_dir(&self.folder).env("TMPDIR", &self.folder);
+        let ended = child::run(&mut command, u64::MAX)?;
+
+        match ended.output.lines().find_map(executable) {
+            Some(program) if ended.status.is_some_and(|status| status.success()) => Ok(program),
+            Some(_) | None => {
+                Err(Error::internal(&"a planted bug does not compile", &ended.errors))
+            }
+        }
+    }
+}
+
+/// Returns the program that a message of Cargo reports as built.
+fn executable(message: &str) -> Option<PathBuf> {
+    let message: serde_json::Value = serde_json::from_str(message).ok()?;
+    message["executable"].as_str().map(PathBuf::from)
 }
 
 /// Copies a folder of the source tree, without build results and hidden files. Files that are equal

@@ -26,7 +26,8 @@ pub(crate) fn explore(
     let selected = select(&folder, &mutants, bugs)?;
     let sources = copy::planted_sources(&root, &mutants)?;
     let temporary = copy::temporary_folder()?;
-    let program = copy::build(&root, temporary.path(), &sources)?;
+    let program =
+        copy::Planted::create(&root, temporary.path(), &sources, "release")?.simulator()?;
     let mut line = exploration.command_line().replacen("hamok-sim ", "", 1);
     line.push_str(" --format json");
     line.extend(limit.map(|limit| format!(" --for {}us", micros(limit))));

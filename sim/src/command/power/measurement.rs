@@ -22,6 +22,9 @@ pub(super) struct Measurement {
     pub(super) codes: BTreeMap<String, u64>,
     /// The first failing run after the search for a smaller one.
     pub(super) smallest: Option<Smallest>,
+    /// The scripted test that fails with the bug. The tests only run after no seed has detected it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) test: Option<String>,
 }
 
 /// A run after the search for a smaller one.
@@ -75,7 +78,8 @@ impl Measurement {
         for Detection { code, .. } in detections {
             *codes.entry(code.clone()).or_default() += 1;
         }
-        Self { detections: detections.len() as u64, seeds, effort: effort(), codes, smallest }
+        let detections = detections.len() as u64;
+        Self { detections, seeds, effort: effort(), codes, smallest, test: None }
     }
 
     /// Returns the codes of the violated invariants, the most frequent first.

@@ -2,8 +2,8 @@
 //! seeds until a checker objects to each.
 //!
 //! `mutant.rs` reads the planted bugs, and `sample.rs` selects some. `planting.rs` inserts them into the workspace of
-//! `copy.rs`. `trial.rs` runs seeds and `exploration.rs` explores, each in a process of `child.rs`. `measurement.rs`
-//! is the result, which `table.rs` prints and `results.rs` saves.
+//! `copy.rs`. `trial.rs` runs seeds, `scripted.rs` runs the scripted tests and `exploration.rs` explores, each in a
+//! process of `child.rs`. `measurement.rs` is the result, which `table.rs` prints and `results.rs` saves.
 
 mod child;
 mod copy;
@@ -13,6 +13,7 @@ mod mutant;
 mod planting;
 mod results;
 mod sample;
+mod scripted;
 mod table;
 mod trial;
 
@@ -22,11 +23,13 @@ use std::sync::{Mutex, PoisonError};
 use hamok_sim::reports::Format;
 use rayon::iter::{IndexedParallelIterator, IntoParallelRefIterator, ParallelIterator};
 
+use self::copy::Planted;
 pub(super) use self::copy::source_tree;
 pub(super) use self::exploration::explore;
 use self::measurement::Measurement;
 use self::mutant::Mutant;
 use self::results::Results;
+use self::scripted::ScriptedTests;
 use self::trial::{BrokenControl, Trials};
 use super::arguments::PowerArguments;
 use super::output::{Error, Exit, note, print};
@@ -56,15 +59,9 @@ pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
     let sources = copy::planted_sources(&root, &mutants)?;
     let temporary = copy::temporary_folder()?;
     let copied = arguments.dir.as_deref().unwrap_or(temporary.path());
-    let trials = Trials {
-        program: &copy::build(&root, copied, &sources)?,
-        failures: &copied.join("failures"),
-        seeds: arguments.first_seed..arguments.first_seed.saturating_add(arguments.seeds),
-        detections: arguments.detections,
-        shrink_steps: arguments.shrinking.shrink_steps,
-        limit: (micros(arguments.time_limit), LONGEST_RUN),
-        settings: &settings(arguments),
-    };
+    // This profile has debug assertions, with which servers and clients check their counters.
+    let planted = Planted::create(&root, copied, &sources, "checked")?;
+
     let writing = Mutex::new(());
     let done = |mutant: &Mutant, measurement: &Measurement| {
         note(&format!("note: {} {}", mutant.id, table::short(measurement)));
@@ -74,7 +71,7 @@ pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
         let _one_writer = writing.lock().unwrap_or_else(PoisonError::into_inner);
         write(folder, &mutants, &mutant.id, measurement)
     };
-    let results = match try_all(&trials, &selected, arguments.jobs, &done)? {
+    let results = match measure(arguments, &planted, &selected, &done)? {
         Ok(results) => results,
         Err(BrokenControl { seed, text }) => {
             print(&format!("seed {seed} fails without a planted bug: {text}\n"))?;
@@ -84,6 +81,57 @@ pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
     print_results(arguments, folder, &selected, &results)?;
     let survived = selected.iter().any(|mutant| table::survived(mutant, &results));
     Ok(if survived { Exit::Survived } else { Exit::Pass })
+}
+
+/// A result, unless a run has failed without a planted bug.
+type Measured<T> = Result<Result<T, BrokenControl>, Error>;
+/// Receives each result as soon as it is known.
+type Done<'a> = &'a (dyn Fn(&Mutant, &Measurement) -> Result<(), Error> + Sync);
+
+/// Tries the bugs with random runs, and then the survivors with the scripted tests.
+fn measure(
+    arguments: &PowerArguments,
+    planted: &Planted,
+    mutants: &[&Mutant],
+    done: Done<'_>,
+) -> Measured<Results> {
+    let seeds = arguments.first_seed..arguments.first_seed.saturating_add(arguments.seeds);
+    let time_limit = micros(arguments.time_limit);
+    let trials = Trials {
+        program: &planted.simulator()?,
+        failures: &planted.folder.join("failures"),
+        seeds: seeds.clone(),
+        detections: arguments.detections,
+        shrink_steps: arguments.shrinking.shrink_steps,
+        limit: (time_limit, LONGEST_RUN),
+        settings: &settings(arguments),
+    };
+    if let Some(broken) = trials.first_control(mutants)? {
+        return Ok(Err(broken));
+    }
+    let mut results = match try_all(mutants, arguments.jobs, &|bug| trials.measure(bug), done)? {
+        Ok(results) => results,
+        Err(broken) => return Ok(Err(broken)),
+    };
+
+    let mut survivors = mutants.to_vec();
+    survivors.retain(|mutant| table::survived(mutant, &results));
+    // `--without` asks what the random runs miss, and does not apply to the tests.
+    if survivors.is_empty() || !arguments.settings.omitted().is_empty() {
+        return Ok(Ok(results));
+    }
+
+    let program = &planted.tests()?;
+    let tests = ScriptedTests { program, seeds, time_limit, longest_seed: LONGEST_RUN };
+    let try_tests = |bug: &Mutant| {
+        let detected = tests.detect(&bug.id)?;
+        Ok(detected.map(|test| Measurement { test, ..results[&bug.id].clone() }))
+    };
+    match try_all(&survivors, arguments.jobs, &try_tests, done)? {
+        Ok(tested) => results.extend(tested),
+        Err(broken) => return Ok(Err(broken)),
+    }
+    Ok(Ok(results))
 }
 
 /// A run hangs if it takes longer, in microseconds.
@@ -121,21 +169,17 @@ fn print_results(
     print(&table::missed(&omitted, mutants, results, &usual))
 }
 
-/// Measures the bugs in parallel, after runs of the library without any. Calls `done` for each.
-/// Those that cannot be written have no result.
+/// Measures the bugs in parallel. Those that cannot be written have no result.
 fn try_all(
-    trials: &Trials<'_>,
     mutants: &[&Mutant],
     jobs: Option<usize>,
-    done: &(dyn Fn(&Mutant, &Measurement) -> Result<(), Error> + Sync),
-) -> Result<Result<Results, BrokenControl>, Error> {
-    if let Some(broken) = trials.first_control(mutants)? {
-        return Ok(Err(broken));
-    }
+    try_one: &(dyn Fn(&Mutant) -> Measured<Measurement> + Sync),
+    done: Done<'_>,
+) -> Measured<Results> {
     let threads = rayon::ThreadPoolBuilder::new().num_threads(jobs.unwrap_or(0)).build();
     let threads = threads.map_err(|error| Error::internal(&"threads", &error))?;
     let measure = |mutant: &&&Mutant| {
-        let measured = trials.measure(mutant)?;
+        let measured = try_one(mutant)?;
         if let Ok(measurement) = &measured {
             done(mutant, measurement)?;
         }

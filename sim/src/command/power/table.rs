@@ -6,9 +6,9 @@ use super::measurement::{Effort, Measurement};
 use super::mutant::Mutant;
 use super::results::Results;
 
-/// Returns whether no checker detected the bug, although nothing makes it harmless.
+/// Returns whether no checker and no scripted test detected the bug, although nothing makes it harmless.
 pub(super) fn survived(mutant: &Mutant, results: &Results) -> bool {
-    let detected = results.get(&mutant.id).is_some_and(|it| it.detections > 0);
+    let detected = results.get(&mutant.id).is_some_and(|it| it.detections > 0 || it.test.is_some());
     mutant.prevented.is_none() && !detected
 }
 
@@ -25,6 +25,15 @@ pub(super) fn human(mutants: &[&Mutant], results: &Results) -> String {
     for (mutant, rule) in rest.iter().filter_map(|it| Some((it, it.prevented.as_ref()?))) {
         text.push_str(&format!("{:<5} prevented: {rule}\n", mutant.id));
     }
+    for (mutant, measurement) in measured.iter().rev() {
+        if let Some(test) = &measurement.test {
+            text.push_str(&format!("{:<5} fails the test {test}\n", mutant.id));
+        }
+    }
+
+    let by_seeds = measured.iter().filter(|(_, it)| it.detections > 0).count();
+    let by_tests = measured.iter().filter(|(_, it)| it.test.is_some()).count();
+    text.push_str(&format!("random runs detect {by_seeds}, and scripted tests {by_tests} more\n"));
     let caught = mutants.iter().filter(|mutant| !survived(mutant, results)).count();
     text.push_str(&format!("{caught} of {} planted bugs caught\n", mutants.len()));
     text
@@ -91,6 +100,9 @@ pub(super) fn saved(mutants: &[&Mutant], results: &Results) -> String {
 
 /// Returns the result of one bug in a few words.
 pub(super) fn short(measurement: &Measurement) -> String {
+    if let Some(test) = &measurement.test {
+        return format!("fails the test {test}");
+    }
     match measurement.effort {
         Some(effort) => {
             format!("{}: {} after {} seeds", found(measurement), measurement.codes(), effort.seeds)
@@ -175,7 +187,21 @@ mod tests {
         let lines: Vec<&str> = text.lines().collect();
         assert!(lines[1].starts_with("X1    3 in 6      2 (1–3) "), "{text}");
         assert!(lines[2].starts_with("X2    0 in 2000 "), "{text}");
-        assert_eq!(lines[3..], ["X4    prevented: a rule", "2 of 3 planted bugs caught"]);
+        assert_eq!(lines[3], "X4    prevented: a rule");
+        assert_eq!(lines[5..], ["2 of 3 planted bugs caught"]);
+    }
+
+    #[test]
+    fn random_runs_and_scripted_tests_have_separate_figures() {
+        let [first, second, ..] = &mutants();
+        let mut results = results();
+        results.get_mut("X2").expect("it was measured").test = Some("a::b".into());
+
+        let expected = "X2    fails the test a::b\n\
+                        random runs detect 1, and scripted tests 1 more\n\
+                        2 of 2 planted bugs caught\n";
+        let text = human(&[first, second], &results);
+        assert!(text.ends_with(expected), "{text}");
     }
 
     #[test]

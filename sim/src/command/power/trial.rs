@@ -161,12 +161,8 @@ mod tests {
     #[cfg(unix)]
     fn measure(script: &str) -> Measurement {
         let folder = tempfile::tempdir().expect("it can be created");
-        let program = folder.path().join("simulator");
-        // Written by another process, so that no child of another test inherits the open file.
-        let text = format!("#!/bin/sh\n[ -z $HAMOK_PLANTED ] || {script}\necho '{{\"seeds\": 5}}'");
-        let mut shell = Command::new("sh");
-        shell.args(["-c", r#"printf %s "$1" >"$0"; chmod +x "$0""#]).arg(&program).arg(text);
-        assert!(shell.status().is_ok_and(|status| status.success()));
+        let text = format!("[ -z $HAMOK_PLANTED ] || {script}\necho '{{\"seeds\": 5}}'");
+        let program = child::script(folder.path(), &text);
         let trials = Trials {
             program: &program,
             failures: folder.path(),

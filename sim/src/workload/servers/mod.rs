@@ -20,10 +20,10 @@ use crate::observation::Violation;
 
 /// The servers of an application: an async function runs on each node.
 ///
-/// Use [`Application`](crate::Application) for new tests. It has the settings of real servers, a final check, and
-/// stricter rules for panics and crashes.
+/// **Deprecated:** use [`Application`](crate::Application). It has the settings of real servers, a final check, and
+/// stricter rules for panics and crashes. Existing tests keep working, and cause no compiler warning.
 ///
-/// It starts when its node is a member of the group. If the node crashes, the function is dropped.
+/// The function starts when its node is a member of the group. If the node crashes, the function is dropped.
 /// It starts again after the restart. It only runs while its node does, and its clock drifts with
 /// that of the node.
 ///
