@@ -3,15 +3,19 @@
 //! After the run, a [black-box search](crate::linearizability::search) judges the same history
 //! without the log.
 
+use hamok::{NodeId, Stored};
+
 use super::reported_changes::ReportedChanges;
 use super::rule::Rule;
-use crate::linearizability::witness;
+use crate::linearizability::{Effects, Inherited, witness};
 use crate::observation::{Cluster, EndOfRun, Invariant, Step, Subject, Violation};
 
 /// Collects all changes, and compares them with the history at the end of the run.
 #[derive(Debug, Default)]
 pub(super) struct Linearizability {
     changes: ReportedChanges,
+    /// The data with which a recovered group has begun.
+    origin: Option<Stored>,
 }
 
 impl Rule for Linearizability {
@@ -19,14 +23,21 @@ impl Rule for Linearizability {
     const SUBJECTS: &[Subject] = &[Subject::COLLECTIONS];
     const IS_PER_GROUP: bool = true;
 
+    fn on_recovered(&mut self, _: NodeId, stored: &Stored) {
+        self.origin = Some(stored.clone());
+    }
+
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.changes.add(step);
         Ok(())
     }
 
     fn on_end(&mut self, _: &Cluster<'_>, end: &EndOfRun<'_>) -> Result<(), Violation> {
-        let changes = self.changes.in_history(end.history);
-        let result = changes.and_then(|it| witness(end.history, &self.changes.effects(&it)?));
+        let inherited = Inherited::of(self.origin.as_ref(), end.history);
+        let result = self.changes.in_history(end.history).and_then(|changes| {
+            let effects = self.changes.effects(&changes)?;
+            witness(end.history, &Effects { inherited: inherited.states(), ..effects })
+        });
         result.map_err(|text| LINEARIZABLE.violated(None, text))
     }
 }

@@ -99,7 +99,7 @@ fn list() -> Vec<Listed> {
         listed::<super::snapshot_correctness::SnapshotCorrectness>(Servers),
         listed::<super::configuration_safety::ConfigurationSafety>(Servers),
         listed::<super::exactly_once::ExactlyOnce>(Servers),
-        listed::<super::linearizability::Linearizability>(FromFirstEntry),
+        listed::<super::linearizability::Linearizability>(Servers),
         listed::<super::liveness::Liveness>(StagedPhase),
         listed::<super::leader_without_quorum::LeaderWithoutQuorum>(Servers),
         listed::<super::voter_caught_up::VoterCaughtUp>(FromFirstEntry),

@@ -128,6 +128,22 @@ impl Kind {
         }
     }
 
+    /// Returns the operation that gives an empty collection these contents.
+    pub(crate) fn creation(self, contents: State<String>) -> Operation {
+        let entries = match contents {
+            State::Entries(entries) => Vec::from_iter(entries),
+            State::Queue(values) => {
+                return Operation::Queue(QueueOperation::PushAll { values: values.into() });
+            }
+        };
+        match self {
+            Self::Map => Operation::Map(MapOperation::SetAll { entries }),
+            Self::Record => Operation::Record(RecordOperation::InsertInstance { entries }),
+            Self::RemoteMap => Operation::RemoteMap(MapOperation::SetAll { entries }),
+            Self::Queue => unreachable!("a queue has no keys"),
+        }
+    }
+
     /// Returns the names of the collections that clients use.
     pub(crate) const fn names(self) -> &'static [&'static str] {
         match self {

@@ -9,6 +9,8 @@
 //! - [`search()`] only uses what the clients saw, and searches for any valid order. Its budget can
 //!   be exhausted. The verdict is then unknown.
 //!
+//! A recovered group begins with the contents of a snapshot, which `inherited` gives to both.
+//!
 //! Locks and jobs also change when time passes and when processes end. `workload/model` predicts the
 //! results of their calls, in the order of the log.
 //!
@@ -17,6 +19,7 @@
 mod check;
 #[cfg(test)]
 mod examples;
+mod inherited;
 mod partition;
 mod pending_observations;
 mod push_order;
@@ -27,6 +30,7 @@ mod verdict;
 mod witness;
 
 pub use check::{CheckError, check, check_file};
+pub(crate) use inherited::Inherited;
 pub use search::search;
 pub use verdict::Verdict;
 pub(crate) use witness::{Effect, Effects, witness};

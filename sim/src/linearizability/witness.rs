@@ -27,6 +27,8 @@ pub(crate) struct Effects<'a> {
     pub(crate) at: BTreeMap<u64, Effect<'a>>,
     /// The last log position that any node has applied.
     pub(crate) applied: u64,
+    /// The collections before the first change. The others begin empty.
+    pub(crate) inherited: BTreeMap<(Kind, &'a str), State<&'a str>>,
 }
 
 /// The changes of one log entry. They all concern one collection.
@@ -48,8 +50,8 @@ pub(crate) fn witness(history: &History, effects: &Effects<'_>) -> Result<(), St
     let calls = history.calls();
     let floors = check_order(&calls)?;
     let writes = writes_by_position(&calls, effects)?;
-    let mut replay =
-        Replay { calls: &calls, floors: &floors, states: BTreeMap::new(), unexplained: vec![] };
+    let states = effects.inherited.clone();
+    let mut replay = Replay { calls: &calls, floors: &floors, states, unexplained: vec![] };
     let mut reads = reads_by_position(&calls)?.into_iter().peekable();
     let positions: BTreeSet<u64> = writes.keys().chain(effects.at.keys()).copied().collect();
     for position in positions {

@@ -10,6 +10,7 @@ use hamok_server::machine::{NodeStart, NodeStep};
 use crate::checkers::{LINEARIZABLE, ServerGroup, for_servers};
 use crate::deployments::checks::DURABLE;
 use crate::history::History;
+use crate::linearizability::Inherited;
 use crate::observation::{Checker, Cluster, EndOfRun, NodeState, Selection, Step, Violation};
 use crate::setup::{Moment, Settings};
 use crate::simulation::{RunVerdict, judge};
@@ -26,8 +27,8 @@ pub(super) struct Group {
     checkers: Vec<Box<dyn Checker>>,
     selection: Selection,
     searches_linearization: bool,
-    /// Whether it began with the data of another group.
-    pub(super) is_recovered: bool,
+    /// The data of another group with which it has begun, if it was recovered.
+    origin: Option<Stored>,
 }
 
 impl Group {
@@ -55,7 +56,7 @@ impl Group {
             selection: Selection::new(&checkers),
             checkers,
             searches_linearization: !unchecked.contains(LINEARIZABLE.code),
-            is_recovered,
+            origin: is_recovered.then(|| first.stored.clone()),
         })
     }
 
@@ -207,7 +208,8 @@ impl Group {
             checker.on_end(&cluster, &end)?;
         }
 
-        match judge(self.searches_linearization.then_some(history), Settings::SEARCH_STEPS) {
+        let history = Inherited::of(self.origin.as_ref(), history).before(history);
+        match judge(self.searches_linearization.then_some(&history), Settings::SEARCH_STEPS) {
             RunVerdict::Violated(violation) => Err(violation),
             // The order of the log has already shown a linearization.
             RunVerdict::Passed | RunVerdict::Unknown(_) => Ok(()),

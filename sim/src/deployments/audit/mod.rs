@@ -9,6 +9,8 @@
 //! it exchanges a message with the group do their checks end.
 
 mod group;
+#[cfg(test)]
+mod tests;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -130,8 +132,7 @@ impl Audit {
         }
     }
 
-    /// Checks the calls in each group. A model of the collections begins empty, so those of a recovered group
-    /// are left out.
+    /// Checks the calls in each group.
     pub(super) fn finish(
         &mut self,
         moment: Moment,
@@ -140,8 +141,7 @@ impl Audit {
         let empty = History::new();
         for (id, group) in &mut self.groups {
             let Some(group) = group else { continue };
-            let history = histories.get(id).filter(|_| !group.is_recovered);
-            group.finish(moment, history.unwrap_or(&empty))?;
+            group.finish(moment, histories.get(id).unwrap_or(&empty))?;
         }
         Ok(())
     }
