@@ -11,7 +11,7 @@ use super::context::Context;
 use super::rounds::{self, Rounds};
 use crate::collections::CallResult;
 use crate::collections::emitter::{
-    Deliveries, EVENTS, NAMES, PendingRequest, SentEvent, draw, publish,
+    Deliveries, EVENTS, NAMES, Notifications, PendingRequest, SentEvent, draw, notify, publish,
 };
 use crate::history::{CallOutcome, Tally};
 use crate::observation::{Invariant, Phase, Violation};
@@ -42,6 +42,8 @@ struct Task {
     /// The subscribers that must still receive a published event, by event. Set when the group has
     /// recovered.
     unreached: BTreeMap<&'static str, BTreeSet<NodeId>>,
+    /// The subscribers that a published event has reached since, and that must still get a notification.
+    notifications: Notifications,
     /// The metadata that this node last stored with each subscription, as far as the task knows.
     metadata: BTreeMap<&'static str, String>,
 }
@@ -54,6 +56,7 @@ impl rounds::Task for EmitterTasks {
     fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
         if self.settled.is_some() {
             self.publish_to_unreached(context, node, tally);
+            self.notify_reached(context, node, tally);
         } else {
             self.send_next(context, node, tally);
         }
@@ -97,9 +100,10 @@ impl rounds::Task for EmitterTasks {
                 self.check(self.deliveries.check_receivers(&payload, &received, unanswered));
                 self.mark_reached(node, self.deliveries.event(&payload), &received);
             }),
-            PendingRequest::Notify(ticket) | PendingRequest::Clear(ticket) => {
-                ticket.redeem(reply).map(drop)
+            PendingRequest::Notify(ticket) => {
+                ticket.redeem(reply).map(|_| task.notifications.on_accepted(token))
             }
+            PendingRequest::Clear(ticket) => ticket.redeem(reply).map(drop),
             PendingRequest::Flag(_, ticket) => ticket.redeem(reply).map(drop),
         };
         let outcome = match result {
@@ -128,9 +132,9 @@ impl rounds::Task for EmitterTasks {
         }
     }
 
-    /// Returns whether published events have reached all subscribers.
+    /// Returns whether published events and notifications have reached all subscribers.
     fn is_idle(&self) -> bool {
-        self.tasks.values().all(|task| task.unreached.is_empty())
+        self.tasks.values().all(|task| task.unreached.is_empty() && task.notifications.is_empty())
     }
 
     /// Checks an event that a node received.
@@ -142,6 +146,11 @@ impl rounds::Task for EmitterTasks {
                 Ok(emitted) => {
                     let receiver = context.identity(node).expect("a node that emits has started");
                     let (event, payload) = (&emitted.event, &emitted.payload);
+                    if self.deliveries.is_notification(payload)
+                        && let Some(task) = self.tasks.get_mut(&emission.from().peer.id)
+                    {
+                        task.notifications.retain(|name, id| name != event || id != node);
+                    }
                     self.deliveries.receive(receiver, emission.from(), event, payload)
                 }
                 Err(error) => Err(format!("a received event is damaged: {error}")),
@@ -215,6 +224,33 @@ impl EmitterTasks {
         }
     }
 
+    /// Sends the next notification, once published events have reached all running subscribers.
+    fn notify_reached(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
+        let now = context.now();
+        // If the tasks stay busy for twice this time, the last stage begins, which has faults.
+        let is_in_time = self.settled.is_some_and(|at| now.since(at) < REACHES_ALL_WITHIN);
+        let task = self.tasks.get_mut(&node).expect("each node has a task");
+        task.notifications.retain(|event, subscriber| {
+            is_in_time && running_subscribers(context, node, event).contains(&subscriber)
+        });
+        if !task.unreached.is_empty() || task.pending.len() >= MAX_PENDING {
+            return;
+        }
+
+        let token = FIRST_TOKEN + task.requests + 1;
+        let due = now.plus(longest_publish(context, node));
+        match task.notifications.next(now, token, due) {
+            Ok(Some(event)) => {
+                task.requests += 1;
+                let payload = format!("{node}.{}", task.requests);
+                let request = notify(event, &payload);
+                self.send(context, node, (event, payload), request, tally);
+            }
+            Ok(None) => {}
+            Err(text) => _ = self.violation.get_or_insert(DELIVERY.violated(Some(node), text)),
+        }
+    }
+
     fn send(
         &mut self,
         context: &mut Context<'_>,
@@ -241,10 +277,13 @@ impl EmitterTasks {
         context.timer(ROUNDS.client_of(node), token, timeout);
     }
 
-    /// Removes the receivers of a published event from the unreached subscribers.
+    /// Removes the receivers of a published event from the unreached subscribers. They must get a notification next.
     fn mark_reached(&mut self, node: NodeId, event: &'static str, received: &BTreeSet<NodeId>) {
         let task = self.tasks.get_mut(&node).expect("each node has a task");
         if let Some(unreached) = task.unreached.get_mut(event) {
+            for subscriber in unreached.intersection(received) {
+                task.notifications.expect(event, *subscriber);
+            }
             unreached.retain(|id| !received.contains(id));
             if unreached.is_empty() {
                 task.unreached.remove(event);
@@ -358,7 +397,7 @@ mod tests {
         let violation = tasks.check_unreached(late).expect_err("node 3 is not reached");
         assert!(violation.text.contains("subscribers n3 within"), "{violation}");
         tasks.mark_reached(publisher, "tick", &BTreeSet::from([third]));
-        assert!(tasks.is_idle());
         assert_eq!(tasks.check_unreached(late), Ok(()));
+        assert!(!tasks.is_idle(), "notifications follow");
     }
 }

@@ -39,6 +39,11 @@ impl Deliveries {
         self.sent[payload].event
     }
 
+    /// Returns whether the event with this payload was sent as a notification.
+    pub(crate) fn is_notification(&self, payload: &str) -> bool {
+        self.sent.get(payload).is_some_and(|sent| !sent.acknowledged)
+    }
+
     /// Checks an event that a node received.
     ///
     /// # Errors

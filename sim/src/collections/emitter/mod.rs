@@ -4,7 +4,9 @@
 //! what was sent with what each node received.
 
 mod deliveries;
+mod notifications;
 mod request;
 
 pub(crate) use deliveries::{Deliveries, SentEvent};
-pub(crate) use request::{EVENTS, NAMES, PendingRequest, draw, publish};
+pub(crate) use notifications::Notifications;
+pub(crate) use request::{EVENTS, NAMES, PendingRequest, draw, notify, publish};

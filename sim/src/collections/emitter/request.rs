@@ -40,10 +40,7 @@ pub(crate) fn draw(
 ) -> (Request, PendingRequest) {
     match rng.between(0, 99) {
         0..45 => publish(event, payload),
-        45..58 => {
-            let (request, ticket) = parts_of(EVENTS.notify(event, &payload));
-            (request, PendingRequest::Notify(ticket))
-        }
+        45..58 => notify(event, &payload),
         58..80 => flag("emitter.subscribe", EVENTS.subscribe(event, &payload)),
         80..86 => flag("emitter.unsubscribe", EVENTS.unsubscribe(event)),
         86..91 => {
@@ -62,6 +59,12 @@ pub(crate) fn draw(
 pub(crate) fn publish(event: &str, payload: String) -> (Request, PendingRequest) {
     let (request, ticket) = parts_of(EVENTS.publish(event, &payload));
     (request, PendingRequest::Publish { payload, ticket })
+}
+
+/// Returns the request that sends a notification.
+pub(crate) fn notify(event: &str, payload: &String) -> (Request, PendingRequest) {
+    let (request, ticket) = parts_of(EVENTS.notify(event, payload));
+    (request, PendingRequest::Notify(ticket))
 }
 
 fn flag(label: &'static str, call: Call<bool>) -> (Request, PendingRequest) {
