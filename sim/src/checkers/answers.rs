@@ -21,6 +21,7 @@ pub(super) struct Answers {
     sessions: Sessions,
     members: CommittedMembers,
     queues: Queues,
+    remote_queues: reasons::RemoteQueues,
     ignored: Ignored,
 }
 
@@ -57,6 +58,7 @@ impl Rule for Answers {
         }
         self.sessions.update(cluster, step)?;
         self.queues.update(step, &node.config);
+        self.remote_queues.update(cluster, step);
         if let Some(request) = self.ignored.find(cluster, step, &self.sessions) {
             return Err(format!("the leader ignores {request}"));
         }
@@ -77,6 +79,7 @@ impl Rule for Answers {
                 sessions,
                 members,
                 queues,
+                remote_queues: &self.remote_queues,
             };
             if !replied.is_explained(reply.outcome()) {
                 return Err(format!("{reply}, at tick {} to {asked:?}", node.ticks));
@@ -123,5 +126,24 @@ impl Process {
             calls.pending.insert(id, asked);
             self.deadlines.extend((deadline.1 < u64::MAX).then_some((deadline.1, id)));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::checkers::testing::{RecordedEvent, Recording, assert_reports};
+
+    #[test]
+    fn the_queue_of_a_remote_map_is_only_full_if_its_operations_exceed_the_limit() {
+        let mut recording = Recording::of_full_remote_queue(250);
+        assert_eq!(recording.replay(&mut Answers::default()), Ok(()));
+
+        for event in &mut recording.events {
+            if let RecordedEvent::Step(step) = event {
+                step.node_state().config.remote_queue.bytes = 400;
+            }
+        }
+        assert_reports::<Answers>(&recording, "refused");
     }
 }

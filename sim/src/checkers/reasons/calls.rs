@@ -8,6 +8,7 @@ use hamok::{
 };
 
 use super::queues::Queues;
+use super::remote_queues::RemoteQueues;
 use super::sessions::{Fate, Sessions, has_id, id_of};
 use crate::checkers::committed_members::CommittedMembers;
 use crate::checkers::steps::{envelopes, events, requests};
@@ -59,6 +60,7 @@ pub(crate) struct Replied<'a> {
     pub(crate) sessions: &'a Sessions,
     pub(crate) members: &'a CommittedMembers,
     pub(crate) queues: &'a Queues,
+    pub(crate) remote_queues: &'a RemoteQueues,
 }
 
 impl Process {
@@ -195,7 +197,7 @@ impl Replied<'_> {
     }
 
     fn is_refused(&self, index: Index, reason: Refusal) -> bool {
-        let (entry, queue) = (self.sessions.at(index), self.config.remote_queue);
+        let entry = self.sessions.at(index);
         let (mut fate, me) = (Fate::Executed, self.step.after.identity.peer);
         let is_true = match reason {
             Refusal::OutsideWindow { window } => {
@@ -208,8 +210,7 @@ impl Replied<'_> {
             }
             Refusal::StateFull { limit } => entry.is_none_or(|it| it.exceeds == Some(limit)),
             Refusal::RemoteQueueFull { operations } => {
-                let is_large = operations > 0 && queue.bytes < LARGEST_RESULTS;
-                operations <= queue.operations + 1 && (operations >= queue.operations || is_large)
+                self.remote_queues.is_full(index, operations, self.config.remote_queue)
             }
             // They depend on the contents of collections, which only the workload has.
             Refusal::WrongKind { .. }
@@ -298,5 +299,5 @@ impl Replied<'_> {
     }
 }
 
-/// The results of one session, and the operations of one remote map, are smaller than this.
+/// The results of one session are smaller than this.
 const LARGEST_RESULTS: u64 = 64 << 10;

@@ -3,8 +3,9 @@
 //! `sim/REASONS.md` has a row for each variant, and the build fails without it. A run rejects a variant that
 //! these files do not list.
 //!
-//! `calls.rs` explains outcomes, with `busy.rs` and `queues.rs` for full queues, and `sessions.rs` for expired
-//! sessions. `events.rs` explains events, `members.rs` changes of the members, and `ignored.rs` a request that a
+//! `calls.rs` explains outcomes, with `busy.rs`, `queues.rs` and `remote_queues.rs` for full queues, and
+//! `sessions.rs` for expired sessions.
+//! `events.rs` explains events, `members.rs` changes of the members, and `ignored.rs` a request that a
 //! leader does not answer.
 
 mod busy;
@@ -13,6 +14,7 @@ mod events;
 mod ignored;
 mod members;
 mod queues;
+mod remote_queues;
 mod sessions;
 
 pub(super) use calls::{Asked, Process, Replied};
@@ -20,4 +22,5 @@ pub(super) use events::Events;
 pub(super) use ignored::Ignored;
 pub(super) use members::unexplained_change;
 pub(super) use queues::Queues;
+pub(super) use remote_queues::RemoteQueues;
 pub(super) use sessions::Sessions;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hamok::{
     Bootstrap, Call, Collection, Config, Envelope, Incarnation, Input, Map, Node, NodeId, Outcome,
-    Output, Reply, RequestId, Role, Stored, Ticket, Ticks, Write,
+    Output, Reply, RequestId, Role, Status, Stored, Ticket, Ticks, Write,
 };
 
 use super::recording::{Nodes, RecordedEvent, RecordedStep, Recording};
@@ -25,7 +25,10 @@ pub(super) struct Group {
     writes: BTreeMap<NodeId, VecDeque<Write>>,
     pub(super) slow_disks: BTreeSet<NodeId>,
     pub(super) isolated: BTreeSet<NodeId>,
-    replies: BTreeMap<RequestId, Reply>,
+    /// The messages of this kind wait until [`Group::release`].
+    pub(super) holds: Option<&'static str>,
+    held: Vec<(Envelope, u64)>,
+    pub(super) replies: BTreeMap<RequestId, Reply>,
     requests: u64,
     pub(super) recording: Recording,
 }
@@ -125,7 +128,9 @@ impl Group {
         loop {
             if let Some((envelope, sent)) = self.messages.pop_front() {
                 let (from, to) = (envelope.from().peer.id, envelope.to());
-                if !self.isolated.contains(&from) && !self.isolated.contains(&to) {
+                if self.holds == Some(envelope.kind()) {
+                    self.held.push((envelope, sent));
+                } else if !self.isolated.contains(&from) && !self.isolated.contains(&to) {
                     self.received = Some(sent);
                     self.step(to, Input::Receive(envelope));
                     self.received = None;
@@ -138,6 +143,20 @@ impl Group {
                 return;
             }
         }
+    }
+
+    /// Delivers the held messages, also those of isolated nodes.
+    pub(super) fn release(&mut self) {
+        for (envelope, sent) in std::mem::take(&mut self.held) {
+            self.received = Some(sent);
+            self.step(envelope.to(), Input::Receive(envelope));
+        }
+        self.received = None;
+        self.settle();
+    }
+
+    pub(super) fn status(&self, id: NodeId) -> Status {
+        self.nodes[&id].status()
     }
 
     /// Returns a node with unfinished work.
@@ -209,12 +228,18 @@ impl Group {
         self.end(ticket);
     }
 
-    /// Requests a change of the group itself, and waits until it is complete.
-    pub(super) fn change_group(&mut self, node: NodeId, call: Call<()>) {
+    /// Makes a call that enters no history, and lets it proceed while no time passes.
+    pub(super) fn request<R>(&mut self, node: NodeId, call: Call<R>) -> RequestId {
         self.requests += 1;
         let id = RequestId::new(self.requests);
         self.step(node, Input::Request(id, request_of(call)));
         self.settle();
+        id
+    }
+
+    /// Requests a change of the group itself, and waits until it is complete.
+    pub(super) fn change_group(&mut self, node: NodeId, call: Call<()>) {
+        let id = self.request(node, call);
         self.pass_time(40);
         let reply = self.replies.remove(&id).expect("the group is healthy");
         assert!(matches!(reply.outcome(), Outcome::Done { .. }), "{reply}");

@@ -1,6 +1,6 @@
 //! What happens in the recorded groups.
 
-use hamok::{MemberChange, NodeId, change_members, join, leave, transfer_leadership};
+use hamok::{MemberChange, NodeId, RemoteMap, change_members, join, leave, transfer_leadership};
 
 use super::group::Group;
 use super::recording::Recording;
@@ -89,6 +89,16 @@ impl Recording {
     /// Returns the recording of a group in which nothing happens after its election.
     pub(crate) fn of_healthy(size: u64) -> Self {
         Group::founded(size, |_| {}).recording
+    }
+
+    /// Returns the recording of three writes of 100 bytes to a remote map, whose store does not respond.
+    pub(crate) fn of_full_remote_queue(most_bytes: u64) -> Self {
+        let mut group = Group::founded(1, |config| config.remote_queue.bytes = most_bytes);
+        for key in 0..3 {
+            let call = RemoteMap::<u8, String>::new("far").set(key, "x".repeat(100));
+            group.request(group.leader(), call);
+        }
+        group.recording
     }
 
     /// Returns the recording of a group that removes a follower.
