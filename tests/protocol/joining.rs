@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use hamok::{
-    Admission, Bootstrap, Config, Event, Input, JoinRefusal, MemberChange, Membership, NodeId,
-    Outcome, Ticks, change_members, transfer_leadership,
+    Admission, Bootstrap, Bytes, Config, Emitter, Envelope, Event, Input, JoinRefusal,
+    MemberChange, Membership, NodeId, Outcome, Ticks, change_members, transfer_leadership,
 };
 
 use crate::support::group::{Addresses, Group, config, ends, join};
@@ -214,6 +214,93 @@ fn a_leader_admits_nobody_for_a_reply_to_its_own_search_for_the_group() {
     group.step(2, late);
 
     assert_eq!(group.status(2).configuration.peers().count(), 2);
+}
+
+#[test]
+fn a_node_that_is_admitted_again_in_the_step_that_commits_its_removal_gets_no_notice() {
+    let mut group = Group::empty(0);
+    group.start(config(1, Bootstrap::Found));
+    group.start(config(2, join(1)));
+    group.run(100);
+
+    // Node 3 keeps asking to join, since it does not learn of its admission.
+    let arrives = |it: &Envelope| ends(it).1 != 3 || it.kind().starts_with("Hello");
+    group.set_link(move |it| arrives(it).then_some(0));
+    group.start(config(3, Bootstrap::Join { contacts: vec![NodeId::new(1)], voter: false }));
+    group.run(30);
+    let third = group.status(3).identity.peer;
+    assert!(group.status(1).configuration.contains(third));
+
+    // Its next confirmation of that request waits, and so does the acknowledgement of its removal.
+    let delaying = |is_late: fn(&Envelope) -> bool| {
+        move |it: &Envelope| arrives(it).then_some(if is_late(it) { 1_000 } else { 0 })
+    };
+    group.set_link(delaying(|it| ends(it).0 == 3 && it.kind() == "HelloReply"));
+    group.run(15);
+    group.set_link(delaying(|it| ends(it).1 == 1));
+    group.submit(1, change_members([MemberChange::Remove(third.id)]));
+    assert!(!group.status(1).configuration.contains(third));
+
+    let late = ["AppendEntriesReply", "HelloReply"].map(|kind| {
+        let last = group.in_transit.values().rfind(|it| it.kind() == kind);
+        Input::Receive(last.expect("the node has replied").clone())
+    });
+    group.set_link(|it| {
+        assert_ne!(it.kind(), "Removed");
+        Some(0)
+    });
+    group.step(1, late);
+    assert!(group.status(1).configuration.contains(third));
+
+    group.run(50);
+    assert_eq!(group.status(3).membership, Membership::Learner);
+}
+
+#[test]
+fn a_founder_whose_peers_have_all_left_joins_through_new_contacts() {
+    let mut group = Group::empty(0);
+    group.set_link(|it| (ends(it).1 != 3 || it.kind() == "Hello").then_some(0));
+    group.discover(3, |_| {});
+    group.run(100);
+    group.isolate(3);
+
+    group.start(config(4, join(1)));
+    group.run(100);
+    let removals = [1, 2, 3].map(|id| MemberChange::Remove(NodeId::new(id)));
+    group.call(4, change_members(removals)).expect("node 4 remains");
+    group.run(50);
+    group.kill(1);
+    group.kill(2);
+
+    group.heal();
+    group.set_link(|_| Some(0));
+    group.run(100);
+    assert_eq!(group.status(3).group, None);
+
+    group.nodes.get_mut(&3).expect("it runs").set_contacts(&[NodeId::new(4)], false);
+    group.run(100);
+    assert_eq!(group.status(3).membership, Membership::Voter);
+}
+
+#[test]
+fn a_leader_that_is_added_again_announces_its_waiting_event() {
+    let mut group = Group::settled(3, |config| config.heartbeat_interval = Ticks::new(4));
+    let leader = group.leader();
+    let peer = group.status(leader).identity.peer;
+    let others = Vec::from_iter(group.ids().into_iter().filter(|id| *id != leader));
+
+    let metadata = Bytes::default();
+    let add = MemberChange::Add { peer, metadata, voter: true, replaces: None };
+    group.request(others[0], change_members([MemberChange::Remove(peer.id)]));
+    group.request(others[1], change_members([add]));
+    group.process_until(|group| !group.status(leader).configuration.contains(peer));
+    let event = group.request(leader, Emitter::<u8>::new("news").publish("any", 1));
+
+    // The confirmation of a write would cause a further step.
+    group.stalled = Some((leader, None));
+    group.process_until(|group| group.status(leader).configuration.contains(peer));
+    assert!(!group.is_answered(&event), "the leader has forwarded its requests before the change");
+    assert!(group.node(leader).idle_ticks() <= Ticks::new(1));
 }
 
 /// Returns a group that node 1 leads.

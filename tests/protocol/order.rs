@@ -1,8 +1,8 @@
 //! The calls of one node take effect in their order, and its reads see them.
 
 use hamok::{
-    Bootstrap, Call, Config, Failure, Input, Map, NotExecuted, Queue, Request, RequestId, Ticks,
-    Unknown, cancel,
+    Bootstrap, Call, Config, Event, Failure, Input, Map, NotExecuted, Queue, Request, RequestId,
+    Ticks, Unknown, cancel,
 };
 
 use crate::support::group::{Group, Pending, config, join};
@@ -289,6 +289,36 @@ fn long_bursts_are_not_repeated_each_time_that_a_session_expires() {
     assert_eq!(group.moves().len(), 350);
     let entries = group.entries() - before;
     assert!(entries <= 2 * 350, "{entries} entries");
+}
+
+#[test]
+fn a_portion_of_a_backlog_that_fails_at_once_releases_the_next_one() {
+    // With this lifetime, each portion has one command.
+    let mut group = three(|config| {
+        config.sessions.lifetime_entries = 6;
+        config.max_entry_bytes = 1_000;
+    });
+    group.isolate(FOLLOWER);
+    group.request_with(FOLLOWER, MOVES.push(1), Request::until_known);
+    for position in 0..10 {
+        group.call(LEADER, POSITION.set((), position)).expect("the leader has a majority");
+    }
+
+    group.events.clear();
+    group.heal();
+    group.run_until(|group| {
+        let mut events = group.events.iter();
+        events.any(|it| matches!(it, (FOLLOWER, Event::SessionExpired { .. })))
+    });
+    let large = group.begin(Queue::<String>::new("texts").push("x".repeat(2_000)));
+    group.begin(MOVES.push(2));
+    assert!(!group.is_answered(&large), "it is held behind the first command");
+
+    let result = group.result(large);
+    assert!(matches!(result, Err(Failure::NotExecuted(NotExecuted::TooLarge { .. }))));
+    assert!(group.in_transit.values().any(|envelope| envelope.kind() == "Propose"));
+    group.run(10);
+    assert_eq!(group.moves(), [1, 2]);
 }
 
 #[test]

@@ -172,3 +172,19 @@ fn outcome_of(drawn: &ClientOperation, result: Result<Reply, Failure>) -> CallOu
         Outcome::Partial { .. } => unreachable!("no call has so many keys that it is split"),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Problem, ProblemKind};
+
+    use super::*;
+    use crate::setup::{Draws, Stream};
+
+    #[test]
+    fn a_retry_that_a_full_lobby_ends_is_not_executed() {
+        let rng = &mut Draws::new(1, &[]).rng(Stream::Operation, 0, 0);
+        let drawn = Calls::new(&Arc::default()).draw(CallId { client: 1, number: 1 }, rng);
+        let failure = Failure::Problem(Problem::new(ProblemKind::LobbyFull, "it is full").into());
+        assert_eq!(outcome_of(&drawn, Err(failure)), CallOutcome::NotExecuted);
+    }
+}

@@ -4,7 +4,7 @@
 //! `hamok-sim swarm` runs thousands of seeds.
 
 use hamok_sim::history::Tally;
-use hamok_sim::{Fault, Override, Profile, Report, Settings, SimTime, Simulation, Stream};
+use hamok_sim::{Fault, Profile, Report, Settings, SimTime, Simulation};
 
 fn run(seed: u64, profile: Profile, nodes: Option<u64>) -> (Report, Tally) {
     let mut simulation = Simulation::new(seed).profile(profile);
@@ -15,98 +15,12 @@ fn run(seed: u64, profile: Profile, nodes: Option<u64>) -> (Report, Tally) {
     (report, clients.tally().clone())
 }
 
-/// For seeds that only reach their situation if no leader keeps a conflicting tail.
-fn run_without_tails(seed: u64, profile: Profile) -> Report {
-    let prevent =
-        |second| Override { stream: Stream::ConflictingTail, a: 0, b: second, value: 999_999 };
-    let overrides = (0..1000).map(prevent).collect();
-    let (report, _) = Simulation::new(seed).profile(profile).overrides(overrides).run_clients();
-    report
-}
-
 #[test]
 fn runs_with_drawn_faults_pass() {
     for seed in 0..40 {
         let (report, _) = run(seed, Profile::Swarm, None);
         assert!(report.passed(), "{report}");
     }
-}
-
-#[test]
-fn a_leader_repeats_its_transfer_that_has_waited_behind_another_one() {
-    let report = run_without_tails(8536, Profile::Swarm);
-    assert!(report.passed(), "{report}");
-}
-
-#[test]
-fn a_member_that_is_added_again_is_not_told_of_its_removal() {
-    let report = run_without_tails(12_100_183, Profile::Swarm);
-    assert!(report.passed(), "{report}");
-}
-
-/// The checker AD took the wait after that reply for a node that had stopped asking.
-#[test]
-fn a_request_may_time_out_after_the_leader_has_deferred_it() {
-    let report = run_without_tails(12_200_967, Profile::Storm);
-    assert!(report.passed(), "{report}");
-}
-
-#[test]
-fn nodes_with_long_backlogs_do_not_let_each_others_sessions_expire_forever() {
-    for seed in [91_001_132, 91_002_211] {
-        let (report, _) = run(seed, Profile::Swarm, None);
-        assert!(report.passed(), "{report}");
-    }
-}
-
-#[test]
-fn a_portion_of_a_backlog_that_fails_at_once_releases_the_next_one() {
-    for seed in [92_000_047, 92_000_058] {
-        let (report, _) = run(seed, Profile::Swarm, None);
-        assert!(report.passed(), "{report}");
-    }
-}
-
-#[test]
-fn a_founder_announces_its_metadata_after_all_other_founders_have_left() {
-    let (report, _) = run(91_001_462, Profile::Swarm, None);
-    assert!(report.passed(), "{report}");
-}
-
-#[test]
-fn an_absent_member_returns_after_all_members_that_it_lists_have_left() {
-    let (report, _) = run(93_003_613, Profile::Swarm, None);
-    assert!(report.passed(), "{report}");
-}
-
-#[test]
-fn a_transfer_completes_if_its_paused_target_counts_its_votes_late() {
-    let (report, _) = run(95_000_363, Profile::Swarm, None);
-    assert!(report.passed(), "{report}");
-}
-
-#[test]
-fn a_leader_that_adds_itself_again_announces_its_waiting_event() {
-    let (report, _) = run(95_001_987, Profile::Swarm, None);
-    assert!(report.passed(), "{report}");
-}
-
-#[test]
-fn the_last_stage_waits_until_the_model_has_lifted_its_limit() {
-    let (report, _) = run(95_005_982, Profile::Swarm, None);
-    assert!(report.passed(), "{report}");
-}
-
-#[test]
-fn old_copies_do_not_admit_a_replaced_incarnation() {
-    let (report, _) = run(96_000_600, Profile::Swarm, None);
-    assert!(report.passed(), "{report}");
-}
-
-#[test]
-fn a_founder_whose_peers_have_all_left_joins_through_new_contacts() {
-    let (report, _) = run(97_003_331, Profile::Storm, None);
-    assert!(report.passed(), "{report}");
 }
 
 /// The length of an array is part of its type.

@@ -2,6 +2,7 @@
 //! checker must report it.
 
 mod assertions;
+mod false_alarms;
 mod group;
 mod recording;
 mod scenarios;

@@ -301,3 +301,21 @@ fn judge(context: &mut Context<'_>, id: Option<NodeId>, result: Result<(), Mista
 
 const REST: u64 = 20_000_000;
 const DOWNTIME: u64 = 20_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workload::rounds::Task as _;
+
+    /// A task may set a limit after the faults. The group would then refuse the writes of the last stage.
+    #[test]
+    fn the_last_stage_waits_until_the_limit_is_lifted() {
+        let mut model = Model { phase: Some(Phase::Settled), ..Model::default() };
+        let state = &mut model.follower.state;
+        (state.version, state.may_be_limited, state.limit) = (4, true, Some(Some(2_000)));
+        assert!(!model.is_idle());
+
+        model.follower.state.limit = Some(None);
+        assert!(model.is_idle());
+    }
+}

@@ -24,25 +24,6 @@ fn each_kind_of_event_occurs() {
     panic!("no evening contains {missing:?}");
 }
 
-/// Tests of the core and of `hamok-server` have the causes, since the run of a seed changes with the code.
-#[test]
-fn evenings_that_have_failed_pass() {
-    let invitation_of_departed_player = [808, 2862, 4517, 4631, 4914];
-    let no_survivor_with_data = [717, 2214, 2691];
-    let [distant_player, same_private_address, relay_that_leaves] = [1656, 3678, 4800];
-
-    let others = [distant_player, same_private_address, relay_that_leaves];
-    for seed in [&invitation_of_departed_player[..], &no_survivor_with_data, &others].concat() {
-        evening(70_000_000 + seed);
-    }
-
-    let announcement_without_learners = 81_004_353;
-    evening(announcement_without_learners);
-
-    let admission_in_the_step_of_the_removal = 82_001_606;
-    evening(admission_in_the_step_of_the_removal);
-}
-
 /// Parts of lines in a trace.
 const EVENTS: &[&str] = &[
     "size: 2,",

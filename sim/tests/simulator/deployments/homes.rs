@@ -10,7 +10,7 @@ use hamok_sim::deployments::{Advertised, Cut, Pid, Router, Spec, World};
 use super::{MS, SECOND};
 
 /// Starts a host with a forwarded port in home 0, and further players in these homes.
-fn lobby(seed: u64, guests: &[(usize, Advertised)]) -> (World, Vec<Pid>) {
+pub(super) fn lobby(seed: u64, guests: &[(usize, Advertised)]) -> (World, Vec<Pid>) {
     let mut world = World::new(seed);
     world.set_links(|link| link.round_trip = 40 * MS);
     let router = Router { hairpins: false, refuses: seed.is_multiple_of(2) };

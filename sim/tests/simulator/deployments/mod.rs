@@ -6,6 +6,7 @@ mod copies;
 mod evenings;
 mod founding;
 mod homes;
+mod leaving;
 mod links;
 mod lobbies;
 mod pauses;

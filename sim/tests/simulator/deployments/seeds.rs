@@ -34,37 +34,6 @@ fn a_client_may_have_the_last_state_of_a_server_that_has_stopped() {
     }
 }
 
-/// The reply to a copied frame lets the forger make a push again, in a new session.
-#[test]
-fn a_call_that_the_forger_repeats_in_another_session_is_a_new_call() {
-    let report = simulate(simulation(ServerProfile::Rights, 60_000_604, u64::MAX), false).report;
-    assert!(report.passed(), "{report}");
-}
-
-/// Its drill writes 12 KB, and 8 ms later another 10 KB.
-#[test]
-fn a_write_does_not_wait_for_a_delayed_acknowledgement() {
-    let report =
-        simulate(simulation(ServerProfile::Deployments, 93_002_150, u64::MAX), false).report;
-    assert!(report.passed(), "{report}");
-}
-
-/// The founder's disk hangs until all servers lose power. Two of them are of the first release.
-#[test]
-fn servers_found_another_group_if_the_first_was_never_stored() {
-    let report =
-        simulate(simulation(ServerProfile::Deployments, 93_002_864, u64::MAX), false).report;
-    assert!(report.passed(), "{report}");
-}
-
-/// A founder is cut off, and the others found a second group. Its message then arrives on an earlier connection.
-#[test]
-fn a_node_drops_the_message_of_an_abandoned_founder() {
-    let report =
-        simulate(simulation(ServerProfile::Deployments, 94_000_299, u64::MAX), false).report;
-    assert!(report.passed(), "{report}");
-}
-
 /// The leader's uplink needs 30 s for what it has taken while it was slow.
 #[test]
 fn the_time_to_recover_begins_when_slow_links_are_empty() {
@@ -88,12 +57,6 @@ fn the_silence_of_a_player_begins_when_its_last_message_arrives() {
     assert!(report.passed(), "{report}");
 }
 
-#[test]
-fn a_player_loses_power_just_after_it_has_replaced_another_lobby() {
-    let report = simulate(simulation(ServerProfile::Evenings, 97_009_688, u64::MAX), false).report;
-    assert!(report.passed(), "{report}");
-}
-
 /// Its system still accepts connections while it closes its folder.
 #[test]
 fn a_voter_that_has_closed_its_connections_prevents_no_promotion() {
@@ -108,20 +71,8 @@ fn a_player_leaves_while_one_of_two_silent_voters_has_a_successor() {
 }
 
 #[test]
-fn a_lobby_recovers_although_its_next_founder_has_missed_a_promotion() {
-    let report = simulate(simulation(ServerProfile::Evenings, 98_102_740, u64::MAX), false).report;
-    assert!(report.passed(), "{report}");
-}
-
-#[test]
 fn a_player_that_has_wound_down_leaves_although_silent_voters_become_learners() {
     let report = simulate(simulation(ServerProfile::Evenings, 98_104_744, u64::MAX), false).report;
-    assert!(report.passed(), "{report}");
-}
-
-#[test]
-fn a_retry_that_a_full_lobby_ends_has_no_effect() {
-    let report = simulate(simulation(ServerProfile::Evenings, 98_106_177, u64::MAX), false).report;
     assert!(report.passed(), "{report}");
 }
 
