@@ -285,6 +285,8 @@ fn a_founder_whose_peers_have_all_left_joins_through_new_contacts() {
 #[test]
 fn a_leader_that_is_added_again_announces_its_waiting_event() {
     let mut group = Group::settled(3, |config| config.heartbeat_interval = Ticks::new(4));
+    // Otherwise a heartbeat would be due with the next tick.
+    group.run(1);
     let leader = group.leader();
     let peer = group.status(leader).identity.peer;
     let others = Vec::from_iter(group.ids().into_iter().filter(|id| *id != leader));

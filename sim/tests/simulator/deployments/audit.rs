@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hamok::{Lock, transfer_leadership};
+use hamok::{Lock, ProblemKind, transfer_leadership};
+use hamok_server::Settings;
 use hamok_sim::deployments::{Pid, Spec, World};
 
 use super::{MS, SECOND, newcomer, three_with_disks};
@@ -109,4 +110,27 @@ fn the_calls_of_the_copy_of_an_only_voter_are_not_those_of_its_group() {
     assert_eq!(world.status(copy).group, world.status(original).group);
     assert!(world.keys(copy) > 5 && world.keys(original) > 5);
     world.finish();
+}
+
+#[test]
+fn the_calls_in_a_lobby_are_linearizable_before_and_after_its_recovery() {
+    for seed in 0..3 {
+        let world = &mut World::new(seed);
+        world.run_workload();
+        let spec = newcomer(world, &[]).with(Settings::host);
+        let host = world.start_ready(spec);
+        let invitation = world.node(host).invitation().expect("it is a lobby");
+        let spec = newcomer(world, &[]).with(|settings| settings.join(invitation));
+        let guest = world.start_ready(spec);
+        world.run_for(15 * SECOND);
+
+        let lost = world.status(guest).group;
+        world.kill(host);
+        world.report(guest, ProblemKind::MajorityLost);
+        world.call(guest, async |node| node.recover().await.map(drop)).expect("it has data");
+        world.run_for(30 * SECOND);
+
+        assert_ne!(world.status(guest).group, lost);
+        world.finish();
+    }
 }
