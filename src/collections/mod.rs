@@ -114,11 +114,12 @@ pub use self::visible::ReadObserver;
 pub(crate) fn query(
     collection: Option<CollectionRef<'_>>,
     members: &Configuration,
+    time: u64,
     query: &Query,
 ) -> Answer {
     match query {
         Query::Nothing | Query::Usable { .. } => Answer(AnswerData::Nothing),
-        Query::Map { query, .. } => map::state::query(collection, query),
+        Query::Map { query, .. } => map::state::query(collection, time, query),
         Query::Queue { query, .. } => queue::state::query(collection, *query),
         Query::Record { query, .. } => record::state::query(collection, query),
         Query::Emitter { query, .. } => emitter::state::query(collection, members, query),

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use super::call::Failure;
 use super::codec::{Codec, ValueError};
 use crate::commands::{Answer, AnswerData};
-use crate::types::{Bytes, Index, KeyValue, SessionId};
+use crate::types::{Bytes, Index, KeyValue, SessionId, Ticks};
 
 pub(super) fn nothing(answer: Answer) -> Result<(), Failure> {
     if let AnswerData::Nothing = answer.0 { Ok(()) } else { Err(Failure::WrongReply) }
@@ -18,6 +18,14 @@ pub(super) fn flag(answer: Answer) -> Result<bool, Failure> {
 
 pub(super) fn count(answer: Answer) -> Result<u64, Failure> {
     if let AnswerData::Count(count) = answer.0 { Ok(count) } else { Err(Failure::WrongReply) }
+}
+
+/// Returns `None` without an entry, and `Some(None)` for one without a deadline.
+pub(super) fn time_left(answer: Answer) -> Result<Option<Option<Ticks>>, Failure> {
+    if let AnswerData::Count(ticks) = answer.0 {
+        return Ok(Some(Some(Ticks::new(ticks))));
+    }
+    Ok(flag(answer)?.then_some(None))
 }
 
 pub(super) fn index(answer: Answer) -> Result<Index, Failure> {

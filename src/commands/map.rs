@@ -71,6 +71,7 @@ pub(crate) enum MapQuery {
     Len,
     /// Needs the complete index.
     Range(Box<RangeQuery>),
+    TimeLeft(Bytes),
 }
 
 /// A change of one entry, or the removal of all entries.

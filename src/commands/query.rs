@@ -65,6 +65,7 @@ impl Query {
             | Self::Record { query: RecordQuery::Get(keys), .. } => size_of_values(keys),
             Self::Emitter { query: EmitterQuery::HasSubscribers(event), .. } => event.len_u64(),
             Self::Map { query: MapQuery::Range(query), .. } => query.size(),
+            Self::Map { query: MapQuery::TimeLeft(key), .. } => key.len_u64(),
             Self::Nothing
             | Self::Map { query: MapQuery::Len, .. }
             | Self::Queue { .. }
@@ -97,7 +98,7 @@ impl Query {
             | Self::JobResult { .. }
             | Self::Record { query: RecordQuery::Get(_), .. } => true,
             Self::Nothing
-            | Self::Map { query: MapQuery::Len, .. }
+            | Self::Map { query: MapQuery::Len | MapQuery::TimeLeft(_), .. }
             | Self::Queue { query: QueueQuery::Len, .. }
             | Self::Emitter { query: EmitterQuery::HasSubscribers(_), .. }
             | Self::Lease { .. }

@@ -184,6 +184,9 @@ impl Printer<'_> {
             Query::Map { query: MapQuery::Get(keys), .. }
             | Query::Record { query: RecordQuery::Get(keys), .. } => self.with_keys("read", keys),
             Query::Map { query: MapQuery::Range(range), .. } => self.range(range),
+            Query::Map { query: MapQuery::TimeLeft(key), .. } => {
+                format!("read_time_left({})", self.key(key))
+            }
             Query::Map { query: MapQuery::Len, .. }
             | Query::Queue { query: QueueQuery::Len, .. } => "read_len()".into(),
             Query::Queue { query: QueueQuery::Front, .. } => "read_front()".into(),

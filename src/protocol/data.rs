@@ -126,7 +126,7 @@ enums! {
         Nothing, Map { name, query }, Queue { name, query }, Record { name, query }, Emitter { name, query },
         Lease { name, lease }, Usable { name, kind }, JobResult { name, query }
     }
-    MapQuery { Get(keys), Len, Range(query) }
+    MapQuery { Get(keys), Len, Range(query), TimeLeft(key) }
     Boundary { Before(prefix), After(prefix) }
     Window { From { rank, limit }, After { key, limit }, Around { key, distance } }
     QueueQuery { Front, Len }

@@ -155,7 +155,7 @@ impl ReplicatedState {
         {
             return Err(Refusal::NoIndex);
         }
-        Ok(collections::query(collection, &self.members, query))
+        Ok(collections::query(collection, &self.members, self.time, query))
     }
 
     /// Returns a digest of the state. It is equal on all nodes that have applied the same entries.

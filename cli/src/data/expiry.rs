@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use hamok::Ticks;
+use hamok::{Failure, NotExecuted, Ticks};
 use serde_json::json;
 
 use super::target::Target;
@@ -71,14 +71,23 @@ impl Ttl {
         let given = self.target.key(&self.key)?;
         let connection = Connection::open(&self.target.servers).await?;
         let key = self.target.find(&connection, &given).await?;
-        connection.call(map.read(&key)).await?.ok_or_else(|| self.target.missing(&given))?;
 
-        // Only the followers of a whole map get its deadlines.
-        connection.follow_with_details(&map).await?;
-        let left = connection.client.read(|view| match view.map(&map).get(&key)? {
-            Some(_) => Ok(view.map(&map).time_left(&key)?),
-            None => Err(self.target.missing(&given)),
-        })?;
+        let left = match connection.outcome(map.read_time_left(&key)).await? {
+            // An older server lacks this read, and only sends deadlines with the whole map.
+            Err(Failure::NotExecuted(NotExecuted::NotForClients | NotExecuted::Denied(_))) => {
+                connection
+                    .call(map.read(&key))
+                    .await?
+                    .ok_or_else(|| self.target.missing(&given))?;
+                connection.follow_with_details(&map).await?;
+                connection.client.read(|view| {
+                    let entries = view.map(&map);
+                    Result::Ok(entries.get(&key)?.and(Some(entries.time_left(&key)?)))
+                })?
+            }
+            outcome => outcome?,
+        };
+        let left = left.ok_or_else(|| self.target.missing(&given))?;
 
         let Some(left) = left else { return console.result("never", &json!({ "seconds": null })) };
         let nanos = u128::from(left.get()) * nanos_per_tick(&connection);

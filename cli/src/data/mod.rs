@@ -67,8 +67,6 @@ pub(crate) enum DataCommand {
     /// Set or remove the time after which a key expires
     Expire(expiry::Expire),
     /// Print the seconds until a key expires, or `never`
-    ///
-    /// If the key exists, it loads the whole map, since a server sends deadlines only with all entries.
     Ttl(expiry::Ttl),
     /// Print the number of entries in a map, or of values in a queue
     Count(reads::Count),

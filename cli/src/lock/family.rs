@@ -201,8 +201,14 @@ fn read_process(id: Pid) -> Option<Process> {
 
     // The first thread of a process can end before the others.
     let is_zombie = fields[0] == "Z" && fields.get(THREADS_FIELD) == Some(&"1");
-    let (parent, group, session) = (id_at(1), id_at(2), id_at(3));
-    Some(Process { id, parent, group, session, name: name.into(), is_zombie })
+    Some(Process {
+        id,
+        parent: id_at(1),
+        group: id_at(2),
+        session: id_at(3),
+        name: name.into(),
+        is_zombie,
+    })
 }
 
 /// The position of the number of threads, counted from the state.

@@ -191,7 +191,8 @@ impl Processes {
 
     fn find(&mut self) -> Found {
         loop {
-            let (strangers, has_left) = (&self.strangers, self.place != Place::WithLock);
+            let strangers = &self.strangers;
+            let has_left = self.place != Place::WithLock;
             let found = self.family.find(|process| {
                 // Such an orphan is from a stranger.
                 let is_beside_lock = has_left && process.group == own_group();

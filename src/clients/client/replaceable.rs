@@ -45,7 +45,7 @@ impl Replaceable {
             Method::Read(Query::Map { name, query }) => match query {
                 MapQuery::Get(keys) => self.keep_all(name, keys),
                 MapQuery::Range(query) => self.keep_span(name, &KeySpan::of_range(&query.range, 0)),
-                MapQuery::Len => self.keep_span(name, &KeySpan::default()),
+                MapQuery::Len | MapQuery::TimeLeft(_) => self.keep_span(name, &KeySpan::default()),
             },
             Method::Read(Query::Usable { name, .. }) => self.keep_span(name, &KeySpan::default()),
             Method::Follow { follow, .. } => self.keep_span(&follow.name, &follow.keys()),

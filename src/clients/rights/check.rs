@@ -367,6 +367,8 @@ impl<'a> Check<'a> {
             Query::Map { name, query: MapQuery::Range(query) } => {
                 self.reads(name, Map, query.range.common_prefix())
             }
+            // A limited client gets no details.
+            Query::Map { query: MapQuery::TimeLeft(_), .. } => Err(OnlyTrusted),
             Query::Map { name, query: MapQuery::Len } => self.reads(name, Map, &[]),
             Query::Record { name, query: RecordQuery::Get(_) } => self.reads(name, Record, &[]),
             Query::Queue { name, .. } => self.reads(name, Queue, &[]),

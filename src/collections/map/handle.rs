@@ -17,7 +17,7 @@ use crate::collections::export::{Export, ImportError};
 use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{
     all_entries, all_keys, any_found, count, decode_entry, first_value, flag, nothing,
-    removed_entries, removed_value,
+    removed_entries, removed_value, time_left,
 };
 use crate::collections::view_error::ViewError;
 use crate::commands::{
@@ -353,6 +353,12 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     pub fn read(&self, key: impl EncodeAs<K, C>) -> Call<Option<V>> {
         let key = to_find::<K, C>(key);
         self.query(key.map(|key| MapQuery::Get([key].into())), first_value::<V, C>)
+    }
+
+    /// Reads whether `key` has an entry, and if so, the time until its deadline. Only for the command `hamok`.
+    #[doc(hidden)]
+    pub fn read_time_left(&self, key: impl EncodeAs<K, C>) -> Call<Option<Option<Ticks>>> {
+        self.query(to_find::<K, C>(key).map(MapQuery::TimeLeft), time_left)
     }
 
     /// Reads the entries of `keys` at one point in time, linearizably. Returns those that have a

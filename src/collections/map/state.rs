@@ -10,7 +10,7 @@ use crate::tables::{CollectionMut, CollectionRef, IndexedRange};
 use crate::types::{Bytes, KeyValue, Owner};
 
 /// Reads a map. One that does not exist reads as empty.
-pub(crate) fn query(map: Option<CollectionRef<'_>>, query: &MapQuery) -> Answer {
+pub(crate) fn query(map: Option<CollectionRef<'_>>, time: u64, query: &MapQuery) -> Answer {
     Answer(match query {
         MapQuery::Get(keys) => {
             let found = keys.iter().filter_map(|key| map.and_then(|map| map.entry(key)));
@@ -20,6 +20,10 @@ pub(crate) fn query(map: Option<CollectionRef<'_>>, query: &MapQuery) -> Answer 
             RangeAnswer::read(&IndexedRange::new(map, &query.range), &query.window).encode()
         }
         MapQuery::Len => AnswerData::Count(map.map_or(0, CollectionRef::len)),
+        MapQuery::TimeLeft(key) => match map.and_then(|map| map.lifetime(key)?.deadline()) {
+            Some(deadline) => AnswerData::Count(deadline.saturating_sub(time)),
+            None => AnswerData::Flag(map.is_some_and(|map| map.entry(key).is_some())),
+        },
     })
 }
 
@@ -175,7 +179,7 @@ mod tests {
 
     fn content(maps: &Collections) -> String {
         let keys = entries(maps).iter().map(|entry| entry.key().into()).collect();
-        query(maps.get("m"), &MapQuery::Get(keys)).to_string()
+        query(maps.get("m"), 0, &MapQuery::Get(keys)).to_string()
     }
 
     #[test]
@@ -233,12 +237,12 @@ mod tests {
     #[test]
     fn queries_return_entries_in_the_requested_order() {
         let mut maps = Collections::new(0);
-        assert_eq!(query(maps.get("m"), &MapQuery::Len).to_string(), "0");
+        assert_eq!(query(maps.get("m"), 0, &MapQuery::Len).to_string(), "0");
         run(&mut maps, 1, MapCommand::Set(pairs(&[("a", "1"), ("b", ""), ("", "0")])));
         let get = MapQuery::Get(keys(&["", "z", "b", "b"]).into_vec());
-        let answer = query(maps.get("m"), &get);
+        let answer = query(maps.get("m"), 0, &get);
         assert_eq!(answer.to_string(), r#"{"" = "0", "b" = "", "b" = ""}"#);
-        assert_eq!(query(maps.get("m"), &MapQuery::Len).to_string(), "3");
+        assert_eq!(query(maps.get("m"), 0, &MapQuery::Len).to_string(), "3");
     }
 
     #[test]

@@ -228,3 +228,18 @@ fn a_member_that_omits_change_events_still_passes_changes_to_clients() {
     world.on_member(0, SCORES.set(7, 1)).unwrap();
     assert_eq!(keys_in(&world.events(client)), [Some(7)]);
 }
+
+#[test]
+fn a_client_reads_the_deadline_of_one_entry_without_following_its_map() {
+    let mut world = World::new();
+    let client = world.client(1);
+    world.on_member(0, SCORES.expires_after(Ticks::new(5_000)).set(1, 1)).unwrap();
+    world.on_member(0, SCORES.set(2, 2)).unwrap();
+
+    let [expiring, lasting, missing] =
+        [1, 2, 3].map(|key| world.call(client, patient(SCORES.read_time_left(key))).unwrap());
+
+    assert!((4_900..=5_000).contains(&expiring.unwrap().unwrap().get()), "{expiring:?}");
+    assert_eq!((lasting, missing), (Some(None), None));
+    assert!(!world.view(client).follows(&SCORES));
+}
