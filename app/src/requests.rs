@@ -99,11 +99,11 @@ impl AppNode {
 
 /// Returns whether a push has not run, and a later one may.
 fn must_wait(failure: &Failure) -> bool {
-    match failure {
-        Failure::Refused(Refusal::ResultsFull { .. } | Refusal::TooManyRequests)
-        | Failure::NotExecuted(NotExecuted::Denied(Denial::Full { .. } | Denial::TooFast)) => true,
-        other => matches!(other, Failure::NotExecuted(reason) if is_temporary(*reason)),
+    if let Failure::NotExecuted(reason) = failure {
+        return is_temporary(*reason)
+            || matches!(reason, NotExecuted::Denied(Denial::Full { .. } | Denial::TooFast));
     }
+    matches!(failure, Failure::Refused(Refusal::ResultsFull { .. } | Refusal::TooManyRequests))
 }
 
 impl Drop for Forget {
