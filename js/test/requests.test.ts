@@ -128,12 +128,12 @@ test('a request does not begin after its deadline, or after its caller has given
 test('while results fill their budget, pushes and results wait, and writes do not', async (t) => {
   const { group, node, rules } = await start(t, { stateLimitInBytes: 100_000 });
   let runs = 0;
-  void rules.serve(() => `${++runs}`.padEnd(9000));
+  void rules.serve(() => `${++runs}`.padEnd(18_000), { concurrency: 1 });
 
   const submitted = [rules.submit(''), rules.submit(''), rules.submit('')];
   const tickets = await group.run(Promise.all(submitted));
   await group.pass(3000);
-  assert.deepEqual([runs, rules.counts().running], [3, 1]);
+  assert.deepEqual([runs, rules.counts().running], [3, 2]);
   await assert.rejects(group.run(rules.submit('')), { code: 'ResultsFull' });
   await group.run(node.createMap({ mapId: 'map' }).set(1, 'x'.repeat(80_000)));
 

@@ -226,7 +226,7 @@ fn from_hex(hex: &str) -> Option<Vec<u8>> {
     for (byte, pair) in bytes.iter_mut().zip(hex.as_bytes().chunks_exact(2)) {
         let (high, low) = (values[usize::from(pair[0])], values[usize::from(pair[1])]);
         all |= high | low;
-        *byte = high << 4 | low;
+        *byte = (high << 4) | low;
     }
     (all < INVALID && hex.len() == 2 * bytes.len()).then_some(bytes)
 }

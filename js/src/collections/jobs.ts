@@ -136,6 +136,8 @@ const DEADLINE = 30_000;
 const TIME_LIMIT = 30_000;
 const CONCURRENCY = 64;
 
+const LONGEST_PAUSE_FOR_ROOM = 10_000;
+
 type Status = [string, Uint8Array, JobStatus<0>['state'], number, string | undefined];
 type Counts = [number, number, number, number, number];
 
@@ -237,7 +239,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
       timeLimitInMs: requireTime('timeLimitInMs', timeLimitInMs),
       decode: (attempt) => this.#job(attempt),
       execute: requireFunction('execute', execute),
-      store: (job, result) => this.#store(job, result as R),
+      store: (job, result, onRefused) => this.#store(job, result as R, onRefused),
       remove: (id) => this.#retry(new Call(['jobs', this.id, 'remove', id], same<boolean>)),
       report: (error) => this.report('error', error),
     });
@@ -420,7 +422,11 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   }
 
   /** Completes an asked job with its result. While the group has no room for that, the worker extends its attempt. */
-  async #store(job: ClaimedJob<T, R>, result: R): Promise<typeof COMPLETED | undefined> {
+  async #store(
+    job: ClaimedJob<T, R>,
+    result: R,
+    onRefused?: () => void,
+  ): Promise<typeof COMPLETED | undefined> {
     let completion: Call<boolean> | undefined;
 
     // An attempt that was lost may have returned without its work.
@@ -434,7 +440,10 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
           throw new Error(`cannot store the result: ${messageOf(cause)}`, { cause });
         }
       }
-      await new Pause(this.driver, delay(pauses)).ended;
+
+      onRefused?.();
+      // Each attempt puts the result into the log.
+      await new Pause(this.driver, delay(pauses, LONGEST_PAUSE_FOR_ROOM), job.signal).ended;
     }
     return undefined;
   }

@@ -17,8 +17,8 @@ export interface Service<Job> {
   /** Throws if the value cannot be decoded. */
   decode(attempt: Attempt): Job;
   execute(job: Job): unknown;
-  /** Returns what the worker expects of an attempt. */
-  store(job: Job, result: unknown): Promise<unknown>;
+  /** Returns what the worker expects of an attempt. It calls `onRefused` whenever the group has no room. */
+  store(job: Job, result: unknown, onRefused: () => void): Promise<unknown>;
   remove(id: string): Promise<unknown>;
   report(error: HamokError): void;
 }
@@ -30,8 +30,8 @@ export class Server<Job> {
   readonly #context = currentContext();
   readonly #reports = new Reports();
   readonly #waiting = new Set<Worker>();
-  /** A worker that stores its result does not count, since that may take minutes. */
-  #running = 0;
+  /** A worker that waits for room for its result does not count, since that may take minutes. */
+  readonly #running = new Set<Worker>();
   /** The workers that have not ended. */
   #workers = 0;
   /** How often the latest attempts were lost. The group does not count those that a worker has released. */
@@ -63,7 +63,8 @@ export class Server<Job> {
     const { concurrency } = this.#service;
     while (!this.#isStopping) {
       const waiting = this.#waiting.size;
-      if (waiting > this.#running || waiting + this.#running >= concurrency) break;
+      const running = this.#running.size;
+      if (waiting > running || waiting + running >= concurrency) break;
       this.#context(() => void this.#serveOne());
     }
   }
@@ -74,7 +75,7 @@ export class Server<Job> {
     this.#workers += 1;
 
     try {
-      await worker.run((attempt) => this.#answer(worker, attempt));
+      await worker.run((attempt) => this.#withPlace(worker, attempt));
     } catch (error) {
       this.#end?.reject(error);
       this.stop();
@@ -89,31 +90,32 @@ export class Server<Job> {
     this.#end?.resolve();
   }
 
-  /** Executes a request, and stores its result. */
-  async #answer(worker: Worker, attempt: Attempt): Promise<unknown> {
+  /** Holds a place until the request ends, exceeds its time limit, or has no room for its result. */
+  async #withPlace(worker: Worker, attempt: Attempt): Promise<unknown> {
     worker.stop();
     this.#waiting.delete(worker);
+    this.#running.add(worker);
+    this.#onLoadChanged();
 
-    const executed = await this.#execute(attempt);
+    const leave = (): void => {
+      if (this.#running.delete(worker)) this.#onLoadChanged();
+    };
+    return this.#answer(attempt, leave).finally(leave);
+  }
+
+  /** Executes a request, and stores its result. */
+  async #answer(attempt: Attempt, onRefused: () => void): Promise<unknown> {
+    const { timeLimitInMs } = this.#service;
+    const executed = await this.#within(timeLimitInMs, () => this.#call(attempt));
     if (executed.type !== 'Returned') {
-      const overdue = `has not ended within ${this.#service.timeLimitInMs} ms`;
-      return this.#fail(attempt, executed, overdue);
+      return this.#fail(attempt, executed, `has not ended within ${timeLimitInMs} ms`);
     }
 
     const { job, result } = executed.value;
-    const stored = await this.#within(STORING_TIME, () => this.#service.store(job, result));
+    const store = () => this.#service.store(job, result, onRefused);
+    const stored = await this.#within(STORING_TIME, store);
     if (stored.type === 'Returned') return stored.value;
     return this.#fail(attempt, stored, `has had no room for its result for ${STORING_TIME} ms`);
-  }
-
-  /** Holds a place until the function ends, or exceeds its time limit. */
-  async #execute(attempt: Attempt): Promise<Ending<Executed<Job>>> {
-    this.#addRunning(1);
-    try {
-      return await this.#within(this.#service.timeLimitInMs, () => this.#call(attempt));
-    } finally {
-      this.#addRunning(-1);
-    }
   }
 
   async #within<T>(milliseconds: number, action: () => Promise<T>): Promise<Ending<T>> {
@@ -127,8 +129,7 @@ export class Server<Job> {
     return Promise.race([ending, late]).finally(limit.end);
   }
 
-  #addRunning(change: number): void {
-    this.#running += change;
+  #onLoadChanged(): void {
     if (this.#driver.isRunning) this.#addWorkers();
     else this.stop();
   }

@@ -31,8 +31,8 @@ export class Pause {
 }
 
 /** Returns the time before a refused call is repeated, after this number of earlier pauses. */
-export function delay(pauses: number): number {
-  return 25 << Math.min(pauses, 5);
+export function delay(pauses: number, longest = 800): number {
+  return Math.min(25 * 2 ** pauses, longest);
 }
 
 /** Waits for an action until the signal is aborted. An action that has begun continues, and `onLate` gets its result. */
