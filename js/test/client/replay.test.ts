@@ -317,7 +317,7 @@ const REASONS = ['Refusal', 'NotExecuted', 'Unknown', 'Goodbye'];
 const UNUSED =
   `RemoteCommand RemoteOperation RemoteQuery RemoteOutcome RemoteAnswer RemoteMap RemoteRead Remote
   RemoteFailed Submit OpenSession Import DropIfEmpty Never UpdateIfVersion ContainsEither Within Exists
-  HasContents Usable Denial Retried Removed Progress`.split(/\s+/);
+  HasContents Usable Denial Retried Removed Progress TimeLeft`.split(/\s+/);
 /** These show the paths that no single variant shows. */
 const CASES =
   `a reload, OwnershipLost, close Malformed, close TimedOut, close Unauthorized, close Expired,
