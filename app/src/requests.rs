@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Display};
 use std::sync::Arc;
+use std::time::Duration;
 
 use hamok::{
     Call, Codec, Collection, Denial, EncodeAs, Failure, JobTicket, NotExecuted, Refusal,
@@ -39,7 +40,7 @@ struct Forget {
 impl AppNode {
     /// Makes a [request](hamok::manual::jobs#answer-requests), and waits for the result that [`serve`](AppNode::serve) returns.
     ///
-    /// The request is pushed at most once. If its user has too many requests or results, it waits for room. It ends if no
+    /// The request is pushed at most once. If its user has too many requests or results, it waits for room, and later requests may overtake it. It ends if no
     /// worker has got it by its [deadline](Service::with_deadline), which counts from the first poll. A push that the network
     /// delays moves that deadline by the same time, but by at most its length.
     ///
@@ -88,7 +89,10 @@ impl AppNode {
             self.call(push.clone().with_deadline(left).with_timeout(left))
         };
 
-        match self.push_when_there_is_room(service.jobs().name(), until, must_wait, attempt).await {
+        // An attempt without time for its reply would have an unknown outcome.
+        let last_attempt = until - MAX_MARGIN.min(service.limits().deadline / 10);
+        let queue = service.jobs().name();
+        match self.push_when_there_is_room(queue, last_attempt, must_wait, attempt).await {
             None => Err(RequestError::Expired),
             Some(Ok(ticket)) => Ok(ticket),
             Some(Err(failure @ Failure::Unknown(_))) => Err(RequestError::Interrupted(failure)),
@@ -136,3 +140,5 @@ impl Display for RequestError {
 }
 
 impl std::error::Error for RequestError {}
+
+const MAX_MARGIN: Duration = Duration::from_secs(3);
