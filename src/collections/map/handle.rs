@@ -25,6 +25,7 @@ use crate::commands::{
     MapCommand, MapQuery, Query,
 };
 use crate::interface::RequestKind;
+use crate::types::Ticks;
 
 /// A replicated map.
 ///
