@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::task::Waker;
 use std::time::Duration;
 
 use hamok::clients::{
@@ -20,6 +19,7 @@ pub(super) struct Group {
     pub(super) tasks: Tasks,
     pub(super) round: Duration,
     runner: Runner,
+    wakeup: Arc<Wakeup>,
     gateway: Gateway,
     users: Vec<User>,
     /// The user of each open connection of the gateway.
@@ -52,12 +52,15 @@ impl Group {
         let time = Arc::default();
         let clock = Clock::new(&time, 1_000);
         let settings = Settings::new(config, TICK);
-        let (runner, member) = Runner::new(node, settings, clock.clone(), Waker::noop().clone());
+        let wakeup = Arc::new(Wakeup::default());
+        let (runner, member) =
+            Runner::new(node, settings, clock.clone(), Arc::clone(&wakeup).into());
         let mut group = Self {
             member,
             tasks: Tasks::default(),
             round,
             runner,
+            wakeup,
             gateway,
             users: Vec::new(),
             links: BTreeMap::new(),
@@ -119,7 +122,7 @@ impl Group {
 
             self.tasks.run();
             self.step_member();
-            while self.runner.next_step() <= self.clock.world_time() {
+            while self.wakeup.take() || self.runner.next_step() <= self.clock.world_time() {
                 self.step_member();
             }
         }
@@ -136,6 +139,10 @@ impl Group {
 
         let mut outputs = Vec::new();
         user.due = runner.step(&mut user.inputs, &mut outputs);
+        while user.wakeup.take() {
+            user.due = runner.step(&mut user.inputs, &mut outputs);
+        }
+
         for output in outputs {
             let link = self.users[number].link;
             if let ClientOutput::Connect { connection, .. } = output {

@@ -61,6 +61,10 @@ impl Plan {
         if is_trusted && conduct == Conduct::Hangs {
             tasks = 40;
         }
+        // Workers get asked jobs in their order, and no quota bounds those of a trusted user.
+        if is_trusted && conduct == Conduct::NeverReadsAsks {
+            tasks = tasks.min(200);
+        }
 
         Self {
             conduct,
