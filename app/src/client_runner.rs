@@ -13,6 +13,7 @@ use crate::backend::Backend;
 use crate::host::{Host, Settings};
 use crate::node::AppNode;
 use crate::platform::Platform;
+use crate::tasks::Runtime;
 use crate::watch::locked;
 
 /// Owns a [`Client`] and its [`Backend`]. The program that runs it provides the connection.
@@ -135,6 +136,10 @@ impl Host for ClientHost {
 
     fn task(&self) -> Option<u64> {
         self.platform.task()
+    }
+
+    fn runtime(&self) -> Option<&dyn Runtime> {
+        self.platform.runtime()
     }
 
     fn may_be_limited(&self) -> bool {

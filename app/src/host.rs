@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use hamok::{Config, Failure, Node, NodeView, Status, Ticks};
 
+use crate::tasks::Runtime;
+
 /// A running node and its clock. Any thread may call these methods, also within those of a
 /// [`Backend`](crate::Backend).
 pub trait Host: Send + Sync + RefUnwindSafe + 'static {
@@ -25,6 +27,11 @@ pub trait Host: Send + Sync + RefUnwindSafe + 'static {
 
     /// Identifies the task or thread that calls this method, if the host can distinguish them.
     fn task(&self) -> Option<u64> {
+        None
+    }
+
+    /// Returns what runs the [tasks](crate::AppNode::spawn) of the application. By default, each gets a thread.
+    fn runtime(&self) -> Option<&dyn Runtime> {
         None
     }
 

@@ -1,6 +1,6 @@
 //! What applications call on a node of [`hamok`]: retries, lock guards, workers and streams.
 //!
-//! This crate has no clock, thread or socket, and its futures run on any executor. `hamok-tokio` runs it
+//! This crate has no clock or socket, and its futures run on any executor. `hamok-tokio` runs it
 //! on servers, and `hamok-sim` runs the same code with simulated faults. Both export what an application
 //! needs of it.
 //!
@@ -40,6 +40,7 @@ mod services;
 mod serving;
 mod shared;
 mod subscribers;
+mod tasks;
 #[cfg(test)]
 mod tests;
 mod timers;
@@ -60,4 +61,5 @@ pub use crate::platform::Platform;
 pub use crate::requests::RequestError;
 pub use crate::runner::{NodeGuard, Runner};
 pub use crate::services::AskError;
+pub use crate::tasks::{Runtime, Task};
 pub use crate::workers::Job;

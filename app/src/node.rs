@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::future::pending;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +20,8 @@ use crate::observation::{self, Activity, Observed, Progress};
 use crate::ready;
 use crate::retry::Persistence;
 use crate::shared::{InUse, Shared};
-use crate::watch::locked;
+use crate::tasks::{Runtime, Task, Threads};
+use crate::watch::{locked, unless};
 use crate::workers::{self, Job};
 
 /// A running node, as an application uses it.
@@ -416,6 +418,61 @@ impl AppNode {
     #[must_use]
     pub fn ticks(&self, time: Duration) -> Ticks {
         self.shared().settings.ticks(time)
+    }
+
+    /// Starts a task, which gets a clone of this handle. Reports of the simulator show its name.
+    ///
+    /// The task runs on the tokio runtime that has started the node, or in the simulator. Without either, it gets
+    /// a thread. It is dropped when the node stops. Until then, its handle keeps the node running.
+    ///
+    /// ```
+    /// # fn example(node: &hamok_app::AppNode) {
+    /// use std::time::Duration;
+    ///
+    /// node.spawn("report", async |node| {
+    ///     loop {
+    ///         node.sleep(Duration::from_millis(node.random(4_000..6_000))).await;
+    ///         println!("running for {:?}", node.uptime());
+    ///     }
+    /// });
+    /// # }
+    /// ```
+    pub fn spawn<F>(&self, name: &str, task: impl FnOnce(Self) -> F) -> Task<F::Output>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let (result, run) = Task::of(task(self.clone()));
+        let shared = Arc::clone(self.shared());
+        let until_stopped = async move {
+            unless(shared.process.wait_for(|process| process.is_stopped), run).await;
+        };
+        self.runtime().spawn(name, Box::pin(until_stopped));
+        result
+    }
+
+    /// Returns a random number. In the simulator, it only depends on the seed. Do not use it for secrets.
+    ///
+    /// # Panics
+    /// If the range is empty.
+    #[must_use]
+    #[track_caller]
+    pub fn random(&self, range: Range<u64>) -> u64 {
+        assert!(!range.is_empty(), "there is no number in {range:?}");
+        range.start + self.runtime().random(range.end - range.start)
+    }
+
+    fn runtime(&self) -> &dyn Runtime {
+        self.shared().host.runtime().unwrap_or(&Threads)
+    }
+
+    /// Returns the time since this node has started, on the clock that `sleep` and `timeout` use.
+    ///
+    /// Use it to measure durations. It begins at zero in each process, so do not store it or compare it with
+    /// that of another node. For a deadline that all nodes share, use a [`Schedule`](hamok::Schedule).
+    #[doc(alias = "now")]
+    #[must_use]
+    pub fn uptime(&self) -> Duration {
+        self.shared().host.now().saturating_sub(self.shared().started)
     }
 
     /// Waits for this time on the clock of the node.

@@ -37,6 +37,8 @@ pub enum Activity {
     Ready,
     /// A wait for this time.
     Sleep(Duration),
+    /// A task returns, possibly with this error.
+    Return(Option<String>),
 }
 
 /// What happens during an [`Activity`].

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use hamok::{Failure, NodeView, Status};
 
+use crate::tasks::Runtime;
+
 /// The clock of a node, and optional hooks. Any thread may call its methods.
 ///
 /// A function that returns the time is a platform.
@@ -15,6 +17,11 @@ pub trait Platform: Send + Sync + RefUnwindSafe + 'static {
 
     /// Identifies the task or thread that calls this method, if the platform can distinguish them.
     fn task(&self) -> Option<u64> {
+        None
+    }
+
+    /// Returns what runs the [tasks](crate::AppNode::spawn) of the application. By default, each gets a thread.
+    fn runtime(&self) -> Option<&dyn Runtime> {
         None
     }
 

@@ -13,6 +13,7 @@ use crate::backend::Backend;
 use crate::host::{Host, Settings};
 use crate::node::AppNode;
 use crate::platform::Platform;
+use crate::tasks::Runtime;
 use crate::watch::locked;
 
 /// Owns a node and its [`Backend`], and converts time to ticks.
@@ -229,6 +230,10 @@ impl Host for RunnerHost {
 
     fn task(&self) -> Option<u64> {
         self.platform.task()
+    }
+
+    fn runtime(&self) -> Option<&dyn Runtime> {
+        self.platform.runtime()
     }
 
     fn gets_no_vote(&self) -> bool {

@@ -30,6 +30,8 @@ use crate::watch::{Watch, locked, yield_now};
 pub(crate) struct Shared {
     pub(crate) host: Arc<dyn Host>,
     pub(crate) settings: Settings,
+    /// The time of the host when the node started.
+    pub(crate) started: Duration,
     pub(crate) inbox: Mutex<Inbox>,
     pub(crate) backend: AssertUnwindSafe<AtomicWaker>,
     pub(crate) timers: Timers,
@@ -88,6 +90,7 @@ impl Shared {
         Self {
             subscribers: Mutex::new(Subscribers::new(settings.stream_items, settings.stream_bytes)),
             waits: Waits::new(&settings.config),
+            started: host.now(),
             host,
             settings,
             inbox: Mutex::default(),

@@ -32,6 +32,25 @@ pub struct Description {
     pub keys: Vec<Key>,
     /// Its effect on the collection. Calls only list the effects that cause no event.
     pub edits: Vec<Edit>,
+    /// How it depends on the stored data.
+    pub nature: Nature,
+}
+
+/// How a call or a change depends on the stored data. The default describes a plain `set`.
+#[derive(Clone, Debug, Default)]
+pub struct Nature {
+    /// The keys whose values decide whether it takes effect.
+    pub checked: Vec<Key>,
+    /// Whether it changes the data again if it is repeated.
+    pub accumulates: bool,
+    /// Whether its entries end with its process.
+    pub is_owned: bool,
+    /// Whether it publishes an event.
+    pub publishes: bool,
+    /// Whether it changes who receives events.
+    pub subscribes: bool,
+    /// Whether a job has used up its attempts.
+    pub gives_up: bool,
 }
 
 /// A part of a collection.
@@ -70,6 +89,9 @@ pub(super) struct Printer<'a> {
     pub(super) has_text_keys: bool,
     pub(super) keys: Vec<Key>,
     pub(super) edits: Vec<Edit>,
+    pub(super) nature: Nature,
+    /// Whether the call checks the values of its keys.
+    pub(super) is_conditional: bool,
     types: &'a Types,
 }
 
@@ -93,6 +115,8 @@ impl Catalog {
             has_text_keys: false,
             keys: Vec::new(),
             edits: Vec::new(),
+            nature: Nature::default(),
+            is_conditional: false,
             types: self.collections.get(name).unwrap_or(&UNKNOWN),
         }
     }
@@ -186,7 +210,10 @@ impl Printer<'_> {
             self.keys.push(Key::all(self.name));
         }
         self.keys.dedup();
-        Description { text, result, keys: self.keys, edits: self.edits }
+        if self.is_conditional {
+            self.nature.checked.clone_from(&self.keys);
+        }
+        Description { text, result, keys: self.keys, edits: self.edits, nature: self.nature }
     }
 }
 

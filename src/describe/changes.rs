@@ -219,7 +219,10 @@ impl Printer<'_> {
             JobsChange::Returned { job, .. } | JobsChange::Retried { job } => {
                 Edit::Mark(self.job(*job), "returned".into())
             }
-            JobsChange::Failed { job, .. } => Edit::Mark(self.job(*job), "failed".into()),
+            JobsChange::Failed { job, .. } => {
+                self.nature.gives_up = true;
+                Edit::Mark(self.job(*job), "failed".into())
+            }
         };
         self.edits.push(edit);
         change.to_string()

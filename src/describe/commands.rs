@@ -59,6 +59,7 @@ impl Catalog {
                 whole.result = format!("{} does not hold", part.text);
             }
             parts.push(format!("require {}", part.text));
+            whole.nature.checked.extend_from_slice(&part.keys);
             whole.keys.extend(part.keys);
         }
 
@@ -70,6 +71,9 @@ impl Catalog {
             parts.push(part.text);
             results.push(if part.result.is_empty() { "()".into() } else { part.result });
             whole.keys.extend(part.keys);
+            whole.nature.checked.extend(part.nature.checked);
+            whole.nature.accumulates |= part.nature.accumulates;
+            whole.nature.is_owned |= part.nature.is_owned;
         }
 
         if !answers.is_empty() {
@@ -148,6 +152,7 @@ impl Printer<'_> {
 
     pub(super) fn subscription(&mut self, change: &SubscriptionChange) -> String {
         self.has_text_keys = true;
+        self.nature.subscribes = true;
         match change {
             SubscriptionChange::Subscribe { event, .. } => {
                 format!("subscribe({})", self.key(event))
@@ -164,9 +169,21 @@ impl Printer<'_> {
 
     fn command(&mut self, command: &CollectionCommand) -> String {
         use CollectionCommand as C;
+        self.is_conditional = matches!(command, C::Queue(QueueCommand::Pop(_)) | C::Create(_));
+        self.nature.accumulates = matches!(
+            command,
+            C::Queue(QueueCommand::Push(_) | QueueCommand::Pop(_))
+                | C::Jobs(JobsCommand::Push { .. } | JobsCommand::PushAs { .. })
+                | C::Lease(LeaseCommand::Open { .. })
+        );
+
         match command {
             C::Map(command) => self.map(command),
-            C::ExpiringMap { expiry, command } => option_of(*expiry) + &self.map(command),
+            C::ExpiringMap { expiry, command } => {
+                self.nature.is_owned =
+                    matches!(expiry, Expiry::WithOwner(_)) && lease_of(*expiry).is_none();
+                option_of(*expiry) + &self.map(command)
+            }
             C::Prefix(PrefixCommand::BuildIndex) => "build_index()".into(),
             C::Prefix(PrefixCommand::Delete { prefix, limit }) => {
                 format!("prefix({}).delete_up_to({limit})", self.prefix(prefix))
@@ -204,6 +221,14 @@ impl Printer<'_> {
     }
 
     fn map(&mut self, command: &MapCommand) -> String {
+        self.is_conditional = matches!(
+            command,
+            MapCommand::Insert(_)
+                | MapCommand::UpdateIf { .. }
+                | MapCommand::UpdateIfVersion { .. }
+                | MapCommand::RemoveIf(_)
+        );
+
         match command {
             MapCommand::Set(entries) => self.with_entries("set", entries),
             MapCommand::Insert(entries) => self.with_entries("insert", entries),
@@ -219,15 +244,23 @@ impl Printer<'_> {
             MapCommand::Clear => "clear()".into(),
             MapCommand::Renew(key) => format!("renew({})", self.key(key)),
             MapCommand::Add { key, number, limits }
-            | MapCommand::AddCbor { key, number, limits } => match *limits {
-                (i64::MIN, i64::MAX) => format!("add({}, {number})", self.key(key)),
-                limits => format!("add_within({}, {number}, {})", self.key(key), range(limits)),
-            },
+            | MapCommand::AddCbor { key, number, limits } => {
+                self.nature.accumulates = true;
+                self.is_conditional = *limits != (i64::MIN, i64::MAX);
+                if self.is_conditional {
+                    format!("add_within({}, {number}, {})", self.key(key), range(*limits))
+                } else {
+                    format!("add({}, {number})", self.key(key))
+                }
+            }
         }
     }
 
     fn record(&mut self, command: &RecordCommand) -> String {
         self.has_text_keys = true;
+        self.is_conditional =
+            matches!(command, RecordCommand::Insert(_) | RecordCommand::UpdateIf { .. });
+
         match command {
             RecordCommand::Set(field) => format!("set({})", self.entry(field)),
             RecordCommand::Insert(fields) => match &fields[..] {

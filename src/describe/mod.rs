@@ -16,7 +16,7 @@ mod decoding;
 mod requests;
 mod value;
 
-pub use self::catalog::{Catalog, Description, Edit, Key};
+pub use self::catalog::{Catalog, Description, Edit, Key, Nature};
 pub use self::changes::LocalRead;
 pub use self::decoding::Type;
 pub use self::requests::UntypedCall;

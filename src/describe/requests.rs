@@ -56,7 +56,9 @@ impl UntypedCall {
         shapes
     }
 
-    fn collection(&self) -> Option<&str> {
+    /// Returns the name of its collection. A transaction has none.
+    #[must_use]
+    pub fn collection(&self) -> Option<&str> {
         let name = match &*self.request.as_ref()?.kind {
             RequestKind::Command { operation: Operation::Collection { name, .. }, .. }
             | RequestKind::Subscription { emitter: name, .. }
@@ -152,6 +154,7 @@ impl Printer<'_> {
             RequestKind::RemoteRead(read) => self.remote_read(read),
             RequestKind::Publish(publish) => {
                 self.has_text_keys = true;
+                self.nature.publishes = true;
                 let method = if publish.answered { "publish" } else { "notify" };
                 format!("{method}({}, {})", self.key(&publish.event), self.item(&publish.payload))
             }

@@ -42,6 +42,7 @@
 //! | follow the changes of a collection | [`Node::changes`] |
 //! | receive published events | [`Node::emitted`] |
 //! | observe the leader and the members | [`Node::members`], [`Node::status`], [`Node::events`] |
+//! | start a task, measure time or draw a number, also in the simulator | [`spawn`](AppNode::spawn), [`uptime`](AppNode::uptime), [`random`](AppNode::random) |
 //! | test the same functions with [simulated faults](hamok::manual::testing) | [`AppNode`] |
 //! | let players form a [lobby](hamok::manual::lobbies) | [`Builder::host_encrypted`], [`Node::invitation`], [`Node::guest`], [`Builder::join`], [`Node::recover`] |
 //! | use a group [without joining it](hamok::manual::clients) | `Client` and `ClientPort`, with the feature `clients` |
@@ -151,7 +152,7 @@ pub use hamok::{
 };
 pub use hamok_app::{
     AppNode, AskError, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe, Pending,
-    RequestError,
+    RequestError, Task,
 };
 pub use hamok_server::os::folder_name;
 pub use hamok_server::{

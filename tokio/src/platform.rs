@@ -2,11 +2,13 @@
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::panic::RefUnwindSafe;
+use std::pin::Pin;
 use std::sync::{Mutex, OnceLock, mpsc};
 use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 use hamok::{Failure, NodeView};
+use hamok_app::Runtime;
 use hamok_server::os;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -17,11 +19,16 @@ use crate::measure;
 pub(crate) struct Platform {
     /// The runtime of a test whose paused time the node follows, and both clocks when that began.
     test: OnceLock<(Handle, Instant, Duration)>,
+    caller: Option<Caller>,
     /// The thread of the driver.
     thread: ThreadId,
     /// Its sender is dropped when the address and the folder are free.
     closed: Mutex<mpsc::Receiver<()>>,
 }
+
+/// The runtime that has started a node or a client. It runs the tasks of the application.
+#[derive(Debug)]
+pub(crate) struct Caller(pub(crate) Handle);
 
 /// How long the drop of the last handle waits for the node.
 pub(crate) const MAX_DROP_TIME: Duration = Duration::from_secs(3);
@@ -30,11 +37,17 @@ const SHORT_READ: Duration = Duration::from_micros(20);
 
 // No code of the application runs while it is changed.
 impl RefUnwindSafe for Platform {}
+impl RefUnwindSafe for Caller {}
 
 impl Platform {
     /// Returns the platform of a driver that runs on this thread.
-    pub(crate) fn new(closed: mpsc::Receiver<()>) -> Self {
-        Self { test: OnceLock::new(), thread: thread::current().id(), closed: closed.into() }
+    pub(crate) fn new(closed: mpsc::Receiver<()>, caller: Option<Handle>) -> Self {
+        Self {
+            test: OnceLock::new(),
+            caller: caller.map(Caller),
+            thread: thread::current().id(),
+            closed: closed.into(),
+        }
     }
 
     /// Continues with the paused time of the current runtime.
@@ -58,6 +71,10 @@ impl hamok_server::Platform for Platform {
         Some(current_task())
     }
 
+    fn runtime(&self) -> Option<&dyn Runtime> {
+        Some(self.caller.as_ref()?)
+    }
+
     fn await_readers(&self, view: &NodeView) {
         let begun = std::time::Instant::now();
         while view.is_shared() && begun.elapsed() < SHORT_READ {
@@ -77,6 +94,12 @@ impl hamok_server::Platform for Platform {
         {
             let _ = closed.recv_timeout(MAX_DROP_TIME);
         }
+    }
+}
+
+impl Runtime for Caller {
+    fn spawn(&self, _: &str, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
+        self.0.spawn(task);
     }
 }
 

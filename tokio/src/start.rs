@@ -89,7 +89,8 @@ impl Builder {
 
         let ((ended, ending), (closing, closed)) =
             (watch::channel(None), std::sync::mpsc::channel());
-        let (platform, inbox) = (Arc::new(Platform::new(closed)), Arc::<Inbox>::default());
+        let platform = Arc::new(Platform::new(closed, caller.clone()));
+        let inbox = Arc::<Inbox>::default();
         let address = settings.address.clone();
         let server = Server::new(settings, random()?, platform.clone(), inbox.clone().into());
         let server = server.map_err(StartError::of)?;

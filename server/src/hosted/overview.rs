@@ -8,7 +8,7 @@ use std::time::Duration;
 use event_listener::Event;
 use futures_channel::oneshot;
 use hamok::{Failure, NodeId, NodeView, Status};
-use hamok_app::{AppNode, Platform};
+use hamok_app::{AppNode, Platform, Runtime};
 
 use crate::error::Error;
 use crate::lobby::{LobbyError, LobbyPhase, LobbyStatus, RecoverError};
@@ -130,6 +130,10 @@ impl Platform for Overview {
 
     fn task(&self) -> Option<u64> {
         self.platform.task()
+    }
+
+    fn runtime(&self) -> Option<&dyn Runtime> {
+        self.platform.runtime()
     }
 
     fn complete_status(&self, status: &mut Status) {

@@ -64,7 +64,9 @@ impl Case<'_> {
         let abort = self.describe_abort("ABORT", ABORT_CAUSE, first);
         let run = || report_abort(abort, || catch_panic(|| (self.harness.run)(simulation)));
 
-        match guard(self.harness.limits.stuck_after, &stuck, run) {
+        // The message about a stack overflow has only the name of the thread.
+        let name = format!("{}; reproduce: {}", self.origin, self.command());
+        match guard(name, self.harness.limits, &stuck, run) {
             Ok(report) => report,
             // For example in the function that creates the workload, or in a destructor.
             Err(panic) => panic!("{}", self.describe_abort("PANIC", &panic, first)),

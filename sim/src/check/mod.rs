@@ -2,18 +2,19 @@
 //!
 //! `selection.rs` chooses the runs, and `case.rs` is one of them. `failure.rs` explains a failure, with the command
 //! from `invocation.rs`. `repetition.rs` detects a run that depends on more than its seed, `watchdog.rs` one that is
-//! stuck, and `situations.rs` a situation that no seed has reached.
+//! stuck, and `summary.rs` a test that passes without useful work.
 
 mod case;
 mod failure;
 mod invocation;
 mod repetition;
 mod selection;
-mod situations;
+mod summary;
 mod watchdog;
 
 use std::io::{self, Write};
 use std::ops::Range;
+use std::sync::Mutex;
 
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
 
@@ -22,7 +23,7 @@ use self::failure::explain;
 use self::invocation::Invocation;
 use self::repetition::{explain_difference, is_same_run};
 use self::selection::{Limits, Selection};
-use self::situations::Situations;
+use self::summary::Summary;
 use crate::simulation::{Report, Simulation, Test};
 
 /// Runs an [`Application`](crate::Application) or a workload once for each seed, and panics if a run fails.
@@ -30,6 +31,10 @@ use crate::simulation::{Report, Simulation, Test};
 /// `workload` creates a new one for each run. A run fails if the workload panics, if it calls
 /// [`Context::fail`](crate::Context::fail), or if an invariant of hamok is violated. The panic then
 /// contains the first failing seed, and the files about a smaller run with the same failure.
+///
+/// After a pass, it prints a short summary to standard error, which `cargo test` does not hide. The summary warns of
+/// calls, jobs and tasks that have always failed. It can read the error of a task that returns a `Result<(), E>` if
+/// `E` is a `Failure`, a boxed error, an `io::Error` or a text.
 ///
 /// A run must only depend on its seed. So a failing seed, the first seed and every 16th after it run twice, and the
 /// test fails if the two runs differ.
@@ -123,17 +128,24 @@ fn run_selected(
     };
 
     match Selection::from_environment(seeds)? {
-        Selection::Seed(seed) => run_alone(&case_of(seed)).map(drop),
-        Selection::Seeds(seeds) => run_seeds(seeds, &case_of),
+        Selection::Seed(seed) => {
+            let mut summary = Summary::default();
+            summary.add(&run_alone(&case_of(seed))?);
+            print(&summary.text(&harness.invocation.test));
+            Ok(())
+        }
+        Selection::Seeds(seeds) => {
+            let summary = run_seeds(seeds.clone(), &case_of)?;
+            print(&summary.text(&harness.invocation.test));
+            summary.require_situations(&seeds)
+        }
         Selection::Schedule(path, schedule) => {
             let simulation = schedule.simulation();
             run_alone(&Case { harness, origin: Origin::File(&path), simulation })?;
             if schedule.result.is_some_and(|saved| saved.violated.is_some()) {
-                // The test harness would hide `eprintln!`, since the test passes.
-                _ = writeln!(
-                    io::stderr(),
-                    "\nThe saved run has failed, but this one differs and passes. A change of the code also moves the \
-                     faults, so run all seeds to confirm a fix."
+                print(
+                    "The saved run has failed, but this one differs and passes. A change of the code also moves the \
+                     faults, so run all seeds to confirm a fix.\n",
                 );
             }
             Ok(())
@@ -144,16 +156,17 @@ fn run_selected(
 fn run_seeds<'a>(
     mut seeds: Range<u64>,
     case_of: &(dyn Fn(u64) -> Case<'a> + Sync),
-) -> Result<(), String> {
+) -> Result<Summary, String> {
     // The first seed runs before any other one can change a static.
     let first = seeds.next().ok_or("there are no seeds to run")?;
-    let situations = Situations::default();
-    situations.add(&run_alone(&case_of(first))?);
+    let mut summary = Summary::default();
+    summary.add(&run_alone(&case_of(first))?);
+    let summary = Mutex::new(summary);
 
-    let found = seeds.clone().into_par_iter().find_map_first(|seed| {
+    let found = seeds.into_par_iter().find_map_first(|seed| {
         let case = case_of(seed);
         let report = case.run();
-        situations.add(&report);
+        summary.lock().expect("no holder panics").add(&report);
         if report.passed() && !(seed - first).is_multiple_of(REPEATED_EVERY) {
             return None;
         }
@@ -163,12 +176,19 @@ fn run_seeds<'a>(
         (!is_sound).then(|| Box::new((case, report, again)))
     });
 
-    let Some(found) = found else { return situations.require_all(&(first..seeds.end)) };
-    let (case, report, again) = *found;
-    judge(&case, &report, &again)
+    if let Some(found) = found {
+        let (case, report, again) = *found;
+        judge(&case, &report, &again)?;
+    }
+    Ok(summary.into_inner().expect("no holder panics"))
 }
 
-/// Runs a case on this thread, so that the test captures what it prints.
+/// The test harness would hide `eprint!`, since the test passes.
+fn print(text: &str) {
+    _ = io::stderr().write_all(format!("\n{text}").as_bytes());
+}
+
+/// Runs a case outside of rayon's threads, so that the test captures what it prints.
 fn run_alone(case: &Case<'_>) -> Result<Report, String> {
     let report = case.run();
     let again = case.run_after(&report, case.simulation.clone());

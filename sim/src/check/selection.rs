@@ -61,6 +61,8 @@ pub(super) struct Limits {
     pub(super) shrink_steps: Option<u64>,
     /// The real time that one poll may take. Zero means no limit.
     pub(super) stuck_after: Duration,
+    /// The size of the stack of a run.
+    pub(super) stack_bytes: usize,
 }
 
 impl Limits {
@@ -68,7 +70,9 @@ impl Limits {
     /// If the value of a variable is not valid.
     pub(super) fn from_environment() -> Result<Self, String> {
         let stuck_after = number(STUCK_SECONDS)?.map_or(STUCK_AFTER, Duration::from_secs);
-        Ok(Self { shrink_steps: number(SHRINK_STEPS)?, stuck_after })
+        let least = variable("RUST_MIN_STACK").and_then(|bytes| bytes.parse().ok());
+        let stack_bytes = least.unwrap_or(0).max(STACK_BYTES);
+        Ok(Self { shrink_steps: number(SHRINK_STEPS)?, stuck_after, stack_bytes })
     }
 }
 
@@ -82,6 +86,8 @@ fn variable(name: &'static str) -> Option<String> {
     std::env::var(name).ok()
 }
 
+/// That of a main thread on Linux.
+const STACK_BYTES: usize = 8 << 20;
 const STUCK_AFTER: Duration = Duration::from_secs(20);
 
 pub(super) const SHRINK_STEPS: &str = "HAMOK_SIM_SHRINK_STEPS";

@@ -6,43 +6,48 @@
 //! that waits for a processor or for a disk uses none either.
 
 use std::io::{self, Write};
+use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::Duration;
 use std::{fs, process, thread};
 
-use super::selection::STUCK_SECONDS;
+use tracing_core::{Dispatch, dispatcher};
+
+use super::selection::{Limits, STUCK_SECONDS};
 use crate::world::{Activity, Code};
 
-/// Executes `run`, which must catch its panics. If one poll takes `limit`, prints what `describe` returns for the
-/// cause, and exits.
-pub(super) fn guard<T>(
-    limit: Duration,
-    describe: &(dyn Fn(&str) -> String + Sync),
-    run: impl FnOnce() -> T,
+/// Executes `run` on a thread with this name. It must catch its panics. If one poll takes too long, prints what
+/// `describe` returns for the cause, and exits.
+#[expect(clippy::disallowed_methods, reason = "the watchdog does not influence the run")]
+pub(super) fn guard<T: Send>(
+    name: String,
+    limits: Limits,
+    describe: &dyn Fn(&str) -> String,
+    run: impl FnOnce() -> T + Send,
 ) -> T {
-    if limit.is_zero() {
-        return run();
-    }
-
     let activity = &Activity::default();
-    let stat = stat_of_this_thread();
-    let (running, ended) = mpsc::channel();
-    let watch = move || {
-        if let Some(cause) = wait_until_stuck(activity, stat.as_deref(), limit, &ended) {
+    let log = &dispatcher::get_default(Dispatch::clone);
+    let (running, messages) = mpsc::channel();
+    let run = move || {
+        _ = running.send(stat_of_this_thread());
+        dispatcher::with_default(log, || activity.observe(run))
+    };
+
+    thread::scope(|scope| {
+        let thread = thread::Builder::new().name(name).stack_size(limits.stack_bytes);
+        let thread = thread.spawn_scoped(scope, run).expect("the system has a thread for the run");
+
+        let stat = messages.recv().expect("the thread sends it first");
+        if !limits.stuck_after.is_zero()
+            && let Some(cause) =
+                wait_until_stuck(activity, stat.as_deref(), limits.stuck_after, &messages)
+        {
             // The test harness would capture `eprintln!`, and lose its text at the exit.
             _ = writeln!(io::stderr(), "\n{}", describe(&cause));
             process::exit(FAILED_TEST);
         }
-    };
-
-    #[expect(clippy::disallowed_methods, reason = "the watchdog does not influence the run")]
-    thread::scope(|scope| {
-        // If the system has no thread left, the run is still useful.
-        _ = thread::Builder::new().spawn_scoped(scope, watch);
-        let result = activity.observe(run);
-        drop(running);
-        result
+        thread.join().unwrap_or_else(|panic| resume_unwind(panic))
     })
 }
 
@@ -51,7 +56,7 @@ fn wait_until_stuck(
     activity: &Activity,
     stat: Option<&Path>,
     limit: Duration,
-    ended: &Receiver<()>,
+    ended: &Receiver<Option<PathBuf>>,
 ) -> Option<String> {
     let mut number = 0;
     let mut spent = Spent::default();

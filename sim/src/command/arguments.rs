@@ -14,7 +14,7 @@ use hamok_sim::reports::Format;
 use hamok_sim::{Bounds, Exploration, Fault, Profile, Settings, SimTime};
 
 use super::output::note;
-use super::values::{duration, micros, number, rate, seeds, shard};
+use super::values::{duration, micros, number, rate, round_trip, seeds, shard};
 
 /// Runs hamok clusters in simulated time, injects faults, and checks every step
 ///
@@ -316,6 +316,15 @@ pub(super) struct SettingsArguments {
     /// The fault rates and the configuration [default: swarm; with many seeds, also deployments, clients, rights and evenings]
     #[arg(long, value_enum)]
     profile: Option<ProfileArgument>,
+    /// Measure whole servers with their default settings, disks and TCP
+    ///
+    /// Each server makes a write, waits 50 ms, and repeats that. Only the faults with a given rate occur.
+    /// They occur one at a time, last 10 s, and are followed by 10 s without a fault. --loss lasts for the whole run.
+    #[arg(long, conflicts_with_all = ["profile", "clients", "ops", "search_steps"])]
+    real_servers: bool,
+    /// The time of a round trip between two nodes, such as 150ms [default: drawn]
+    #[arg(long, visible_alias = "latency", value_name = "TIME", value_parser = round_trip)]
+    round_trip: Option<Duration>,
     /// The number of founding nodes [default: drawn, or 3]
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=63))]
     nodes: Option<u64>,
@@ -393,6 +402,8 @@ impl SettingsArguments {
             | ProfileArgument::Evenings => Profile::Swarm,
             ProfileArgument::Hostile => Profile::Hostile,
         };
+        settings.has_real_servers = self.real_servers;
+        settings.round_trip = self.round_trip.map(micros).map(SimTime::from_micros);
         settings.nodes = self.nodes;
         settings.clients = self.clients;
         settings.time = self.time.map(micros).map_or(settings.time, SimTime::from_micros);
@@ -415,13 +426,19 @@ impl SettingsArguments {
     }
 
     /// Fails if a profile with whole servers has settings that only nodes have.
-    pub(super) fn check_scenario(&self) -> Result<(), &'static str> {
+    pub(super) fn check_scenario(&self) -> Result<(), String> {
         let mut others = self.settings();
+        if let Some(fault) = others.fault_of_bare_nodes().filter(|_| self.real_servers) {
+            return Err(format!(
+                "--real-servers has no fault --{fault}; use it with --profile calm"
+            ));
+        }
+
         others.steps = None;
         others.unchecked.clear();
 
         if self.scenario().is_some() && others != Settings::new() {
-            return Err("the only settings of this profile are --steps and --without CODE");
+            return Err("the only settings of this profile are --steps and --without CODE".into());
         }
         Ok(())
     }
@@ -500,10 +517,11 @@ impl Args for FaultArguments {
         let option = |fault: Fault| {
             Arg::new(fault.name())
                 .long(fault.name())
+                .visible_alias((fault == Fault::Drop).then_some("loss"))
                 .value_name("RATE")
                 .value_parser(rate)
                 .help(format!("{} [share of {}]", fault.description(), fault.unit()))
-                .hide_short_help(true)
+                .hide_short_help(fault != Fault::Drop)
                 .help_heading(
                     "Fault rates, as 10% or in parts per million, instead of the profile's",
                 )
@@ -549,6 +567,10 @@ mod tests {
             "hamok-sim run --profile storm --nodes 5 --time 90s --drop 0 --one-way 7 --steps 10 \
              --without LV",
         );
+        assert_eq!(settings(&given.command_line(3)), given);
+        let given = settings("hamok-sim run --real-servers --loss 20% --latency 150ms");
+        assert_eq!(given.faults, [(Fault::Drop, 200_000)].into());
+        assert_eq!(given.round_trip, Some(SimTime::from_micros(150_000)));
         assert_eq!(settings(&given.command_line(3)), given);
         assert_eq!(settings(&Settings::new().command_line(3)), Settings::new());
     }

@@ -33,6 +33,9 @@ pub(super) fn schedule_of(
 ) -> Schedule {
     match scenario {
         Some(scenario) => Schedule::new(seed, scenario.plan(settings, seed)),
+        None if settings.has_real_servers => {
+            Schedule::new(seed, Plan::of_measurement(settings, seed))
+        }
         None => Schedule::new(seed, Plan::draw(settings, seed)),
     }
 }
@@ -48,6 +51,16 @@ pub(super) fn execute(schedule: &Schedule, options: Options) -> Execution {
         let Simulated { report, history, tally, trace } =
             deployments::simulate(simulation, options.is_verbose);
         return Execution { report, history, tally, log: Some(trace), wall: time.micros() };
+    }
+    if schedule.plan.is_measurement() {
+        let (report, tally) = deployments::measure(simulation);
+        return Execution {
+            report,
+            history: History::new(),
+            tally,
+            log: None,
+            wall: time.micros(),
+        };
     }
     let (report, clients) = simulation.run_clients();
     Execution {

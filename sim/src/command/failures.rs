@@ -47,6 +47,7 @@ pub(super) fn search_smaller(report: &Report, steps: u64) -> Option<Shrunk> {
     note(&format!("seed {} failed; searching for a smaller run with this failure", report.seed));
     let run = |simulation: Simulation| match report.plan.scenario() {
         Some(_) => deployments::simulate(simulation, false).report,
+        None if report.plan.is_measurement() => deployments::measure(simulation).0,
         None => simulation.run_clients().0,
     };
     shrink(report, &run, steps)
@@ -63,7 +64,7 @@ pub(super) fn save_smaller(
     let mut files = vec![save_schedule(&folder.join(small_name(name)), smaller)?];
 
     // The library has no stable way to run the profiles of whole servers.
-    if smaller.plan.scenario().is_none() {
+    if smaller.plan.scenario().is_none() && !smaller.plan.is_measurement() {
         let function = name.replace(|c: char| !c.is_alphanumeric(), "_");
         let test = test_of(&function, &small_name(name));
         let path = folder.join(format!("{function}.rs"));

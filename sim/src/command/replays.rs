@@ -73,7 +73,8 @@ impl<'a> SavedRun<'a> {
 
     /// Executes the run. Fails if it needs the code of an application.
     fn repeat(&self, shrink_steps: Option<u64>) -> Result<Execution, Error> {
-        let is_application = self.schedule.plan.needs_application();
+        let is_application =
+            self.schedule.plan.needs_application() && !self.schedule.plan.is_measurement();
         if is_application || self.schedule.test.is_some() {
             let advice = self.advice(shrink_steps);
             let reason =

@@ -22,7 +22,7 @@ pub(super) struct Origin<'a> {
 }
 
 pub(super) fn run(arguments: &RunArguments) -> Result<Exit, Error> {
-    arguments.settings.check_scenario().map_err(Error::usage)?;
+    arguments.settings.check_scenario().map_err(|text| Error::usage(&text))?;
     if arguments.settings.scenario().is_some() {
         arguments.settings.warn_for_servers();
     }

@@ -161,7 +161,7 @@ impl<'a> Campaign<'a> {
 }
 
 fn check_arguments(arguments: &SwarmArguments) -> Result<(), Error> {
-    arguments.settings.check_scenario().map_err(Error::usage)?;
+    arguments.settings.check_scenario().map_err(|text| Error::usage(&text))?;
     let needs_coverage = arguments.require_coverage || arguments.usage.is_some();
     if needs_coverage && arguments.settings.scenario().is_some() {
         return Err(Error::usage("this profile has no options for coverage"));

@@ -65,6 +65,14 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
     Ok(Duration::from_micros(whole))
 }
 
+pub(super) fn round_trip(text: &str) -> Result<Duration, String> {
+    let time = duration(text)?;
+    if time > Duration::from_secs(2) {
+        return Err("use at most 2s, with a unit, such as 150ms".to_owned());
+    }
+    Ok(time)
+}
+
 /// Returns the duration in microseconds.
 pub(super) fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)

@@ -110,7 +110,7 @@ impl Calls {
             _ => node.call_raw(request).await,
         };
 
-        let outcome = outcome_of(&drawn, result);
+        let outcome = outcome_of(&drawn, result, &mut self.records.borrow_mut().tally);
         if let CallOutcome::Done { result, .. } = &outcome
             && let Some((key, value)) = drawn.operation.leaves(result)
         {
@@ -150,12 +150,20 @@ impl Calls {
     }
 }
 
-fn outcome_of(drawn: &ClientOperation, result: Result<Reply, Failure>) -> CallOutcome {
+fn outcome_of(
+    drawn: &ClientOperation,
+    result: Result<Reply, Failure>,
+    tally: &mut Tally,
+) -> CallOutcome {
+    let mut not_executed = |failure| {
+        tally.explain(&failure);
+        CallOutcome::NotExecuted
+    };
     let reply = match result {
         Ok(reply) => reply,
-        Err(Failure::NotExecuted(_)) => return CallOutcome::NotExecuted,
+        Err(failure @ Failure::NotExecuted(_)) => return not_executed(failure),
         Err(Failure::Problem(problem)) if problem.kind().is_refusal() => {
-            return CallOutcome::NotExecuted;
+            return not_executed(Failure::Problem(problem));
         }
         Err(Failure::Unknown(_)) => return CallOutcome::Unknown,
         Err(failure) => panic!("a request without a reply has failed with {failure:?}"),
@@ -167,7 +175,7 @@ fn outcome_of(drawn: &ClientOperation, result: Result<Reply, Failure>) -> CallOu
             CallOutcome::Done { index: Some(index.get()), result }
         }
         Outcome::Refused { index, .. } => CallOutcome::Refused { index: Some(index.get()) },
-        Outcome::NotExecuted(_) => CallOutcome::NotExecuted,
+        Outcome::NotExecuted(ref reason) => not_executed(Failure::NotExecuted(reason.clone())),
         Outcome::Unknown(_) => CallOutcome::Unknown,
         Outcome::Partial { .. } => unreachable!("no call has so many keys that it is split"),
     }

@@ -86,6 +86,8 @@ pub use self::homes::{Advertised, HomeId, Resident, Router};
 pub use self::names::Names;
 pub use self::network::Host;
 pub use self::pid::Pid;
+#[cfg(feature = "command")]
+pub use self::programs::measure;
 pub use self::proxy::Damage;
 #[cfg(feature = "command")]
 pub use self::run::{Simulated, invariants, simulate};

@@ -4,14 +4,14 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use hamok::{Counters, Term};
-use hamok_app::Platform;
+use hamok_app::{Platform, Runtime};
 use hamok_server::{Connection, Error, Handle, Input, Output, Server};
 
 use super::contract::Contract;
@@ -93,6 +93,8 @@ pub(super) struct Clock {
     speed: u32,
     /// The id of the task that runs, plus 1. Otherwise 0.
     task: AtomicU64,
+    /// Only the process of a user's application has one.
+    pub(super) runtime: OnceLock<Arc<dyn Runtime>>,
 }
 
 /// Whether a task or a server was woken.
@@ -281,6 +283,7 @@ impl Clock {
             missed: AtomicU64::new(0),
             speed,
             task: AtomicU64::new(0),
+            runtime: OnceLock::new(),
         })
     }
 
@@ -310,6 +313,10 @@ impl Platform for Clock {
 
     fn task(&self) -> Option<u64> {
         self.task.load(Relaxed).checked_sub(1)
+    }
+
+    fn runtime(&self) -> Option<&dyn Runtime> {
+        self.runtime.get().map(Arc::as_ref)
     }
 }
 

@@ -8,6 +8,7 @@ use super::world::{Interruption, World};
 use super::{checks, contract};
 use crate::checkers::{ServerGroup, for_servers};
 use crate::coverage::{Coverage, Usage};
+use crate::history::Timeline;
 use crate::observation::Invariant;
 use crate::setup::{Draws, Plan};
 use crate::simulation::{Report, RunVerdict, Simulation};
@@ -72,6 +73,8 @@ impl World {
             situations: BTreeMap::new(),
             invariants,
             recording: recording.unwrap_or_default(),
+            timeline: Timeline::of(&self.calls.events_from(0)),
+            work: None,
         }
     }
 }

@@ -1,7 +1,9 @@
 //! Runs of many seeds, and the default swarm, which contains all profiles.
 
+use super::programs::measure;
 use super::run::{Simulated, simulate};
 use crate::history::Tally;
+use crate::setup::Plan;
 use crate::setup::servers::ServerProfile;
 use crate::simulation::{Report, Schedule, Simulation, Stopwatch, Swarm, SwarmReport};
 
@@ -16,6 +18,7 @@ pub fn observed_swarm(
     swarm.run_each(go_on, &|seed| {
         let summary = match scenario {
             Some(scenario) => run_seed(scenario, swarm, seed, stopwatch),
+            None if swarm.settings.has_real_servers => measure_seed(swarm, seed, stopwatch),
             None => swarm.run_seed(seed, stopwatch).1,
         };
         done(&summary);
@@ -98,6 +101,16 @@ fn run_seed(
 
     let command = scenario.command_line(&swarm.settings, seed);
     summarize(&report, &tally, wall, &command)
+}
+
+fn measure_seed(swarm: &Swarm, seed: u64, stopwatch: &dyn Stopwatch) -> SwarmReport {
+    let began = stopwatch.micros();
+    let simulation = Simulation::new(seed).plan(Plan::of_measurement(&swarm.settings, seed));
+    let (report, tally) = measure(simulation.clone());
+    let wall = stopwatch.micros() - began;
+
+    let command = swarm.settings.command_line(seed);
+    SwarmReport::of_run(&report, &tally, wall, &command, || measure(simulation).0)
 }
 
 #[cfg(test)]

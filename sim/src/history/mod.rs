@@ -79,13 +79,18 @@
 //! | `update_instance_if` | `entries`, `expected`: `[[field,value],…]` | `{"flag":…}` |
 
 mod call;
+mod efforts;
 mod events;
 mod file;
 mod tally;
 #[cfg(test)]
 pub(crate) mod testing;
+mod timing;
 
 pub use call::{Call, CallId, CallOutcome};
+pub(crate) use efforts::Efforts;
 pub use events::{History, HistoryEvent, InvalidEvent};
 pub use file::HistoryError;
+pub(crate) use tally::words_of;
 pub use tally::{Outcomes, Tally};
+pub(crate) use timing::{TimedCall, Timeline, Times, Timing};

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::AddAssign;
 
+use hamok::Failure;
 use serde::{Deserialize, Serialize};
 
 use super::call::CallOutcome;
+use super::efforts::add_counts;
 
 /// The number of operations by outcome, in total and for each kind of operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,6 +18,9 @@ pub struct Tally {
     pub total: Outcomes,
     /// Each kind of operation, such as `queue.pop`.
     pub by_operation: BTreeMap<String, Outcomes>,
+    /// The number of operations that were not executed for each reason, such as `no leader`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub reasons: BTreeMap<String, u64>,
     /// Whether the faults of a run have ended before any operation was done.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     was_idle_with_faults: bool,
@@ -60,6 +65,18 @@ impl Tally {
         self.of(operation).count(outcome);
     }
 
+    /// Counts the reason why an operation was not executed. It is the name of the variant, as words.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the others have no further reason")]
+    pub(crate) fn explain(&mut self, failure: &Failure) {
+        let variant = match failure {
+            Failure::NotExecuted(reason) => format!("{reason:?}"),
+            Failure::Refused(reason) => format!("{reason:?}"),
+            other => format!("{other:?}"),
+        };
+        let name = variant.split(|letter: char| !letter.is_alphanumeric()).next();
+        *self.reasons.entry(words_of(name.unwrap_or_default(), ' ')).or_default() += 1;
+    }
+
     fn of(&mut self, operation: &str) -> &mut Outcomes {
         self.by_operation.entry(operation.to_owned()).or_default()
     }
@@ -79,6 +96,7 @@ impl Outcomes {
 impl AddAssign<&Self> for Tally {
     fn add_assign(&mut self, other: &Self) {
         self.total += other.total;
+        add_counts(&mut self.reasons, &other.reasons);
         for (operation, outcomes) in &other.by_operation {
             *self.of(operation) += *outcomes;
         }
@@ -104,4 +122,16 @@ impl fmt::Display for Outcomes {
              unknown"
         )
     }
+}
+
+/// Spells a name such as `NoLeader` as words in lower case.
+pub(crate) fn words_of(name: &str, separator: char) -> String {
+    let mut words = String::new();
+    for letter in name.chars() {
+        if letter.is_ascii_uppercase() && !words.is_empty() {
+            words.push(separator);
+        }
+        words.push(letter.to_ascii_lowercase());
+    }
+    words
 }

@@ -1,6 +1,7 @@
 //! The plan of a run and all counts, for `--verbose`.
 
 use super::lines::{Lines, Seconds};
+use super::overview::outcomes;
 use crate::checkers::{ServerGroup, omitted_for_servers};
 use crate::coverage::{Coverage, Mark, Reached};
 use crate::history::Tally;
@@ -31,7 +32,7 @@ pub(super) fn run(lines: &mut Lines, report: &Report) {
 
 /// Adds the number of operations by outcome.
 pub(super) fn operations(lines: &mut Lines, tally: &Tally) {
-    lines.add("operations", tally.total);
+    lines.add("operations", outcomes(tally));
     for (operation, outcomes) in &tally.by_operation {
         lines.add("", format_args!("{operation:26} {outcomes}"));
     }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::lines::{Colour, Lines, Speed, shell_word};
 use super::result::{Format, RunResult, Style, SwarmResult};
-use super::{details, json, overview};
+use super::{details, json, overview, timing};
 use crate::coverage::Mark;
 use crate::history::Tally;
 use crate::observation::Violation;
@@ -44,6 +44,7 @@ impl RunResult<'_> {
         if style.verbose {
             details::run(&mut lines, report);
             details::operations(&mut lines, tally);
+            timing::add(&mut lines, &report.timeline.timing());
             lines.add("speed", Speed { simulated: report.ended.at.micros(), wall });
         }
 
@@ -80,6 +81,7 @@ impl SwarmResult<'_> {
         let Self { report, wall, files, shrunk, requires_coverage } = *self;
         let mut lines = Lines::new(style.colour);
         add_swarm_verdict(&mut lines, report);
+        timing::add(&mut lines, &report.timing);
         lines.add("trace", format_args!("{:016x} over all seeds", report.trace_hash()));
         lines.add("speed", Speed { simulated: report.simulated, wall });
         // Whole servers do not report situations.
@@ -253,7 +255,7 @@ mod tests {
                 RunResult { report, tally, wall: 5, files, shrunk: None, command: "run it" };
             let text = result.render(Style::default());
             let lines: Vec<&str> = text.lines().collect();
-            assert!(lines.len() <= 14, "{text}");
+            assert!(lines.len() <= 18, "{text}");
             assert_eq!(lines[0], first);
             assert!(lines.last().is_some_and(|last| last.ends_with("run it")), "{text}");
             let verbose = result.render(Style { verbose: true, ..Style::default() });

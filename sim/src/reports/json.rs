@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::result::{RunResult, SwarmResult};
+use super::timing;
 use crate::coverage::Mark;
 use crate::observation::Violation;
 use crate::simulation::{Report, RunSize, RunVerdict, SeedResult, Shrunk};
@@ -35,6 +36,7 @@ pub(super) fn run(result: &RunResult<'_>, difference: Option<&str>) -> Value {
         "counts": counts,
         "coverage": coverage,
         "operations": tally,
+        "timing_micros": timing::json(&report.timeline.timing()),
         "checks": checks,
         "files": files,
         "smaller": shrunk.map(smaller),
@@ -67,6 +69,7 @@ pub(super) fn swarm(result: &SwarmResult<'_>) -> Value {
         "coverage": report.coverage,
         "not_reached": report.coverage.missing().collect::<Vec<Mark>>(),
         "operations": report.tally,
+        "timing_micros": timing::json(&report.timing),
         "violations": seeds(&report.failures),
         "nondeterministic": seeds(&report.nondeterministic),
         "unknown": seeds(&report.unknown),

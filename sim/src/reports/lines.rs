@@ -82,7 +82,7 @@ impl fmt::Display for Speed {
 }
 
 /// Returns a number with its noun: "1 node", "2 nodes".
-pub(super) fn counted(count: u64, noun: &str) -> String {
+pub(crate) fn counted(count: u64, noun: &str) -> String {
     let ending = if count == 1 { "" } else { "s" };
     format!("{count} {noun}{ending}")
 }

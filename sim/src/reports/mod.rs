@@ -3,7 +3,7 @@
 //! Begin with [`RunResult`] and [`SwarmResult`]. A [`Picture`] shows what happened in a run.
 
 // `result.rs` and `exploration.rs` are the results. `json.rs` and `human.rs` print them, the latter with
-// `overview.rs`, `details.rs` and `lines.rs`.
+// `overview.rs`, `details.rs` and `lines.rs`. Both use `timing.rs`.
 
 mod details;
 mod exploration;
@@ -13,11 +13,13 @@ mod lines;
 mod overview;
 mod picture;
 mod result;
+mod timing;
 
 pub use exploration::ExplorationResult;
 pub(crate) use human::test_failure;
-pub(crate) use lines::labelled;
 #[doc(hidden)]
 pub use lines::shell_word;
+pub(crate) use lines::{counted, labelled};
+pub(crate) use overview::outcomes;
 pub use picture::Picture;
 pub use result::{Format, RunResult, Style, SwarmResult};

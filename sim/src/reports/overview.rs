@@ -3,9 +3,10 @@
 use std::cmp::Reverse;
 
 use super::lines::{Lines, Seconds, counted};
-use crate::history::Tally;
-use crate::setup::Plan;
+use super::timing;
+use crate::history::{Tally, words_of};
 use crate::setup::servers::ServerProfile;
+use crate::setup::{Knobs, Plan};
 use crate::simulation::Report;
 
 /// Adds the overview. `wall` is the real time of the run, in microseconds.
@@ -30,8 +31,23 @@ pub(super) fn add(lines: &mut Lines, report: &Report, tally: &Tally, wall: u64) 
         counted(counts.sent, "message"),
     ];
     lines.add("happened", format_args!("{}, until {ended}", events.join(", ")));
-    lines.add("operations", tally.total);
+    lines.add("operations", outcomes(tally));
+    let pending = plan.knobs.max_pending_requests;
+    if tally.reasons.contains_key("busy") && pending < Knobs::new(1).max_pending_requests {
+        lines.add("", format_args!("this seed limits each node to {pending} pending requests"));
+    }
+    timing::add(lines, &report.timeline.timing());
     lines.add("checked", checks(report));
+}
+
+/// Returns the number of operations by outcome, and the most frequent reasons why some were not executed.
+pub(crate) fn outcomes(tally: &Tally) -> String {
+    let kinds = tally.reasons.iter().map(|(name, count)| Kind::new(name, *count));
+    let reasons = most_frequent(kinds.collect(), KINDS_PER_LINE);
+    if reasons.is_empty() {
+        return tally.total.to_string();
+    }
+    format!("{}\nwhy not executed: {}", tally.total, reasons.join(", "))
 }
 
 /// A kind of fault or action, and how often it has occurred.
@@ -43,14 +59,7 @@ struct Kind {
 impl Kind {
     /// Spells a name such as `LoseDisk` like the options of faults: `lose-disk`.
     fn new(words: &str, count: u64) -> Self {
-        let mut name = String::new();
-        for letter in words.chars() {
-            if letter.is_ascii_uppercase() && !name.is_empty() {
-                name.push('-');
-            }
-            name.push(letter.to_ascii_lowercase());
-        }
-        Self { name, count }
+        Self { name: words_of(words, '-'), count }
     }
 }
 
@@ -70,28 +79,33 @@ fn cluster(plan: &Plan) -> String {
         Some(ServerProfile::Clients) => "clients",
         Some(ServerProfile::Rights) => "limited clients",
         Some(ServerProfile::Evenings) => return format!("{size}, as players behind routers"),
+        None if plan.is_measurement() => "a writer on each",
         None => "an application",
     };
     format!("{size} {disks}, and {others}")
 }
 
 /// Adds the total and the most frequent kinds, if there are any.
-fn add_kinds(lines: &mut Lines, label: &str, mut kinds: Vec<Kind>) {
+fn add_kinds(lines: &mut Lines, label: &str, kinds: Vec<Kind>) {
     if kinds.is_empty() {
         return;
     }
-    kinds.sort_by_key(|kind| Reverse(kind.count));
     let total: u64 = kinds.iter().map(|kind| kind.count).sum();
-
-    let mut parts =
-        Vec::from_iter(kinds.iter().map(|kind| format!("{} {}", kind.count, kind.name)));
-    if parts.len() > SHOWN_KINDS {
-        parts.truncate(SHOWN_KINDS - 1);
-        parts.push(format!("and {} more kinds", kinds.len() - parts.len()));
-    }
+    let parts = most_frequent(kinds, SHOWN_KINDS);
 
     let rows = Vec::from_iter(parts.chunks(KINDS_PER_LINE).map(|row| row.join(", ")));
     lines.add(label, format_args!("{total}: {}", rows.join(",\n")));
+}
+
+fn most_frequent(mut kinds: Vec<Kind>, shown: usize) -> Vec<String> {
+    kinds.sort_by_key(|kind| Reverse(kind.count));
+    let mut parts =
+        Vec::from_iter(kinds.iter().map(|kind| format!("{} {}", kind.count, kind.name)));
+    if parts.len() > shown {
+        parts.truncate(shown - 1);
+        parts.push(format!("and {} more kinds", kinds.len() - parts.len()));
+    }
+    parts
 }
 
 fn checks(report: &Report) -> String {

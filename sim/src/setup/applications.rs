@@ -9,6 +9,7 @@ use super::profile::Profile;
 use super::random::{Draws, Rng, Stream};
 use super::servers::{self, Dialect, Link, Seeds, ServerSetup};
 use super::settings::Settings;
+use super::time::SimTime;
 
 /// The faults of an application, and how often each occurs in a million seconds of the profile `storm`.
 pub(crate) const APPLICATION_FAULTS: [(Fault, u32); 12] = [
@@ -35,7 +36,15 @@ impl Plan {
         let mut rng = Draws::new(seed, &[]).rng(Stream::Plan, 0, 0);
 
         let size = settings.nodes.unwrap_or(3) as usize;
-        let round_trip = Duration::from_micros(rng.magnitude(500, 50_000));
+        let drawn = Duration::from_micros(rng.magnitude(500, 50_000));
+        let given = settings.round_trip.map(|time| Duration::from_micros(time.micros()));
+        let link = Link {
+            round_trip: given.unwrap_or(drawn),
+            jitter: given.map_or(drawn / 8, |round_trip| round_trip / 32),
+            bytes_per_second: settings.bandwidth,
+            loss: settings.faults.get(&Fault::Drop).copied().unwrap_or(0),
+            splits: 0,
+        };
         let deployment = servers::Plan {
             size,
             seeds: Seeds::All,
@@ -44,7 +53,7 @@ impl Plan {
             dialect: Dialect::Current,
             is_game: false,
             has_short_log: false,
-            link: Link { round_trip, jitter: round_trip / 8, ..Link::default() },
+            link,
         };
 
         // The application has its own time limit.
@@ -53,6 +62,30 @@ impl Plan {
         plan.time = settings.time;
         plan.faults = rates(settings, &mut rng);
         plan
+    }
+
+    /// Returns the plan of a run with `--real-servers`. It has no faults but those in `settings`.
+    ///
+    /// # Panics
+    /// If [`Settings::fault_of_bare_nodes`] returns one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_measurement(settings: &Settings, seed: u64) -> Self {
+        let round_trip = settings.round_trip.or(Some(SimTime::from_micros(1_000)));
+        let calm = Settings { profile: Profile::Calm, round_trip, ..settings.clone() };
+        Self { is_measurement: true, ..Self::of_application(&calm, seed) }
+    }
+}
+
+impl Settings {
+    /// Returns a fault that is set, but that whole servers with an application do not have.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fault_of_bare_nodes(&self) -> Option<Fault> {
+        let is_known =
+            |fault| fault == Fault::Drop || APPLICATION_FAULTS.iter().any(|it| it.0 == fault);
+        let mut set = self.faults.iter().filter(|(_, rate)| **rate > 0).map(|(fault, _)| *fault);
+        set.find(|fault| !is_known(*fault))
     }
 }
 
@@ -68,13 +101,10 @@ fn rates(settings: &Settings, rng: &mut Rng) -> BTreeMap<Fault, u32> {
         rates.insert(fault, factor * rate);
     }
 
-    for (&fault, &rate) in &settings.faults {
+    if let Some(fault) = settings.fault_of_bare_nodes() {
         let known = APPLICATION_FAULTS.map(|(fault, _)| fault);
-        assert!(
-            rate == 0 || known.contains(&fault),
-            "an application has no fault {fault:?}; use one of {known:?}"
-        );
-        rates.insert(fault, rate);
+        panic!("an application has no fault {fault:?}; use Drop or one of {known:?}");
     }
+    rates.extend(&settings.faults);
     rates
 }

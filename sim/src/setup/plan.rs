@@ -102,6 +102,9 @@ pub struct Plan {
     /// `unchecked` then have an effect, and for an application also `time` and `faults`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) servers: Option<ServerSetup>,
+    /// Whether those servers only write steadily, and get one fault at a time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_measurement: bool,
 }
 
 /// What happened to a node before it starts.
@@ -119,8 +122,12 @@ pub(crate) struct PastRuns {
 
 impl Plan {
     /// Completes `settings` from `seed`.
+    ///
+    /// # Panics
+    /// If they have a [bandwidth](Settings::bandwidth).
     #[must_use]
     pub fn draw(settings: &Settings, seed: u64) -> Self {
+        assert!(settings.bandwidth.is_none(), "only an `Application` has a limited bandwidth");
         let draws = Draws::new(seed, &[]);
         let mut rng = draws.rng(Stream::Plan, 0, 0);
         let mut plan = match settings.profile {
@@ -131,6 +138,10 @@ impl Plan {
             plan.knobs = plan.knobs.with_removal(&mut draws.rng(Stream::Removal, 0, 0));
         }
         plan.faults = rates(settings, &draws);
+        if let Some(round_trip) = settings.round_trip {
+            let one_way = round_trip.micros() / 2;
+            plan.latency = (one_way, one_way + one_way / 16);
+        }
         plan.nodes = settings.nodes.unwrap_or(plan.nodes);
         plan.spares = plan.spares.min(MOST_NODES.saturating_sub(plan.nodes));
         // With two nodes, one that forgets its vote and log ends the group.
@@ -316,6 +327,7 @@ impl Plan {
             load,
             search_steps: settings.search_steps,
             servers: None,
+            is_measurement: false,
         }
     }
 

@@ -51,6 +51,13 @@ impl Plan {
         self.servers?.scenario
     }
 
+    /// Returns whether this is a run with `--real-servers`.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_measurement(&self) -> bool {
+        self.is_measurement
+    }
+
     /// Returns whether the run needs the functions of an `Application`.
     #[doc(hidden)]
     #[must_use]

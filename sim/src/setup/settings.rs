@@ -33,6 +33,16 @@ pub struct Settings {
     pub unchecked: BTreeSet<String>,
     /// The step budget of the black-box search for a linearization.
     pub search_steps: u64,
+    /// The time of a round trip between two machines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub round_trip: Option<SimTime>,
+    /// The bytes per second that each machine of an [`Application`](crate::Application) can send.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bandwidth: Option<u32>,
+    /// The option `--real-servers`. Only for the command.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_real_servers: bool,
 }
 
 impl Settings {
@@ -53,6 +63,9 @@ impl Settings {
             faults: BTreeMap::new(),
             unchecked: BTreeSet::new(),
             search_steps: Self::SEARCH_STEPS,
+            round_trip: None,
+            bandwidth: None,
+            has_real_servers: false,
         }
     }
 
@@ -64,7 +77,12 @@ impl Settings {
 
     pub(super) fn command_line_of(&self, profile: &str, seed: u64) -> String {
         let defaults = Self::new();
-        let mut line = format!("hamok-sim run --seed {seed} --profile {profile}");
+        let mut line = format!("hamok-sim run --seed {seed} ");
+        if self.has_real_servers {
+            line.push_str("--real-servers");
+        } else {
+            line.push_str(&format!("--profile {profile}"));
+        }
         let mut option = |name: &str, value: Option<u64>| {
             if let Some(value) = value {
                 line.push_str(&format!(" --{name} {value}"));
@@ -83,12 +101,10 @@ impl Settings {
             line.push_str(&format!(" --without {code}"));
         }
         if self.time != defaults.time {
-            let micros = self.time.micros();
-            let time = match micros % 1_000_000 {
-                0 => format!("{}s", micros / 1_000_000),
-                _ => format!("{micros}us"),
-            };
-            line.push_str(&format!(" --time {time}"));
+            line.push_str(&format!(" --time {}", with_unit(self.time)));
+        }
+        if let Some(time) = self.round_trip {
+            line.push_str(&format!(" --round-trip {}", with_unit(time)));
         }
         line
     }
@@ -97,5 +113,13 @@ impl Settings {
 impl Default for Settings {
     fn default() -> Self {
         Self::new()
+    }
+}
+
+fn with_unit(time: SimTime) -> String {
+    match time.micros() {
+        micros if micros % 1_000_000 == 0 => format!("{}s", micros / 1_000_000),
+        micros if micros % 1_000 == 0 => format!("{}ms", micros / 1_000),
+        micros => format!("{micros}us"),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::coverage::{Coverage, Usage};
-use crate::history::Tally;
+use crate::history::{Efforts, Tally, Timeline};
 use crate::observation::{Invariant, Violation};
 use crate::recording::Recording;
 use crate::setup::{Moment, Override, Plan, RandomEvent};
@@ -44,6 +44,17 @@ pub struct Report {
     pub invariants: Vec<Invariant>,
     /// What happened, if it was [recorded](super::Simulation::record_steps).
     pub recording: Recording,
+    pub(crate) timeline: Timeline,
+    /// Only the run of an [`Application`](crate::Application) has it.
+    pub(crate) work: Option<Work>,
+}
+
+/// What an application has done.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Work {
+    pub(crate) rounds: u64,
+    pub(crate) calls: Tally,
+    pub(crate) efforts: Efforts,
 }
 
 /// The verdict about a run.

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::hash::Hasher;
+use std::time::Duration;
 
 use super::report::{Report, RunVerdict};
 use super::run::Run;
 use crate::checkers::{self, LINEARIZABLE};
 use crate::collections::QUEUE_ORDER;
-use crate::history::History;
+use crate::history::{History, Timeline};
 use crate::linearizability::{Verdict, search};
 use crate::observation::Checker;
 use crate::setup::{Draws, Fault, Moment, Override, Plan, Profile, RandomEvent, Settings, SimTime};
@@ -143,6 +144,23 @@ impl Simulation {
         self
     }
 
+    /// Sets the time of a round trip between two machines. For a [`Workload`], it applies until the faults end.
+    ///
+    /// To lose packets, set the rate of [`Fault::Drop`].
+    #[must_use]
+    pub fn round_trip(mut self, time: Duration) -> Self {
+        let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+        self.settings.round_trip = Some(SimTime::from_micros(micros));
+        self
+    }
+
+    /// Sets the bytes per second that each machine of an [`Application`](crate::Application) can send, at least 1.
+    #[must_use]
+    pub fn bandwidth(mut self, bytes_per_second: u32) -> Self {
+        self.settings.bandwidth = Some(bytes_per_second.max(1));
+        self
+    }
+
     /// Sets the whole plan. The settings are ignored.
     #[must_use]
     pub fn plan(mut self, plan: Plan) -> Self {
@@ -231,6 +249,8 @@ impl Simulation {
         let mut run = Run::new(world, workload);
         let reason = run.run();
         let (verdict, ended) = conclude(&run, &plan, reason);
+        let mut timeline = Timeline::of(run.workload.history().map_or(&[], History::events));
+        timeline.measured_until = run.phases.liveness.as_ref().map(|it| it.began.micros());
         let mut world = run.world;
         let (happened, decisions) = (world.draws.take_events(), world.draws.take_recorded());
         let (trace_hash, counts) = (world.trace.finish(), world.counts);
@@ -252,6 +272,8 @@ impl Simulation {
             invariants,
             plan,
             recording: recording.unwrap_or_default(),
+            timeline,
+            work: None,
         }
     }
 

@@ -13,7 +13,7 @@ use super::runner::Simulation;
 use super::schedule::Schedule;
 use crate::checkers::same_trace;
 use crate::coverage::{Coverage, Usage};
-use crate::history::Tally;
+use crate::history::{Tally, Timing};
 use crate::setup::{Draws, Settings, Stream};
 use crate::world::Counts;
 
@@ -64,6 +64,7 @@ pub struct SwarmReport {
     pub unknown: Vec<SeedResult>,
     /// The slowest runs.
     pub slowest: Vec<SeedResult>,
+    pub(crate) timing: Timing,
 }
 
 /// The result of one seed.
@@ -192,6 +193,7 @@ impl SwarmReport {
         self.coverage.add(&other.coverage);
         self.usage.add(other.usage);
         self.tally += &other.tally;
+        self.timing += &other.timing;
         self.traces.extend(other.traces);
         insert_by_seed(&mut self.failures, other.failures);
         insert_by_seed(&mut self.nondeterministic, other.nondeterministic);
@@ -224,6 +226,7 @@ impl SwarmReport {
             coverage: report.coverage.clone(),
             usage: report.usage.clone(),
             tally: tally.clone(),
+            timing: report.timeline.timing(),
             traces: BTreeMap::from([(report.seed, report.trace_hash)]),
             slowest: vec![result(String::new())],
             ..Self::default()

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hamok::describe::UntypedCall;
+use hamok::CollectionKind::{Map, Record, RemoteMap};
+use hamok::describe::{Edit, UntypedCall};
 use hamok::{Failure, Index, NotExecuted, Outcome, Refusal};
 use hamok_app::observation::{Activity, Progress};
 
@@ -73,6 +74,7 @@ impl Narrator<'_> {
         let kind = if call.is_command() { Kind::Command } else { Kind::Query };
         let line = self.add(kind, act.begun, description.text, &description.keys);
         line.result = clipped(&description.result, RESULT_WIDTH);
+        line.nature = description.nature;
         line.index = index;
         line.at = at;
     }
@@ -117,13 +119,14 @@ impl Narrator<'_> {
             .effects
             .values()
             .filter(|effect| !effect.has_caller && effect.commit.at >= line.at);
-        let Some(effect) =
-            unclaimed.clone().find(|effect| effect.call.as_ref() == Some(&line.text))
+        let Some(effect) = unclaimed
+            .clone()
+            .find(|effect| effect.call.as_ref().is_some_and(|call| call.text == line.text))
         else {
             // The node splits a large call, so the text of its parts differs.
             let may_have_parts = line.keys.len() > 1
                 && unclaimed
-                    .any(|effect| effect.call.as_ref().is_some_and(|call| call.contains("_all(")));
+                    .any(|effect| effect.call.as_ref().is_some_and(|call| call.keys.len() > 1));
             if line.suspicion.is_some() && !may_have_parts {
                 line.remarks.push("in fact, it changed nothing".to_owned());
                 if line.suspicion == Some(Suspicion::Unknown) {
@@ -146,8 +149,13 @@ impl Narrator<'_> {
 
         let line = &mut self.lines[position];
         line.index = Some(index);
-        for change in &effect.changes {
-            line.changed.extend_from_slice(&change.keys);
+        for (change, description) in effect.commit.changes.iter().zip(&effect.changes) {
+            line.changed.extend_from_slice(&description.keys);
+            if matches!(change.kind(), Map | Record | RemoteMap)
+                && matches!(description.edits[..], [Edit::Set(..)])
+            {
+                line.assigned.extend_from_slice(&description.keys);
+            }
         }
     }
 }

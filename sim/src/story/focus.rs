@@ -1,79 +1,114 @@
-//! Guesses what a failure concerns, from the words of its message and the last lines of its task.
+//! Follows the data back from a failure: to the calls that wrote what the failed task has read, then to what the
+//! tasks of those calls had read, and so on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::describe::Key;
 
-use super::line::Line;
-use super::suspects::Lines;
-use super::trail::{FINAL_CHECK, TaskId, Trail};
+use super::line::{Kind, Line};
+use super::suspects::{Lines, NEAR};
+use super::trail::Trail;
 
 pub(super) struct Focus {
-    /// The positions of the last lines of the task that has failed, the last one first.
+    /// The positions of the last lines of the tasks that have failed, the last one first.
     pub(super) last_lines: Vec<usize>,
-    /// How much each line concerns the failure. 0 if it does not.
+    /// How close each line is to the failure, up to [`EXACT`]. 0 if no data leads from it to the failure.
     pub(super) relevance: Vec<u32>,
 }
 
+/// The relevance of keys, by their collection.
+#[derive(Default)]
+struct Keys<'a>(BTreeMap<&'a str, BTreeMap<&'a Key, u32>>);
+
 impl Focus {
     pub(super) fn of(trail: &Trail, lines: &Lines, message: &str) -> Self {
-        // What all tasks wait for does not concern the failure.
-        let message = message.split("\nafter a wait of").next().unwrap_or(message);
-        let task = failed_task(trail, message);
-        let last = lines.all.iter().rposition(|line| task.is_some() && line.stamp.task == task);
-        let mut last_lines = Vec::from_iter(last);
-        last_lines.extend(last.into_iter().flat_map(|last| lines.before(last)));
-
-        let mut collections = BTreeSet::new();
-        let mut recent = BTreeMap::new();
-        let with_keys =
-            last_lines.iter().map(|line| &lines.all[*line].keys).filter(|keys| !keys.is_empty());
-        for (age, keys) in (0..).zip(with_keys) {
-            for key in keys {
-                collections.insert(key.collection.as_str());
-                if !key.is_prefix && keys.len() <= FEW_KEYS {
-                    recent.entry(key).or_insert(NAMED_KEY.saturating_sub(age));
+        let mut focus = Self { last_lines: Vec::new(), relevance: vec![0; lines.all.len()] };
+        let mut keys = Keys::default();
+        for task in trail.failed_tasks() {
+            let last = lines.all.iter().rposition(|line| line.stamp.task == Some(task));
+            let own =
+                last.into_iter().flat_map(|last| [last].into_iter().chain(lines.before(last)));
+            for (age, position) in own.enumerate() {
+                focus.last_lines.push(position);
+                focus.relevance[position] = READ;
+                for key in &lines.all[position].keys {
+                    let is_exact = age < NEAR && !key.is_prefix;
+                    keys.raise(key, if is_exact { EXACT } else { READ });
                 }
             }
         }
+        focus.last_lines.sort_by(|a, b| b.cmp(a));
 
+        // A check often reads a whole collection. Its message may name the entry that is wrong.
         let named = named_words(message);
-        let is_only_hint = task.is_some() && collections.is_empty();
-        let of_key = |key: &Key| {
-            let is_used =
-                collections.contains(key.collection.as_str()) || is_named(&key.collection, &named);
-            let is_named = !key.is_prefix && is_named(&key.text, &named);
-            // Many collections have the key 1. If the failed task has used none, there is no better hint.
-            let is_meant = is_used || is_only_hint || key.text.len() > 1;
-            let of_name = if is_meant { NAMED_KEY } else { 1 };
-            USED_COLLECTION * u32::from(is_used)
-                + of_name * u32::from(is_named)
-                + recent.get(key).unwrap_or(&0)
-        };
-        let of_line = |line: &Line| {
-            let of_keys = line.keys.iter().chain(&line.changed).map(of_key).max().unwrap_or(0);
-            let mut own = words(&line.text).chain(words(&line.result));
-            let has_value = own.any(|word| named.contains(word) && is_distinctive(word));
-            of_keys + line.skipped.as_ref().map_or(0, of_key) + u32::from(has_value)
-        };
-        Self { relevance: lines.all.iter().map(of_line).collect(), last_lines }
+        let has_read = !keys.0.is_empty();
+        for key in lines.all.iter().flat_map(|line| &line.keys) {
+            if is_named(key, &named) && (!has_read || keys.relevance(key) >= READ) {
+                keys.raise(key, EXACT);
+            }
+        }
+
+        for _ in 0..EXACT / STEP {
+            focus.follow(lines, &mut keys);
+        }
+        focus
+    }
+
+    /// Goes one step back, from the keys to the pieces of work that have written them.
+    fn follow<'a>(&mut self, lines: &'a Lines, keys: &mut Keys<'a>) {
+        for (position, line) in lines.all.iter().enumerate().rev() {
+            let own = line.keys.iter().chain(&line.changed).chain(&line.skipped);
+            let relevance = own.map(|key| keys.relevance(key)).max().unwrap_or(0);
+            if !is_source(line) {
+                self.raise(position, relevance.min(1).max(relevance.saturating_sub(STEP)));
+                continue;
+            }
+
+            self.raise(position, relevance);
+            if relevance <= STEP {
+                continue;
+            }
+            let work =
+                lines.before(position).take(2 * NEAR).chain(lines.after(position).take(NEAR));
+            for other in work.chain([position]) {
+                self.raise(other, relevance - 1);
+                for key in lines.all[other].keys.iter().chain(&lines.all[other].changed) {
+                    keys.raise(key, relevance - STEP);
+                }
+            }
+        }
+    }
+
+    fn raise(&mut self, position: usize, relevance: u32) {
+        self.relevance[position] = self.relevance[position].max(relevance);
     }
 }
 
-fn failed_task(trail: &Trail, message: &str) -> Option<TaskId> {
-    if message.contains(FINAL_CHECK) {
-        return trail.tasks.iter().rposition(|task| task.name == FINAL_CHECK).map(TaskId);
+impl<'a> Keys<'a> {
+    /// Any key of a relevant collection has at least 1.
+    fn relevance(&self, key: &Key) -> u32 {
+        let Some(known) = self.0.get(key.collection.as_str()) else { return 0 };
+        let overlapping = known.iter().filter(|(other, _)| other.overlaps(key));
+        overlapping.map(|(_, relevance)| *relevance).max().unwrap_or(1)
     }
-    trail
-        .last_polled
-        .filter(|task| message.contains(&format!("task {:?}", trail.tasks[task.0].name)))
+
+    fn raise(&mut self, key: &'a Key, relevance: u32) {
+        let known = self.0.entry(&key.collection).or_default().entry(key).or_default();
+        *known = relevance.max(*known);
+    }
 }
 
-/// Returns the words of a message, without its place in the code and the numbers of machines.
+/// Returns whether a line decides, or tries to decide, what others read of its keys.
+fn is_source(line: &Line) -> bool {
+    matches!(line.kind, Kind::Command | Kind::Change | Kind::Attempt | Kind::Locked(_))
+        || line.nature.publishes
+}
+
+/// Returns the words of a message, without its place in the code, the numbers of machines, and what tasks wait for.
 fn named_words(message: &str) -> BTreeSet<&str> {
     let mut named = BTreeSet::new();
     let mut previous = "";
-    for part in message.split_whitespace() {
+    for part in message.lines().next().unwrap_or_default().split_whitespace() {
         if !part.contains(".rs:") && !matches!(previous, "(server" | "(client") {
             named.extend(words(part));
         }
@@ -82,22 +117,18 @@ fn named_words(message: &str) -> BTreeSet<&str> {
     named
 }
 
-fn is_named(text: &str, named: &BTreeSet<&str>) -> bool {
-    words(text).next().is_some() && words(text).all(|word| named.contains(word))
-}
-
-/// Small numbers and plain words occur in many lines by chance.
-fn is_distinctive(word: &str) -> bool {
-    word.len() > 1 && word.contains(|character: char| character.is_ascii_digit())
+fn is_named(key: &Key, named: &BTreeSet<&str>) -> bool {
+    let mut own = words(&key.text).peekable();
+    !key.is_prefix && own.peek().is_some() && own.all(|word| named.contains(word))
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty())
 }
 
-/// The relevance of a key that the message names, or that the failed task has used last.
-pub(super) const NAMED_KEY: u32 = 3;
-/// That of a collection that the message names, or that the failed task has used.
-const USED_COLLECTION: u32 = 2;
-/// A call with more keys than this does not indicate one of them.
-const FEW_KEYS: usize = 4;
+/// The relevance of a key that the failed task has used last, or that its message names.
+const EXACT: u32 = 6;
+/// That of anything else that it has used.
+pub(super) const READ: u32 = 4;
+/// What each step back takes away.
+const STEP: u32 = 2;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hamok::Index;
-use hamok::describe::Key;
+use hamok::describe::{Key, Nature};
 
 use super::trail::{Actor, Mention, Stamp};
 
@@ -22,6 +22,9 @@ pub(super) struct Line {
     pub(super) keys: Vec<Key>,
     /// The keys that it has changed.
     pub(super) changed: Vec<Key>,
+    /// Those of them that have got a new value.
+    pub(super) assigned: Vec<Key>,
+    pub(super) nature: Nature,
     /// The collection that the program usually changes next, but not here.
     pub(super) skipped: Option<Key>,
     /// The log entry of its effect, or the last one that it has read.
@@ -33,6 +36,12 @@ pub(super) struct Line {
     pub(super) folded_into: Option<usize>,
     /// The times of the lines that are folded into it.
     pub(super) repeats: Vec<Duration>,
+    /// Whether its task has had a line before that differs at most in its values.
+    pub(super) is_repetition: bool,
+    /// Whether it is neither the first nor the last of such lines. Only the transcript needs it then.
+    pub(super) is_routine: bool,
+    /// For the first of such lines, the number of the routine ones.
+    pub(super) similar: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +71,8 @@ pub(super) enum Kind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Suspicion {
     Warning,
+    /// It replaces the value of another piece of work, without a read.
+    Overwrites,
     NotExecuted,
     Unknown,
     Interrupted,
@@ -76,7 +87,10 @@ pub(super) enum Suspicion {
     OtherRelease,
     /// An error that a retry does not cure, such as a missing right.
     Rejected,
+    /// A job has used up its attempts.
+    GivenUp,
     Repeated,
+    /// It loses a write that has depended on the stored value, or acts on an outdated read.
     Interleaved,
     WithoutLock,
     Deadlock,
@@ -98,12 +112,17 @@ impl Line {
             remarks: Vec::new(),
             keys: Vec::new(),
             changed: Vec::new(),
+            assigned: Vec::new(),
+            nature: Nature::default(),
             skipped: None,
             index: None,
             suspicion: None,
             evidence: Vec::new(),
             folded_into: None,
             repeats: Vec::new(),
+            is_repetition: false,
+            is_routine: false,
+            similar: 0,
         }
     }
 
@@ -117,6 +136,10 @@ impl Line {
             None if self.kind == Kind::Change => "the group",
             None => "",
         }
+    }
+
+    pub(super) fn is_read(&self) -> bool {
+        matches!(self.kind, Kind::Query | Kind::LocalRead) && self.index.is_some()
     }
 
     pub(super) fn is_write(&self) -> bool {
@@ -134,14 +157,14 @@ impl Suspicion {
     pub(super) fn weight(self) -> u32 {
         match self {
             Self::Warning => 1,
-            Self::NotExecuted | Self::Interrupted | Self::OtherRelease => 3,
+            Self::Overwrites | Self::NotExecuted | Self::Interrupted | Self::OtherRelease => 3,
             Self::Unknown
             | Self::LostEntry
             | Self::FailedJob
             | Self::SecondAttempt
             | Self::StaleRead => 4,
             Self::Missed | Self::HalfDone | Self::LostLock => 5,
-            Self::Rejected | Self::Repeated | Self::Interleaved => 7,
+            Self::Rejected | Self::GivenUp | Self::Repeated | Self::Interleaved => 7,
             Self::WithoutLock | Self::Deadlock => 8,
         }
     }

@@ -3,10 +3,11 @@
 //! | file | content |
 //! |---|---|
 //! | `trail.rs`, `capture.rs`, `logs.rs` | what the tasks do and log, and how it is observed |
+//! | `ledger.rs` | how much of that succeeds |
 //! | `commits.rs` | what the group has changed |
 //! | `waits.rs` | what a task waits for |
 //! | `line.rs`, `narrator.rs`, `calls.rs`, `narration.rs` | turns all that into lines, after the run |
-//! | `suspects.rs` | finds the patterns of common bugs |
+//! | `suspects.rs`, `folding.rs` | find the patterns of common bugs, and the lines that repeat |
 //! | `focus.rs`, `selection.rs` | what a failure concerns, and the lines that explain it |
 //! | `output.rs` | the text, and the rows of the picture |
 
@@ -14,6 +15,8 @@ mod calls;
 mod capture;
 mod commits;
 mod focus;
+mod folding;
+mod ledger;
 mod line;
 mod logs;
 mod narration;
@@ -26,5 +29,6 @@ mod waits;
 
 pub(crate) use self::capture::Capture;
 pub(crate) use self::commits::Commits;
+pub(crate) use self::ledger::Ledger;
 pub(crate) use self::output::add_story;
-pub(crate) use self::trail::{Actor, FINAL_CHECK, Mention, SECOND_RELEASE, TaskId};
+pub(crate) use self::trail::{Actor, Culprit, FINAL_CHECK, Mention, SECOND_RELEASE, TaskId};

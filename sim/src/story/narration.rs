@@ -36,7 +36,11 @@ impl Narrator<'_> {
                 Activity::Stream(name) => self.add_stream(act, name.as_deref()),
                 Activity::Sleep(time) => self.add_kill(act, &format!("sleep({time:?})")),
                 Activity::Ready => self.add_failure(act, "ready()".to_owned(), &[]),
-                Activity::Call(_) | Activity::Read(_) => {}
+                Activity::Return(Some(error)) if trail.task_of(act).name != FINAL_CHECK => {
+                    let text = format!("ends with an error: {error}");
+                    self.add(Kind::Other, act.begun, text, &[]).suspect(Suspicion::Rejected);
+                }
+                Activity::Call(_) | Activity::Read(_) | Activity::Return(_) => {}
             }
         }
 
@@ -79,8 +83,7 @@ impl Narrator<'_> {
     fn add_changes(&mut self) {
         for effect in self.effects.values().filter(|effect| !effect.has_caller) {
             for (change, description) in effect.commit.changes.iter().zip(&effect.changes) {
-                let is_given_up =
-                    matches!(&description.edits[..], [Edit::Mark(_, state)] if state == "failed");
+                let is_given_up = description.nature.gives_up;
                 let is_of_worker = change.kind() == CollectionKind::Jobs
                     && (effect.call.is_some()
                         || change.granted().is_some()
@@ -94,7 +97,7 @@ impl Narrator<'_> {
                     keys: description.keys.clone(),
                     changed: description.keys.clone(),
                     index: Some(effect.commit.index),
-                    suspicion: is_given_up.then_some(Suspicion::FailedJob),
+                    suspicion: is_given_up.then_some(Suspicion::GivenUp),
                     ..Line::new(Kind::Change, stamp, None, description.text.clone())
                 });
             }
@@ -237,7 +240,8 @@ impl Narrator<'_> {
         self.lines.retain(|line| {
             let check = line.stamp.task.filter(|task| tasks[task.0].name == FINAL_CHECK);
             // The simulator begins each attempt with this call.
-            let is_routine = line.text == "sync()" && line.result.is_empty();
+            let is_routine =
+                line.kind == Kind::Query && line.keys.is_empty() && line.result.is_empty();
             line.is_write() || check.is_none_or(|task| Some(task.0) == last && !is_routine)
         });
     }

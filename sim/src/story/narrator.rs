@@ -26,7 +26,7 @@ pub(super) struct Narrator<'a> {
 pub(super) struct Effect<'a> {
     pub(super) commit: &'a Commit,
     /// The call in its log entry.
-    pub(super) call: Option<String>,
+    pub(super) call: Option<Description>,
     pub(super) changes: Vec<Description>,
     /// Whether the line of a call shows it.
     pub(super) has_caller: bool,
@@ -86,7 +86,6 @@ impl<'a> Narrator<'a> {
         }
 
         let call = commit.entry.as_ref().and_then(|entry| self.catalog.entry(entry));
-        let call = call.map(|call| call.text);
         self.effects.insert(commit.index, Effect { commit, call, changes, has_caller: false });
     }
 }

@@ -22,25 +22,27 @@ pub(crate) fn add_story(
     let lines = Lines::new(narrator.lines, trail);
     let selection = Selection::of(&lines, &Focus::of(trail, &lines, failure.unwrap_or_default()));
 
-    let table = |positions: &[usize]| {
+    let table = |positions: &[usize], is_summary: bool| {
         let names = Vec::from_iter(positions.iter().map(|line| name_of(trail, &lines.all[*line])));
         let width = names.iter().map(|name| name.chars().count()).max().unwrap_or(0);
         let mut text = String::new();
         for (position, name) in positions.iter().zip(names) {
             let is_cause = failure.is_some() && selection.causes.contains(position);
-            text += &table_row(&lines.all[*position], &format!("{name:width$}"), is_cause);
+            text +=
+                &table_row(&lines.all[*position], &format!("{name:width$}"), is_cause, is_summary);
         }
         text
     };
-    let unfolded =
-        Vec::from_iter((0..lines.all.len()).filter(|line| lines.all[*line].folded_into.is_none()));
-    let mut whole = table(&unfolded);
+    let is_unfolded =
+        |line: &usize| lines.all[*line].folded_into.is_none() || selection.shown.contains(line);
+    let unfolded = Vec::from_iter((0..lines.all.len()).filter(is_unfolded));
+    let mut whole = table(&unfolded, false);
     if trail.reads.len().max(trail.notes.len()) >= MOST_EVENTS {
         whole += &format!("only the first {MOST_EVENTS} local reads and notes were recorded\n");
     }
 
     let shown = Vec::from_iter(selection.shown.iter().copied());
-    let summary = failure.map(|_| heading(&lines, &selection, &unfolded) + &table(&shown));
+    let summary = failure.map(|_| heading(&lines, &selection, &unfolded) + &table(&shown, true));
 
     let rows =
         unfolded.iter().map(|line| picture_row(&lines.all[*line], selection.shown.contains(line)));
@@ -76,9 +78,13 @@ fn name_of(trail: &Trail, line: &Line) -> String {
     }
 }
 
-fn table_row(line: &Line, name: &str, is_cause: bool) -> String {
+fn table_row(line: &Line, name: &str, is_cause: bool, is_summary: bool) -> String {
     let start = format!("{} {:>8}  {name}", if is_cause { '*' } else { ' ' }, seconds(line.at));
-    let mut text = format!("{start}  {}\n", text_of(line));
+    let mut text = format!("{start}  {}", text_of(line));
+    if is_summary && line.similar > 0 {
+        text += &format!(" (and {} more such lines)", line.similar + 1);
+    }
+    text.push('\n');
     for remark in &line.remarks {
         text += &format!("{}  └ {remark}\n", " ".repeat(start.chars().count()));
     }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::focus::{Focus, NAMED_KEY};
+use super::focus::{Focus, READ};
 use super::line::{Kind, Suspicion};
 use super::suspects::Lines;
 use super::trail::Mention;
@@ -23,7 +23,7 @@ impl<'a> Selection<'a> {
         let mut selection =
             Self { lines, shown: BTreeSet::new(), causes: BTreeSet::new(), rows: 0 };
         for &position in focus.last_lines.iter().take(LAST_LINES) {
-            selection.show(position);
+            selection.show(lines.all[position].folded_into.unwrap_or(position));
         }
         selection.show_suspects(focus);
 
@@ -41,14 +41,20 @@ impl<'a> Selection<'a> {
 
     fn show_suspects(&mut self, focus: &Focus) {
         let lines = self.lines;
+        let has_focus = focus.last_lines.iter().any(|last| !lines.all[*last].keys.is_empty());
         let mut suspects = Vec::new();
         for (position, line) in lines.all.iter().enumerate() {
-            let Some(suspicion) = line.suspicion else { continue };
-            let context = lines.before(position).take(2).chain(lines.after(position).take(2));
-            let context = context.chain(line.evidence.iter().copied());
-            let nearby = context.map(|other| focus.relevance[other]).max().unwrap_or(0);
+            let Some(suspicion) = line.suspicion.filter(|_| line.folded_into.is_none()) else {
+                continue;
+            };
+            let of_evidence =
+                line.evidence.iter().map(|other| focus.relevance[*other].saturating_sub(1));
+            let relevance = of_evidence.fold(focus.relevance[position], u32::max);
+            // Any run has common patterns. They explain nothing if no data leads from them to the failure.
+            if has_focus && relevance == 0 && suspicion.weight() < Suspicion::Rejected.weight() {
+                continue;
+            }
 
-            let relevance = focus.relevance[position].max(nearby.saturating_sub(1));
             let is_last = focus.last_lines.iter().take(3).any(|last| *last == position);
             let score = suspicion.weight() + relevance + 2 * u32::from(is_last);
             suspects.push((Reverse(score), Reverse(position), suspicion));
@@ -56,8 +62,6 @@ impl<'a> Selection<'a> {
         suspects.sort();
 
         let Some(&(Reverse(best), ..)) = suspects.first() else { return };
-        // A harmless pattern on other keys is no cause, even if it is the only one.
-        let has_focus = focus.relevance.iter().any(|relevance| *relevance > 1);
         let least = Suspicion::Unknown.weight() + u32::from(has_focus);
         let mut examples = BTreeMap::<Suspicion, usize>::new();
         for (Reverse(score), Reverse(position), suspicion) in suspects {
@@ -82,9 +86,9 @@ impl<'a> Selection<'a> {
         }
 
         for &part in &case {
-            let shown = self.show(part);
-            if is_cause && lines.all[part].suspicion.is_some() {
-                self.causes.extend(shown);
+            self.show(part);
+            if is_cause && lines.all[part].suspicion.is_some() && self.shown.contains(&part) {
+                self.causes.insert(part);
             }
         }
         for &part in &case {
@@ -129,7 +133,9 @@ impl<'a> Selection<'a> {
         let lines = self.lines;
         let mut rest = Vec::from_iter((0..lines.all.len()).filter(|position| {
             let line = &lines.all[*position];
-            line.folded_into.is_none() && line.kind != Kind::Mention(Mention::Round)
+            line.folded_into.is_none()
+                && !line.is_routine
+                && line.kind != Kind::Mention(Mention::Round)
         }));
         let is_short = rest.len() <= SHORT_STORY;
         rest.retain(|position| !self.shown.contains(position));
@@ -143,7 +149,7 @@ impl<'a> Selection<'a> {
         let limit = if self.causes.is_empty() { MOST_ROWS } else { self.rows + ROWS_BESIDE_CAUSES };
 
         for position in rest {
-            let is_relevant = focus.relevance[position] >= best.saturating_sub(1).max(NAMED_KEY)
+            let is_relevant = focus.relevance[position] >= best.saturating_sub(1).max(READ - 1)
                 || self.causes.is_empty();
             if !is_short && (!is_relevant || self.rows >= limit) {
                 break;
@@ -154,7 +160,7 @@ impl<'a> Selection<'a> {
             if lines.all[position].is_write() {
                 for neighbour in lines.before(position).take(1).chain(lines.after(position).take(1))
                 {
-                    if self.causes.is_empty() || focus.relevance[neighbour] > 0 {
+                    if !lines.all[neighbour].is_repetition {
                         self.show(neighbour);
                     }
                 }
@@ -162,13 +168,11 @@ impl<'a> Selection<'a> {
         }
     }
 
-    /// Shows a line if there is room. Returns the position of the line that stands for it.
-    fn show(&mut self, position: usize) -> Option<usize> {
-        let position = self.lines.all[position].folded_into.unwrap_or(position);
+    /// Shows a line if there is room.
+    fn show(&mut self, position: usize) {
         if self.rows < MOST_ROWS && self.shown.insert(position) {
             self.rows += 1 + self.lines.all[position].remarks.len();
         }
-        self.shown.get(&position).copied()
     }
 
     fn of_kind(&self, kind: Mention) -> impl Iterator<Item = usize> + use<'a> {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use hamok::Index;
 use hamok::describe::Key;
 
+use super::folding::fold;
 use super::line::{Kind, Line, Suspicion, overlap, seconds};
 use super::trail::{FINAL_CHECK, Mention, SECOND_RELEASE, TaskId, Trail};
 
@@ -38,8 +39,8 @@ impl Lines {
         for position in 0..lines.all.len() {
             lines.find_missed_write(position);
             lines.find_interleaving(position);
+            lines.find_overwrite(position);
             lines.find_repetition(position);
-            lines.find_half_done(position);
             lines.find_lost_entry(position, trail);
         }
         lines.find_other_release(trail);
@@ -47,7 +48,13 @@ impl Lines {
         lines.follow_locks();
         lines.follow_jobs();
         lines.follow_streams();
-        lines.fold();
+
+        for work in lines.works.values() {
+            fold(&mut lines.all, work);
+        }
+        for position in 0..lines.all.len() {
+            lines.find_half_done(position);
+        }
         lines
     }
 
@@ -90,35 +97,85 @@ impl Lines {
         }
     }
 
-    /// Finds another write between a task's read of a key and its unconditional write.
+    /// Finds another write between a task's read of a key, and its write that does not check that key.
     fn find_interleaving(&mut self, position: usize) -> Option<()> {
-        let write = &self.all[position];
-        if CONDITIONS.iter().any(|condition| write.text.contains(condition)) {
-            return None;
-        }
+        let write = Some(&self.all[position]).filter(|line| line.is_write())?;
+        let last_reads = self.before(position).take_while(|other| !self.all[*other].is_write());
+        let reads =
+            Vec::from_iter(self.read_behind(position).into_iter().chain(last_reads.take(NEAR)));
 
-        let previous = self.before(position).find(|other| {
-            self.all[*other].index.is_some() && overlap(&self.all[*other].keys, &write.changed)
+        let (read, other) = reads.into_iter().find_map(|read| {
+            let Line { keys, index, .. } = Some(&self.all[read]).filter(|line| line.is_read())?;
+            let is_read_again =
+                |later: usize| later < position && overlap(&self.all[later].keys, keys);
+            if overlap(keys, &write.nature.checked) || self.after(read).any(is_read_again) {
+                return None;
+            }
+            let between =
+                self.effects_after((*index)?).take_while(|it| self.all[*it].index < write.index);
+            Some((read, between.filter(|other| overlap(&self.all[*other].changed, keys)).last()?))
         })?;
-        let read = &self.all[previous];
-        let seen = read.index.filter(|_| matches!(read.kind, Kind::Query | Kind::LocalRead))?;
-        let between =
-            self.effects_after(seen).take_while(|other| self.all[*other].index < write.index);
-        let other = between
-            .filter(|other| overlap(&self.all[*other].changed, &write.changed))
-            .filter(|other| overlap(&self.all[*other].changed, &read.keys))
-            .last()?;
 
         let remark = format!(
             "its read at {} has not seen the write of {} at {}",
-            seconds(read.at),
+            seconds(self.all[read].at),
             self.all[other].actor_name(),
             seconds(self.all[other].at)
         );
-        let mut evidence = vec![previous, other];
+        // To race for one key is rarely harmless. To read a value that changes often is.
+        let is_race = overlap(&self.all[other].changed, &write.changed)
+            || self.before(other).take(NEAR).any(|its| self.all[its].keys == self.all[read].keys);
+        let suspicion = if is_race { Suspicion::Interleaved } else { Suspicion::StaleRead };
+        let mut evidence = vec![read, other];
         evidence.extend(self.before(other).take(1));
-        self.mark(position, Suspicion::Interleaved, remark, &evidence);
+        self.mark(position, suspicion, remark, &evidence);
         Some(())
+    }
+
+    /// Finds a write that replaces the value of another piece of work without having looked at it.
+    fn find_overwrite(&mut self, position: usize) -> Option<()> {
+        let write = &self.all[position];
+        if write.assigned.is_empty() || self.has_looked(position) {
+            return None;
+        }
+
+        let mut earlier =
+            self.effects.range(..write.index?).rev().flat_map(|(_, all)| all).copied();
+        let lost = earlier.find(|other| overlap(&self.all[*other].changed, &write.assigned))?;
+        let other = &self.all[lost];
+        let has_looked = self.has_looked(lost);
+        if !overlap(&other.assigned, &write.assigned)
+            || other.stamp.work == write.stamp.work
+            || !has_looked && (other.actor == write.actor || other.text == write.text)
+        {
+            return None;
+        }
+
+        let remark = format!(
+            "replaces the write of {} at {} without reading it",
+            other.actor_name(),
+            seconds(other.at)
+        );
+        let suspicion = if has_looked { Suspicion::Interleaved } else { Suspicion::Overwrites };
+        self.mark(position, suspicion, remark, &[lost]);
+        Some(())
+    }
+
+    /// Returns whether a write depends on the value that it changes.
+    fn has_looked(&self, position: usize) -> bool {
+        let Line { nature, changed, .. } = &self.all[position];
+        nature.accumulates
+            || overlap(&nature.checked, changed)
+            || self.read_behind(position).is_some()
+    }
+
+    /// Returns the line in which a piece of work has last used the keys of its write, if that is a read.
+    fn read_behind(&self, write: usize) -> Option<usize> {
+        let last = self.before(write).find(|other| {
+            self.all[*other].index.is_some()
+                && overlap(&self.all[*other].keys, &self.all[write].changed)
+        });
+        last.filter(|read| self.all[*read].is_read())
     }
 
     /// Finds a call that was executed with an unknown outcome, and then executed again.
@@ -135,21 +192,23 @@ impl Lines {
 
     /// Finds the same call as `first`, if to repeat it changes the data again.
     fn equal_write(&self, first: &Line, mut others: impl Iterator<Item = usize>) -> Option<usize> {
-        let accumulates = ACCUMULATING.iter().any(|method| first.text.contains(method));
         let is_equal =
             |other: &usize| self.all[*other].is_write() && self.all[*other].text == first.text;
-        others.find(is_equal).filter(|_| accumulates && first.is_write())
+        others.find(is_equal).filter(|_| first.nature.accumulates && first.is_write())
     }
 
-    /// Finds a piece of work that ends with its process, after a write.
+    /// Finds a piece of work that ends with its process, after a write that a repetition would not replace.
     fn find_half_done(&mut self, position: usize) {
         let line = &self.all[position];
         if line.kind != Kind::Killed && line.suspicion != Some(Suspicion::Interrupted) {
             return;
         }
 
-        let write = self.before(position).take(NEAR).find(|other| self.all[*other].is_write());
-        if write.is_some() || line.is_write() {
+        let is_lasting =
+            |line: &Line| line.is_write() && (line.nature.accumulates || !line.is_repetition);
+        let last = self.before(position).take(NEAR).find(|other| self.all[*other].is_write());
+        let write = last.filter(|write| is_lasting(&self.all[*write]));
+        if write.is_some() || is_lasting(line) {
             self.all[position].suspect(Suspicion::HalfDone);
             self.all[position].evidence.extend(write);
         }
@@ -165,7 +224,7 @@ impl Lines {
         let changes_it = |line: &Line| overlap(&line.changed, &expiry.changed);
         let write = self.all[..position].iter().rposition(changes_it)?;
         let owner = &trail.tasks[self.all[write].stamp.task?.0];
-        let is_owned = self.all[write].text.contains(".owned().");
+        let is_owned = self.all[write].nature.is_owned;
         if !is_owned || owner.killed.is_some() || self.all[position + 1..].iter().any(changes_it) {
             return None;
         }
@@ -176,10 +235,11 @@ impl Lines {
         Some(())
     }
 
-    /// Finds the value of another release in the last line of the last task, which has often failed to decode it.
+    /// Finds the value of another release in the last line of the failed task, which has often failed to decode it.
     fn find_other_release(&mut self, trail: &Trail) -> Option<()> {
         // The final check always runs after the upgrade.
-        let task = trail.last_polled.filter(|task| trail.tasks[task.0].name != FINAL_CHECK)?;
+        let task =
+            trail.failed_tasks().pop().filter(|task| trail.tasks[task.0].name != FINAL_CHECK)?;
         let position = self.all.iter().rposition(|line| line.stamp.task == Some(task))?;
         let read = &self.all[position];
         if read.suspicion.is_some_and(|other| other != Suspicion::Rejected) {
@@ -344,6 +404,15 @@ impl Lines {
     fn follow_jobs(&mut self) {
         let mut attempts = BTreeMap::<Key, Vec<usize>>::new();
         for position in 0..self.all.len() {
+            let line = &self.all[position];
+            if line.suspicion == Some(Suspicion::GivenUp)
+                && let Some(&last) = attempts.get(&line.keys[0]).and_then(|all| all.last())
+            {
+                let evidence =
+                    Vec::from_iter([last].into_iter().chain(self.after(last).take(NEAR)));
+                let remark = "the job has no attempt left".to_owned();
+                self.mark(position, Suspicion::GivenUp, remark, &evidence);
+            }
             if self.all[position].kind != Kind::Attempt {
                 continue;
             }
@@ -387,8 +456,7 @@ impl Lines {
         let end = self.all.last().map_or(Duration::ZERO, |line| line.at);
         for position in 0..self.all.len() {
             let line = &self.all[position];
-            let is_event = line.kind == Kind::Query
-                && PUBLISHING.iter().any(|method| line.text.contains(method));
+            let is_event = line.nature.publishes;
             let keys = if is_event { &line.keys } else { &line.changed };
 
             let mut names = Vec::new();
@@ -405,7 +473,7 @@ impl Lines {
                     gap.is_some_and(|gap| !self.catches_up(gap))
                 };
                 let item = (reader.clone(), line.index.filter(|_| !is_event), key.clone());
-                if is_due && !received.contains(&item) && !line.text.contains("subscri") {
+                if is_due && !received.contains(&item) && !line.nature.subscribes {
                     names.push(reader.actor.as_str());
                     evidence.extend(gap);
                 }
@@ -425,34 +493,6 @@ impl Lines {
                 && overlap(&self.all[next].keys, &self.all[gap].keys)
         })
     }
-
-    /// Folds the lines of a loop that changes nothing into those of its first pass.
-    fn fold(&mut self) {
-        for work in self.works.values() {
-            let mut recent: Vec<usize> = Vec::new();
-            for &position in work {
-                let line = &self.all[position];
-                let equal = recent.iter().rev().take(LONGEST_LOOP).copied().find(|other| {
-                    let other = &self.all[*other];
-                    other.text == line.text
-                        && other.result == line.result
-                        && other.remarks == line.remarks
-                });
-
-                if line.is_write() || matches!(line.kind, Kind::Locked(_) | Kind::Item) {
-                    recent.clear();
-                } else if let Some(first) = equal {
-                    let at = line.at;
-                    self.all[first].repeats.push(at);
-                    self.all[position].folded_into = Some(first);
-                } else {
-                    // A value that returns after another one is no repetition.
-                    recent.retain(|other| self.all[*other].text != line.text);
-                    recent.push(position);
-                }
-            }
-        }
-    }
 }
 
 /// A machine that has had a stream of a collection.
@@ -468,16 +508,8 @@ impl Reader {
     }
 }
 
-/// Parts of the calls that check the stored value themselves.
-const CONDITIONS: [&str; 7] =
-    ["_if(", "_if_by(", ".insert", "_within(", ".has(", ".lacks(", ".pop"];
-/// Parts of the calls that are not idempotent.
-const ACCUMULATING: [&str; 4] = [".add", ".push", ".pop", ".open("];
-const PUBLISHING: [&str; 2] = [".publish(", ".notify("];
-
 /// The most lines of a piece of work that are searched in each direction.
 const REACH: usize = 40;
 /// The number of lines that count as the direct neighbours of one.
-const NEAR: usize = 3;
-const LONGEST_LOOP: usize = 4;
+pub(super) const NEAR: usize = 3;
 const DELIVERY_TIME: Duration = Duration::from_secs(1);

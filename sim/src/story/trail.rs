@@ -1,6 +1,7 @@
 //! What the tasks of an application have done, as data.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -9,6 +10,7 @@ use hamok::describe::LocalRead;
 use hamok::{Index, JobId};
 use hamok_app::observation::{Activity, Progress};
 
+use super::ledger::{Entry, Ledger};
 use crate::recording::Place;
 
 /// A run that is not recorded only keeps the activities that have not ended, to report what its tasks wait for.
@@ -22,8 +24,20 @@ pub(crate) struct Trail {
     pub(super) reads: Vec<Read>,
     pub(super) notes: Vec<Note>,
     pub(super) last_polled: Option<TaskId>,
+    pub(crate) culprit: Option<Culprit>,
     /// That of the last event.
     pub(super) now: Stamp,
+    pub(super) ledger: Ledger,
+    /// Whether the last poll has begun a write that follows a read.
+    pub(super) has_acted: bool,
+}
+
+/// The tasks that have failed the run.
+#[derive(Clone, Copy)]
+pub(crate) enum Culprit {
+    LastPolled,
+    OpenRounds,
+    FinalCheck,
 }
 
 /// A server or a client.
@@ -45,6 +59,9 @@ pub(super) struct Task {
     /// The streams that had no item in its last poll.
     pub(super) awaited_streams: Vec<u64>,
     empty_sleeps: u32,
+    is_in_round: bool,
+    /// Whether its piece of work has read anything since its last write.
+    has_read: bool,
     /// The end of its process.
     pub(super) killed: Option<Stamp>,
 }
@@ -114,6 +131,8 @@ impl Trail {
             work,
             awaited_streams: Vec::new(),
             empty_sleeps: 0,
+            is_in_round: false,
+            has_read: false,
             killed: None,
         });
         TaskId(self.tasks.len() - 1)
@@ -121,7 +140,7 @@ impl Trail {
 
     pub(crate) fn note(&mut self, actor: Option<Actor>, kind: Mention, text: &str) {
         if kind == Mention::Round {
-            self.next_work();
+            self.set_in_round(true);
         }
         if self.is_recorded && self.notes.len() < MOST_EVENTS {
             let stamp = self.stamp();
@@ -129,10 +148,34 @@ impl Trail {
         }
     }
 
+    /// Begins or ends a round of the current task.
+    pub(crate) fn set_in_round(&mut self, is_in_round: bool) {
+        self.next_work();
+        if let Some(task) = self.now.task {
+            self.tasks[task.0].is_in_round = is_in_round;
+        }
+    }
+
+    pub(super) fn failed_tasks(&self) -> Vec<TaskId> {
+        let mut tasks = (0..self.tasks.len()).map(TaskId);
+        match self.culprit {
+            None => Vec::new(),
+            Some(Culprit::LastPolled) => Vec::from_iter(self.last_polled),
+            Some(Culprit::FinalCheck) => {
+                Vec::from_iter(tasks.rfind(|task| self.tasks[task.0].name == FINAL_CHECK))
+            }
+            Some(Culprit::OpenRounds) => {
+                let is_open = |task: &Task| task.is_in_round && task.killed.is_none();
+                tasks.filter(|task| is_open(&self.tasks[task.0])).collect()
+            }
+        }
+    }
+
     /// Lets the current task begin another piece of work.
-    pub(crate) fn next_work(&mut self) {
+    fn next_work(&mut self) {
         if let Some(task) = self.now.task {
             self.tasks[task.0].work = self.stamp().order;
+            self.tasks[task.0].has_read = false;
         }
     }
 
@@ -151,6 +194,21 @@ impl Trail {
         self.tasks[task.0].empty_sleeps
     }
 
+    /// Returns whether the last poll has begun a write that follows a read.
+    pub(crate) fn take_write_after_read(&mut self) -> bool {
+        take(&mut self.has_acted)
+    }
+
+    /// Returns the counts, at the end of the run.
+    pub(crate) fn take_ledger(&mut self) -> Ledger {
+        for act in self.acts.values().filter(|act| act.ended.is_none()) {
+            let task = &self.tasks[act.task().0];
+            act.count(task, task.killed, &mut self.ledger);
+        }
+        self.ledger.calls.sort_by_key(|call| call.begun);
+        take(&mut self.ledger)
+    }
+
     pub(super) fn begin(&mut self, activity: Activity) -> u64 {
         if let Some(task) = self.now.task {
             let task = &mut self.tasks[task.0];
@@ -158,6 +216,12 @@ impl Trail {
                 task.empty_sleeps += 1;
             } else if !matches!(activity, Activity::Read(_)) {
                 task.empty_sleeps = 0;
+            }
+
+            if matches!(&activity, Activity::Call(call) if call.is_command()) {
+                self.has_acted |= take(&mut task.has_read);
+            } else if matches!(activity, Activity::Call(_) | Activity::Read(_)) {
+                task.has_read = true;
             }
         }
 
@@ -172,6 +236,9 @@ impl Trail {
         }
         let stamp = self.stamp();
         let Some(act) = self.acts.get_mut(&number) else { return };
+        if matches!(progress, Progress::Ended) {
+            act.count(&self.tasks[act.task().0], Some(stamp), &mut self.ledger);
+        }
 
         match (progress, &act.activity) {
             (Progress::Ended, Activity::Sleep(_)) => _ = self.acts.remove(&number),
@@ -195,11 +262,29 @@ impl Trail {
     }
 
     pub(super) fn task_of(&self, act: &Act) -> &Task {
-        &self.tasks[act.begun.task.expect("only tasks are observed").0]
+        &self.tasks[act.task().0]
     }
 }
 
 impl Act {
+    pub(super) fn task(&self) -> TaskId {
+        self.begun.task.expect("only tasks are observed")
+    }
+
+    fn count(&self, task: &Task, ended: Option<Stamp>, ledger: &mut Ledger) {
+        if task.name == FINAL_CHECK {
+            return;
+        }
+        ledger.add(&Entry {
+            activity: &self.activity,
+            last: self.steps.last().map(|(_, progress)| progress),
+            task: &task.name,
+            is_client: matches!(task.actor.lane, Place::GatewayClient(_)),
+            begun: self.begun.at.as_micros() as u64,
+            ended: ended.map(|stamp| stamp.at.as_micros() as u64),
+        });
+    }
+
     /// Returns the request by which a guard has got its lock.
     pub(super) fn lock_request(&self) -> Option<Index> {
         let (_, Progress::Locked(request)) = self.steps.first()? else { return None };

@@ -72,6 +72,7 @@ impl Trail {
             Activity::Ready => "ready()".to_owned(),
             Activity::Sleep(time) => format!("sleep({time:?})"),
             Activity::Read(_) => "a local read".to_owned(),
+            Activity::Return(_) => "its end".to_owned(),
         }
     }
 }

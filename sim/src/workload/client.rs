@@ -40,6 +40,7 @@ pub(super) struct RunningCall {
     pub(super) uncertain: BTreeSet<u64>,
     /// An attempt has ended with an unknown outcome.
     pub(super) unknown: bool,
+    pub(super) last_failure: Option<Failure>,
 }
 
 /// What a client does after a reply.
@@ -85,6 +86,7 @@ impl Client {
 
 impl RunningCall {
     pub(super) fn on_failure(&mut self, token: u64, index: Option<u64>, failure: Failure) -> Next {
+        self.last_failure = Some(failure.clone());
         match failure {
             // The external store rejected the operation. A write has no effect, a read has no
             // result.

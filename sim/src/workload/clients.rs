@@ -97,6 +97,7 @@ impl Clients {
             last_request: NO_REQUEST,
             uncertain: BTreeSet::new(),
             unknown: false,
+            last_failure: None,
         }));
         self.send(context, number);
     }
@@ -196,6 +197,9 @@ impl Clients {
         let activity = &mut self.client(number).activity;
         let Activity::Calling(call) = std::mem::replace(activity, Activity::Idle) else { return };
         self.tally.end(&call.drawn.operation.label(), &outcome);
+        if let (CallOutcome::NotExecuted, Some(failure)) = (&outcome, &call.last_failure) {
+            self.tally.explain(failure);
+        }
         if let CallOutcome::Done { result, .. } = &outcome
             && let Some((key, value)) = call.drawn.operation.leaves(result)
         {

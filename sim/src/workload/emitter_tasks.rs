@@ -109,7 +109,10 @@ impl rounds::Task for EmitterTasks {
         let outcome = match result {
             Ok(()) => CallOutcome::Done { index: None, result: CallResult::Nothing },
             Err(Failure::Refused(_)) => CallOutcome::Refused { index: None },
-            Err(Failure::NotExecuted(_)) => CallOutcome::NotExecuted,
+            Err(failure @ Failure::NotExecuted(_)) => {
+                tally.explain(&failure);
+                CallOutcome::NotExecuted
+            }
             Err(Failure::Unknown(_)) => CallOutcome::Unknown,
             Err(other) => {
                 self.check(Err(format!("{label} failed with {other}")));

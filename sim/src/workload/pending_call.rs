@@ -78,7 +78,10 @@ pub(super) fn count<T>(label: &str, result: &Result<T, Failure>, tally: &mut Tal
     let outcome = match result {
         Ok(_) => CallOutcome::Done { index: None, result: CallResult::Nothing },
         Err(Failure::Unknown(_)) => CallOutcome::Unknown,
-        Err(_) => CallOutcome::NotExecuted,
+        Err(failure) => {
+            tally.explain(failure);
+            CallOutcome::NotExecuted
+        }
     };
     tally.end(label, &outcome);
 }

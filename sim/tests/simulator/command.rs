@@ -28,11 +28,49 @@ fn a_passed_run_ends_with_the_command_that_repeats_it() {
     let (code, out, err) = output(&format!("run --seed 0x2a {SHORT} --nodes 3"));
     assert_eq!((code, err.as_str()), (Some(0), ""));
     assert!(out.starts_with("passed"), "{out}");
-    assert!(out.lines().count() <= 8, "{out}");
+    assert!(out.lines().count() <= 11, "{out}");
     let last = out.lines().last().expect("there is output");
     let line = last.split_once("hamok-sim ").expect("the last line is a command").1;
     let trace = |out: &str| out.lines().find(|line| line.starts_with("trace")).map(str::to_owned);
     assert_eq!(trace(&output(line).1), trace(&out), "{line}");
+}
+
+#[test]
+fn real_servers_stall_for_about_an_election_timeout_when_the_leader_is_cut_off() {
+    let run = "--real-servers --latency 150ms --loss 1% --isolate-leader 100% --time 1s";
+    let (code, result) = json_of(&format!("swarm --seeds 2 {run}"));
+    let timing = &result["timing_micros"];
+    let micros = |time: &serde_json::Value| time.as_u64().expect("it is a number");
+
+    assert_eq!((code, micros(&timing["stall_of_fault"]["count"])), (Some(0), 2));
+    assert!((150_000..400_000).contains(&micros(&timing["latency"]["median"])), "{timing}");
+    assert!(
+        (1_000_000..4_000_000).contains(&micros(&timing["stall_of_fault"]["median"])),
+        "{timing}"
+    );
+
+    let (_, out, _) = output(&format!("run {run} --save measured.json"));
+    assert!(out.contains("during each of 1 fault: median"), "{out}");
+    assert!(output("replay measured.json").1.starts_with("passed"));
+    assert_eq!(output("run --real-servers --duplicate 1%").0, Some(2));
+}
+
+#[test]
+fn bare_nodes_have_the_given_round_trip() {
+    let median = |options: &str| {
+        let (_, result) = json_of(&format!("run {SHORT} {options}"));
+        result["timing_micros"]["latency"]["median"].as_u64().expect("calls succeed")
+    };
+    assert!(median("") < 100_000 && median("--round-trip 150ms") >= 150_000);
+}
+
+#[test]
+fn each_operation_that_is_not_executed_has_a_reason() {
+    let (_, result) = json_of("run --seed 42");
+    let operations = &result["operations"];
+    let reasons = operations["reasons"].as_object().expect("some are not executed");
+    let explained: u64 = reasons.values().filter_map(serde_json::Value::as_u64).sum();
+    assert_eq!(operations["total"]["not_executed"], explained);
 }
 
 #[test]

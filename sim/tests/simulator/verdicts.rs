@@ -4,6 +4,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::future::{pending, poll_fn};
+use std::hint::black_box;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::Command;
 use std::rc::Rc;
@@ -13,8 +14,11 @@ use std::task::Poll;
 use std::time::Duration;
 use std::{env, fs, thread};
 
+use hamok::clients::Rights;
 use hamok::{Index, Map};
-use hamok_sim::{AppNode, Application, Fault, Profile, Servers, SimTime, Simulation, check_with};
+use hamok_sim::{
+    AppNode, Application, Fault, Process, Profile, Servers, SimTime, Simulation, check_with,
+};
 
 const POINTS: Map<u64, i64> = Map::new("points");
 
@@ -40,7 +44,7 @@ fn output_of_child(program: &str, command: &str) -> String {
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     match program {
         "aborts" => assert!(!output.status.success(), "{text}"),
-        "is fixed" => assert!(output.status.success(), "{text}"),
+        "is fixed" | "passes" => assert!(output.status.success(), "{text}"),
         _ => assert_eq!(output.status.code(), Some(101), "{text}"),
     }
     text
@@ -88,6 +92,49 @@ fn a_poll_without_an_end_names_its_test_its_seed_and_its_cause() {
             "{output}"
         );
     }
+}
+
+#[test]
+fn a_pass_names_what_has_always_failed() {
+    if env::var(CHILD).is_ok() {
+        return check_with(0..2, calm, || {
+            let server = async |node: Process| {
+                node.spawn("mailer", async |_| Err::<(), _>("no mail server"));
+                node.spawn("parser", async |_| "x".parse::<u8>());
+                node.spawn("healthy", async |_| Ok::<(), String>(()));
+                _ = node.retry(POINTS.set(0, 1)).await;
+            };
+            Application::new(server)
+                .rights(|_| Rights::user("ada"))
+                .clients(1, async |client| _ = client.retry(POINTS.set(1, 1)).await)
+        });
+    }
+
+    let output = output_of_child("passes", "");
+    assert!(
+        after(&output, "calls  ").starts_with("8: 6 done, 0 refused, 2 not executed"),
+        "{output}"
+    );
+    assert!(after(&output, "all writes of clients to points have failed (2)").contains("denied"));
+    assert!(after(&output, r#"all tasks "mailer" of servers"#).ends_with("no mail server"));
+    assert!(after(&output, r#"all tasks "parser""#).contains("ParseIntError> that nobody reads"));
+    assert_eq!(output.matches("warning").count(), 3, "{output}");
+}
+
+#[test]
+fn a_stack_overflow_names_its_seed() {
+    fn depth(level: u64) -> u64 {
+        if black_box(level) == u64::MAX { 0 } else { depth(level + 1) + black_box(1) }
+    }
+    if env::var(CHILD).is_ok() {
+        return check_with(7..9, calm, || Application::new(async |_| _ = depth(0)));
+    }
+
+    let output = output_of_child("aborts", "");
+    assert!(
+        after(&output, "seed 7; reproduce: HAMOK_SIM_SEED=7").contains("overflowed"),
+        "{output}"
+    );
 }
 
 #[test]

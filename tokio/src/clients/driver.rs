@@ -62,7 +62,7 @@ impl Driver {
         caller: Option<Handle>,
     ) -> Self {
         let (running, ended) = mpsc::channel();
-        let hooks = Arc::new(Hooks::new(ended));
+        let hooks = Arc::new(Hooks::new(ended, caller.clone()));
         let wakeup = Arc::<Wakeup>::default();
         let known = settings.addresses.iter().map(|address| settings.as_advertised(address));
         let client = Client::with_addresses(known.collect(), seed);

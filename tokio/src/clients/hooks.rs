@@ -6,12 +6,15 @@ use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 use hamok::Failure;
-use hamok_app::{Backend, Platform};
+use hamok_app::{Backend, Platform, Runtime};
 use hamok_server::os;
+use tokio::runtime::Handle;
 
+use crate::platform::Caller;
 use crate::{measure, platform};
 
 pub(super) struct Hooks {
+    caller: Option<Caller>,
     /// The thread of the driver.
     thread: ThreadId,
     /// Its sender is dropped with the driver.
@@ -21,8 +24,13 @@ pub(super) struct Hooks {
 
 impl Hooks {
     /// Returns the hooks of a driver that runs on this thread.
-    pub(super) fn new(ended: mpsc::Receiver<()>) -> Self {
-        Self { thread: thread::current().id(), ended: ended.into(), has_holdings: OnceLock::new() }
+    pub(super) fn new(ended: mpsc::Receiver<()>, caller: Option<Handle>) -> Self {
+        Self {
+            caller: caller.map(Caller),
+            thread: thread::current().id(),
+            ended: ended.into(),
+            has_holdings: OnceLock::new(),
+        }
     }
 
     pub(super) fn on_started(&self, backend: &Backend) {
@@ -37,6 +45,10 @@ impl Platform for Hooks {
 
     fn task(&self) -> Option<u64> {
         Some(platform::current_task())
+    }
+
+    fn runtime(&self) -> Option<&dyn Runtime> {
+        Some(self.caller.as_ref()?)
     }
 
     fn on_call(&self, failure: Option<&Failure>, duration: Duration) {

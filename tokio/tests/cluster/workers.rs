@@ -1,11 +1,13 @@
-//! Workers whose jobs panic, that stop, and that are many.
+//! Tasks, and workers whose jobs panic, that stop, and that are many.
 
+use std::collections::BTreeSet;
 use std::future::pending;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::thread;
 
 use futures_util::future::join_all;
 use hamok_tokio::hamok::{JobFailure, JobState, open_session};
-use hamok_tokio::{Job, Jobs, JobsEvent};
+use hamok_tokio::{Job, Jobs, JobsEvent, Node};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
@@ -31,6 +33,34 @@ async fn a_panic_fails_the_attempt_and_the_worker_continues() {
         node.read(|view| view.jobs(&JOBS).iter().map(|it| (it.state, it.attempts)).collect());
     let failed = |text: &str| (JobState::Failed(JobFailure::Reported(text.into())), 2);
     assert_eq!(left, [failed("panicked: before the future"), failed("panicked: in future 1")]);
+}
+
+#[tokio::test]
+async fn a_task_runs_in_the_runtime_of_the_program_until_its_node_stops() {
+    let node = alone(|it| it).await;
+    let thread = node.spawn("thread", async |_| thread::current().id());
+    assert_eq!(thread.await, Some(thread::current().id()));
+    assert_eq!(node.spawn("panics", async |_| panic!("on purpose")).await, None::<()>);
+
+    let before = node.uptime();
+    node.sleep(SECOND / 100).await;
+    assert!(node.uptime() >= before + SECOND / 100);
+    let numbers = BTreeSet::from_iter((0..200).map(|_| node.random(3..6)));
+    assert_eq!(numbers, [3, 4, 5].into());
+
+    let endless = node.spawn("endless", async |_| pending::<()>().await);
+    node.shutdown().await.expect("it stops");
+    assert_eq!(endless.await, None);
+}
+
+#[test]
+fn without_a_runtime_a_task_gets_its_own_thread() {
+    let node = Node::builder("127.0.0.1:0").in_memory().blocking_start().expect("it starts");
+    let task = node.spawn("pusher", async |node| {
+        node.retry(JOBS.push(1)).await.expect("it runs");
+        thread::current().name().map(str::to_owned)
+    });
+    assert_eq!(pollster::block_on(task).flatten().as_deref(), Some("pusher"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -69,6 +69,15 @@ fn jobs() {
 }
 
 #[test]
+fn shop() {
+    let mut servers = start_three("shop");
+    servers[0].write("7");
+    wait_until("the order is paid", || {
+        servers.iter().flat_map(Example::lines).any(|line| line == "paid: order 7")
+    });
+}
+
+#[test]
 fn chat() {
     let mut servers = start_three("chat");
     servers[0].write("hello");

@@ -41,7 +41,9 @@ impl Absence {
             self.phase = Phase::TakingSnapshots;
             for server in self.others(stage) {
                 if let Some(process) = stage.process(server) {
-                    process.spawn("operator", async |node| node.call(hamok::take_snapshot()).await);
+                    process.spawn("operator", async |node| {
+                        _ = node.call(hamok::take_snapshot()).await
+                    });
                 }
             }
         }

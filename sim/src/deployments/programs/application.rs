@@ -26,10 +26,11 @@ use super::script::Script;
 /// |---|---|
 /// | `Crash`, `CrashMidway`, `CrashLeader` | A process is killed or loses power: at any time, while it works, or as the leader. |
 /// | `CrashAll` | All servers lose power. Or one machine is cut off while the other servers take a snapshot and crash, so that its streams get a gap. |
-/// | `Stop`, `Pause` | A process shuts down and restarts, or is suspended. |
+/// | `Stop`, `Pause` | A process shuts down and restarts, or is suspended. Some pauses begin between a task's read and its write, and the other machines then begin more [rounds](Process::repeat), often with the same first small [random](Process::random) numbers. |
 /// | `Partition`, `OneWay`, `IsolateLeader` | Machines are cut off, in both directions or in one. |
 /// | `Flap`, `SlowDisk` | The connections of a process are reset, or its disk hangs. |
 /// | `IsolateHolder` | A process with one of your guards or jobs is paused, cut off or killed, until the group has passed that on. |
+/// | `Drop` | TCP must repeat this share of a million packets, during the whole run. No profile selects it. |
 ///
 /// ```
 /// use hamok::Map;

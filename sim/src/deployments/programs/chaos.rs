@@ -5,6 +5,7 @@
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "applications have only some of the faults")]
 
+use std::ops::Range;
 use std::time::Duration;
 
 use hamok::Membership;
@@ -12,6 +13,7 @@ use hamok::clients::GatewaySettings;
 
 use super::absence::Absence;
 use super::machine::Machine;
+use super::race::Trap;
 use super::stage::{Stage, TICK};
 use crate::recording::PeriodKind;
 use crate::setup::{APPLICATION_FAULTS, Fault, Plan, Rng};
@@ -22,6 +24,7 @@ pub(super) struct Chaos<'a> {
     next_tick: u64,
     pending: Vec<Strike>,
     absences: Vec<Absence>,
+    traps: Vec<Trap>,
     /// When all faults so far have ended.
     pub(super) calm_at: Duration,
 }
@@ -44,6 +47,7 @@ impl<'a> Chaos<'a> {
             next_tick: 0,
             pending: Vec::new(),
             absences: Vec::new(),
+            traps: Vec::new(),
             calm_at: Duration::ZERO,
         }
     }
@@ -59,6 +63,9 @@ impl<'a> Chaos<'a> {
         stage.step(due.map_or(end, |due| due.min(end)));
 
         let now = stage.now();
+        self.traps.retain_mut(|trap| now < trap.expires && !trap.spring(stage));
+        self.calm_at = self.calm_at.max(stage.race.until);
+
         for strike in &mut self.pending {
             strike.aim(stage);
         }
@@ -72,9 +79,7 @@ impl<'a> Chaos<'a> {
                 strike.inject(stage, machine, time);
                 self.calm_at = self.calm_at.max(now + time);
             }
-
-            let counts = &mut stage.world.counts.server_faults;
-            *counts.entry(format!("{:?}", strike.fault)).or_default() += 1;
+            stage.count(strike.fault);
         }
 
         for absence in &mut self.absences {
@@ -83,8 +88,34 @@ impl<'a> Chaos<'a> {
         self.absences.retain(|absence| !absence.is_over());
     }
 
+    /// Lets one fault occur at a time, so that each can be measured. Returns their times, in microseconds.
+    pub(super) fn run_in_series(&mut self, stage: &mut Stage, end: Duration) -> Vec<Range<u64>> {
+        let mut times = Vec::new();
+        while stage.now() < end {
+            stage.run_for(TICK);
+            self.next_tick = stage.ticks;
+            self.draw(stage);
+
+            let Some(mut strike) = self.pending.drain(..).next() else { continue };
+            let Some(machine) = strike.target(stage) else { continue };
+            let begun = stage.now().as_micros() as u64;
+            times.push(begun..begun + MEASURED_FAULT.as_micros() as u64);
+            strike.inject(stage, machine, MEASURED_FAULT);
+            stage.count(strike.fault);
+            stage.run_for(2 * MEASURED_FAULT);
+        }
+        times
+    }
+
     fn draw(&mut self, stage: &Stage) {
         let draws = &stage.world.draws;
+        // A hold is a further form of a pause.
+        let holds = self.plan.rate(Fault::Pause) / 5;
+        if draws.chance(holds, Fault::Pause.stream(), 1, self.next_tick) {
+            let rng = draws.rng(Fault::Pause.stream(), 1, self.next_tick);
+            self.traps.push(Trap::new(rng, stage.now()));
+        }
+
         for (fault, _) in APPLICATION_FAULTS {
             // The start of the functions gets the faults of several seconds, since it does not repeat.
             let time = if self.next_tick == 0 { Duration::from_secs(4) } else { TICK };
@@ -177,7 +208,7 @@ impl Strike {
                 }
             }
             Fault::Stop => stage.shut_down(machine),
-            Fault::Pause => stage.pause(machine, time),
+            Fault::Pause => stage.pause(machine, time, ""),
             Fault::IsolateLeader => stage.partition(&[machine], Some(time)),
             Fault::Partition => {
                 let mut side = stage.all();
@@ -252,5 +283,6 @@ fn longest_timeout(stage: &Stage, machine: Machine) -> Duration {
 
 /// The longest time for which a fault waits for its moment.
 const LONGEST_AIM: Duration = Duration::from_secs(4);
+const MEASURED_FAULT: Duration = Duration::from_secs(10);
 /// Faults do not outlast longer timeouts, since the run would take too long.
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -3,11 +3,13 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures_util::future::LocalBoxFuture;
+use futures_util::future::{BoxFuture, LocalBoxFuture};
+use hamok_app::Runtime;
 
+use super::dice::Dice;
 use super::journal::{Journal, Kind};
 use super::machine::Machine;
 use super::rounds::Loops;
@@ -27,10 +29,9 @@ pub(super) struct Context {
     pub(super) run: Rc<RunContext>,
     pub(super) machine: Machine,
     pub(super) clock: Arc<Clock>,
-    /// While a task runs, this is its own generator.
-    pub(super) rng: RefCell<Rng>,
+    runtime: Arc<SimulatedRuntime>,
     /// The tasks that the executor has not taken yet.
-    pub(super) spawned: RefCell<Vec<NewTask>>,
+    spawned: RefCell<Vec<NewTask>>,
     pub(super) loops: Loops,
     /// No task runs before this time of the world.
     pub(super) blocked_until: Cell<Duration>,
@@ -40,10 +41,17 @@ pub(super) struct Context {
     pub(super) has_exited: Cell<bool>,
 }
 
-pub(super) struct NewTask {
+/// The part of a process that its [`AppNode`](hamok_app::AppNode) uses. It must be `Sync`.
+struct SimulatedRuntime {
+    /// While a task runs, these are its own.
+    dice: Mutex<Dice>,
+    spawned: Mutex<Vec<NewTask<BoxFuture<'static, ()>>>>,
+}
+
+pub(super) struct NewTask<F = LocalBoxFuture<'static, ()>> {
     pub(super) name: String,
-    pub(super) future: LocalBoxFuture<'static, ()>,
-    pub(super) rng: Rng,
+    pub(super) future: F,
+    pub(super) dice: Dice,
 }
 
 impl RunContext {
@@ -54,11 +62,14 @@ impl RunContext {
 
 impl Context {
     pub(super) fn new(run: Rc<RunContext>, machine: Machine, clock: Arc<Clock>, rng: Rng) -> Self {
+        let dice = Mutex::new(Dice::new(rng));
+        let runtime = Arc::new(SimulatedRuntime { dice, spawned: Mutex::default() });
+        assert!(clock.runtime.set(runtime.clone()).is_ok(), "a process has one context");
         Self {
             run,
             machine,
             clock,
-            rng: RefCell::new(rng),
+            runtime,
             spawned: RefCell::default(),
             loops: Loops::default(),
             blocked_until: Cell::default(),
@@ -68,12 +79,46 @@ impl Context {
     }
 
     pub(super) fn spawn(&self, name: &str, future: impl Future<Output = ()> + 'static) {
-        let rng = self.rng.borrow_mut().fork();
-        let task = NewTask { name: name.to_owned(), future: Box::pin(future), rng };
-        self.spawned.borrow_mut().push(task);
+        let dice = self.dice().fork();
+        self.spawned.borrow_mut().push(NewTask {
+            name: name.to_owned(),
+            future: Box::pin(future),
+            dice,
+        });
+    }
+
+    pub(super) fn has_spawned(&self) -> bool {
+        !self.spawned.borrow().is_empty() || !locked(&self.runtime.spawned).is_empty()
+    }
+
+    pub(super) fn take_spawned(&self) -> Vec<NewTask> {
+        let mut tasks = self.spawned.take();
+        for NewTask { name, future, dice } in locked(&self.runtime.spawned).drain(..) {
+            tasks.push(NewTask { name, future, dice });
+        }
+        tasks
+    }
+
+    pub(super) fn dice(&self) -> MutexGuard<'_, Dice> {
+        locked(&self.runtime.dice)
     }
 
     pub(super) fn log(&self, kind: Kind, text: impl Into<String>) {
         self.run.journal.add(Some(self.machine), kind, text);
     }
+}
+
+impl Runtime for SimulatedRuntime {
+    fn spawn(&self, name: &str, future: BoxFuture<'static, ()>) {
+        let dice = locked(&self.dice).fork();
+        locked(&self.spawned).push(NewTask { name: name.to_owned(), future, dice });
+    }
+
+    fn random(&self, end: u64) -> u64 {
+        locked(&self.dice).below(end)
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

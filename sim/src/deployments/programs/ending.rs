@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures_util::FutureExt;
+
 use super::journal::Kind;
 use super::machine::Machine;
 use super::rollout::Rollout;
 use super::stage::{Stage, TICK};
-use crate::story::FINAL_CHECK;
+use crate::story::{Culprit, FINAL_CHECK};
 
 impl Stage {
     pub(super) fn finish(&mut self, mut rollout: Rollout) {
@@ -23,7 +25,10 @@ impl Stage {
             absent.retain(|machine| !self.is_up(*machine) && !self.is_removed(*machine));
 
             match self.open_work(&absent, &rollout) {
-                Some(work) if self.now() >= deadline => self.time_out(&work),
+                Some(work) if self.now() >= deadline => {
+                    self.context.journal.blame(Some(Culprit::OpenRounds));
+                    self.time_out(&work);
+                }
                 None if self.now() - begun >= CALM_TIME.min(limit / 2) => break,
                 Some(_) | None => {}
             }
@@ -35,6 +40,7 @@ impl Stage {
         self.log(None, Kind::Phase, "the final check begins");
         while let Err(reason) = self.run_final_checks(deadline) {
             if self.now() >= deadline {
+                self.context.journal.blame(Some(Culprit::FinalCheck));
                 self.time_out(&reason);
             }
             self.run_for(CHECK_INTERVAL.min(deadline - self.now()));
@@ -102,12 +108,12 @@ impl Stage {
         let end = deadline.saturating_add(LAST_ATTEMPT);
         while self.now() < end && self.machines[&machine].pid == pid {
             self.step(end);
-            match task.0.try_recv() {
-                Ok(Some(result)) => {
+            match (&mut task).now_or_never() {
+                Some(Some(result)) => {
                     return result.map_err(|error| format!("{error} (final check)"));
                 }
-                Ok(None) => {}
-                Err(_) => break,
+                Some(None) => break,
+                None => {}
             }
         }
         Err("the final check does not return".to_owned())

@@ -1,5 +1,6 @@
 //! Runs the tasks of one process. No other code polls a future of the application.
 
+use std::mem::swap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{self, Poll, Wake, Waker};
@@ -8,8 +9,10 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 
 use super::context::{Context, NewTask};
+use super::dice::Dice;
+use super::rounds::Acting;
 use crate::deployments::process::Wakeup;
-use crate::setup::{Rng, SimTime};
+use crate::setup::SimTime;
 use crate::story::TaskId;
 use crate::world::{Code, collect_panics, watched};
 
@@ -23,6 +26,8 @@ pub(super) struct Executor {
     wakeup: Arc<Wakeup>,
     /// For how long its tasks have run without waiting.
     busy_for: Duration,
+    /// The last task that has begun a write after a read.
+    pub(super) acting: Option<Acting>,
 }
 
 struct Task {
@@ -30,7 +35,7 @@ struct Task {
     in_story: TaskId,
     name: String,
     future: LocalBoxFuture<'static, ()>,
-    rng: Rng,
+    dice: Dice,
     waker: Arc<TaskWaker>,
 }
 
@@ -62,12 +67,13 @@ impl Executor {
             next_id: 0,
             wakeup: Arc::default(),
             busy_for: Duration::ZERO,
+            acting: None,
         }
     }
 
     /// Returns the earliest time at which a task can continue.
     pub(super) fn next_time(&self) -> Option<Duration> {
-        let has_work = self.wakeup.is_set() || !self.context.spawned.borrow().is_empty();
+        let has_work = self.wakeup.is_set() || self.context.has_spawned();
         has_work.then(|| self.context.blocked_until.get())
     }
 
@@ -113,16 +119,16 @@ impl Executor {
     }
 
     fn take_spawned(&mut self) {
-        for NewTask { name, future, mut rng } in self.context.spawned.take() {
+        for NewTask { name, future, mut dice } in self.context.take_spawned() {
             let waker =
                 Arc::new(TaskWaker { task: Wakeup::default(), executor: Arc::clone(&self.wakeup) });
             waker.wake_by_ref();
 
             let actor = self.context.machine.actor();
             let in_story = self.context.run.journal.capture.trail().add_task(actor, &name);
-            let position = rng.below(self.tasks.len() + 1);
+            let position = dice.rng.below(self.tasks.len() + 1);
             self.tasks
-                .insert(position, Task { id: self.next_id, in_story, name, future, rng, waker });
+                .insert(position, Task { id: self.next_id, in_story, name, future, dice, waker });
             self.next_id += 1;
         }
     }
@@ -149,7 +155,7 @@ impl Executor {
         let waker = Waker::from(Arc::clone(&task.waker));
         let mut messages = Vec::new();
 
-        let of_process = self.context.rng.replace(task.rng.clone());
+        swap(&mut task.dice, &mut self.context.dice());
         self.context.clock.set_task(Some(task.id));
         let poll = self.context.run.journal.capture.observe(task.in_story, || {
             collect_panics(&mut messages, || {
@@ -157,7 +163,11 @@ impl Executor {
             })
         });
         self.context.clock.set_task(None);
-        task.rng = self.context.rng.replace(of_process);
+        swap(&mut task.dice, &mut self.context.dice());
+        if self.context.run.journal.capture.trail().take_write_after_read() {
+            self.acting =
+                Some(Acting { machine: self.context.machine, choices: task.dice.choices.clone() });
+        }
 
         let empty_sleeps = self.context.run.journal.capture.trail().empty_sleeps(task.in_story);
         let mut result = Ok(());

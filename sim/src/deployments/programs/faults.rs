@@ -9,6 +9,7 @@ use super::starts::RESTART_DELAY;
 use crate::deployments::network::Outage;
 use crate::deployments::world::Subject;
 use crate::recording::PeriodKind;
+use crate::setup::Fault;
 
 impl Stage {
     /// Kills a process. Without a `downtime`, the machine stays down.
@@ -42,13 +43,19 @@ impl Stage {
         }
     }
 
-    pub(super) fn pause(&mut self, machine: Machine, time: Duration) {
+    /// `place` continues its line in the report.
+    pub(super) fn pause(&mut self, machine: Machine, time: Duration, place: &str) {
         let Some(pid) = self.running(machine).map(|running| running.pid) else { return };
         let until = self.now().saturating_add(time);
         let process = &mut self.world.processes[pid.0];
         process.paused_until = process.paused_until.max(until);
 
-        self.log_period(machine, PeriodKind::Paused, time, format!("is paused for {time:.1?}"));
+        self.log_period(
+            machine,
+            PeriodKind::Paused,
+            time,
+            format!("is paused for {time:.1?}{place}"),
+        );
     }
 
     /// Cuts these machines off from all others. Without a `time`, that lasts until the network is healed.
@@ -112,6 +119,10 @@ impl Stage {
 
         self.world.set_disk_hung(folder, true);
         self.log(Some(machine), Kind::Fault, format!("has a disk that hangs for {time:.1?}"));
+    }
+
+    pub(super) fn count(&mut self, fault: Fault) {
+        *self.world.counts.server_faults.entry(format!("{fault:?}")).or_default() += 1;
     }
 
     pub(super) fn has_disk(&self, machine: Machine) -> bool {

@@ -9,7 +9,7 @@ use super::machine::Machine;
 use crate::deployments::world::World;
 use crate::recording::Place;
 pub(super) use crate::story::Mention as Kind;
-use crate::story::{Actor, Capture};
+use crate::story::{Actor, Capture, Culprit};
 
 pub(super) struct Journal {
     /// The lines that have not reached the log of the world yet.
@@ -37,11 +37,15 @@ impl Journal {
     }
 
     pub(super) fn end_round(&self) {
-        self.capture.trail().next_work();
+        self.capture.trail().set_in_round(false);
     }
 
     pub(super) fn end_process(&self, machine: Machine) {
         self.capture.trail().end_process(&machine.actor());
+    }
+
+    pub(super) fn blame(&self, culprit: Option<Culprit>) {
+        self.capture.trail().culprit = culprit;
     }
 
     pub(super) fn take(&self) -> Vec<Line> {

@@ -3,24 +3,29 @@
 //! | file | content |
 //! |---|---|
 //! | `application.rs`, `release.rs`, `process.rs`, `machine.rs`, `script.rs` | what a test uses |
-//! | `context.rs`, `executor.rs`, `rounds.rs` | the tasks of a process, and when they run |
+//! | `context.rs`, `executor.rs`, `rounds.rs`, `dice.rs` | the tasks of a process, when they run, and their random numbers |
 //! | `journal.rs` | what happened to the application |
 //! | `client.rs` | a client on a host of the network |
 //! | `stage.rs`, `starts.rs`, `steps.rs` | the machines of a run, their processes, and the passing of time |
-//! | `faults.rs`, `chaos.rs`, `absence.rs`, `rollout.rs` | faults, when they occur by chance, and the upgrade |
+//! | `faults.rs`, `chaos.rs`, `absence.rs`, `race.rs`, `rollout.rs` | faults, when they occur by chance, and the upgrade |
 //! | `run.rs`, `ending.rs` | the phases of a run, and its final check |
+//! | `measurement.rs` | the application of the option `--real-servers` |
 
 mod absence;
 mod application;
 mod chaos;
 mod client;
 mod context;
+mod dice;
 mod ending;
 mod executor;
 mod faults;
 mod journal;
 mod machine;
+#[cfg(feature = "command")]
+mod measurement;
 mod process;
+mod race;
 mod release;
 mod rollout;
 mod rounds;
@@ -32,5 +37,7 @@ mod steps;
 
 pub use self::application::Application;
 pub use self::machine::Machine;
-pub use self::process::{Process, Task};
+#[cfg(feature = "command")]
+pub use self::measurement::measure;
+pub use self::process::Process;
 pub use self::script::Script;

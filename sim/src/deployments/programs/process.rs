@@ -3,13 +3,10 @@
 use std::fmt;
 use std::ops::{Deref, Range};
 use std::panic::Location;
-use std::pin::Pin;
 use std::rc::Rc;
-use std::task::{self, Poll};
 use std::time::Duration;
 
-use futures_channel::oneshot;
-use hamok_app::{AppNode, Platform};
+use hamok_app::{AppNode, Platform, Task};
 use hamok_server::Handle;
 
 use super::context::Context;
@@ -26,12 +23,6 @@ pub struct Process {
     pub(super) server: Option<Handle>,
     pub(super) context: Rc<Context>,
 }
-
-/// The result of a [spawned](Process::spawn) task. The task continues if this is dropped.
-///
-/// The result is `None` if an [expected panic](crate::Application::expect_panic) or a shutdown has ended the task.
-#[derive(Debug)]
-pub struct Task<T>(pub(super) oneshot::Receiver<T>);
 
 impl Process {
     /// Returns the machine on which it runs.
@@ -63,34 +54,32 @@ impl Process {
         async move {
             let rounds = self.context.loops.add(place);
             while !self.faults_have_ended()
-                && let Some(Round { number, mut rng }) = rounds.next().await
+                && let Some(Round { number, mut dice }) = rounds.next().await
             {
                 // Some rounds begin at the same moment, and others in the middle of those.
-                if rng.chance(500_000) {
-                    self.sleep(Duration::from_micros(rng.magnitude(500, 100_000))).await;
+                if dice.rng.chance(500_000) {
+                    self.sleep(Duration::from_micros(dice.rng.magnitude(500, 100_000))).await;
                 }
 
-                self.context.rng.replace(rng);
+                *self.context.dice() = dice;
                 self.context.log(Kind::Round, format!("begins round {number}"));
                 round(number).await;
                 self.context.run.journal.end_round();
+                self.context.dice().choices = None;
             }
         }
     }
 
-    /// Starts a further task in this process. Reports show its name.
+    /// Like [`AppNode::spawn`], but the task gets this `Process`, and need not be `Send`.
     pub fn spawn<T: 'static>(
         &self,
         name: &str,
         task: impl AsyncFnOnce(Self) -> T + 'static,
     ) -> Task<T> {
-        let (sender, result) = oneshot::channel();
         let process = self.clone();
-        self.context.spawn(name, async move {
-            // The caller may have dropped the receiver.
-            drop(sender.send(task(process).await));
-        });
-        Task(result)
+        let (result, run) = Task::of(async move { task(process).await });
+        self.context.spawn(name, run);
+        result
     }
 
     /// Returns a random number that only depends on the seed.
@@ -100,13 +89,13 @@ impl Process {
     #[must_use]
     #[track_caller]
     pub fn random(&self, range: Range<u64>) -> u64 {
-        assert!(!range.is_empty(), "there is no number in {range:?}");
-        self.context.rng.borrow_mut().between(range.start, range.end - 1)
+        self.node.random(range)
     }
 
     /// Returns the time on the clock of its machine, which `sleep` and `timeout` use.
     ///
-    /// All clocks begin at 0 with the run, and are up to 5 % too fast or too slow.
+    /// All clocks begin at 0 with the run, and are up to 5 % too fast or too slow. Real machines have no
+    /// such common origin, so a service uses [`uptime`](AppNode::uptime).
     #[must_use]
     pub fn now(&self) -> Duration {
         self.context.clock.now()
@@ -172,14 +161,6 @@ impl Deref for Process {
 impl fmt::Debug for Process {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Process").field(&self.machine()).finish()
-    }
-}
-
-impl<T> Future for Task<T> {
-    type Output = Option<T>;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut task::Context<'_>) -> Poll<Option<T>> {
-        Pin::new(&mut self.0).poll(context).map(Result::ok)
     }
 }
 

@@ -3,10 +3,12 @@
 use std::cell::{Cell, RefCell};
 use std::panic::Location;
 use std::rc::{Rc, Weak};
+use std::time::Duration;
 
 use futures_channel::oneshot;
 
-use crate::setup::Rng;
+use super::dice::{Choice, Dice};
+use super::machine::Machine;
 
 /// The loops of one process. A loop ends when its future is dropped.
 #[derive(Default)]
@@ -21,8 +23,22 @@ pub(super) struct Loop {
 
 pub(super) struct Round {
     pub(super) number: u64,
-    /// It does not depend on other rounds, so a smaller run can omit those.
-    pub(super) rng: Rng,
+    /// They do not depend on earlier rounds, so a smaller run can omit those.
+    pub(super) dice: Dice,
+}
+
+/// A task has just begun a write that follows a read.
+pub(super) struct Acting {
+    pub(super) machine: Machine,
+    /// Those of its [round](super::dice), if it is in one.
+    pub(super) choices: Option<Vec<Choice>>,
+}
+
+/// While a task is [held](super::race), the other machines begin more rounds. Half of those are twins of its round.
+#[derive(Default)]
+pub(super) struct Race {
+    pub(super) until: Duration,
+    pub(super) choices: Vec<Choice>,
 }
 
 impl Loops {

@@ -1,6 +1,7 @@
 //! The phases of an application's run.
 
 use std::mem::take;
+use std::ops::Range;
 use std::time::Duration;
 
 use super::application::{Application, ScriptFunction};
@@ -13,11 +14,12 @@ use crate::deployments::checks::DURABLE;
 use crate::deployments::report::common_invariants;
 use crate::deployments::script::PATIENCE;
 use crate::deployments::world::World;
+use crate::history::Timeline;
 use crate::observation::Invariant;
 use crate::setup::Plan;
 use crate::setup::servers::Seeds;
-use crate::simulation::{Report, Simulation, Test};
-use crate::story::add_story;
+use crate::simulation::{Report, Simulation, Test, Work};
+use crate::story::{Ledger, add_story};
 use crate::world::catch_panic;
 
 impl Test for Application {
@@ -37,12 +39,17 @@ impl Test for Application {
         invariants.extend([Invariant::APPLICATION, FINISHES]);
 
         let mut stage = Stage::new(World::of(&simulation, &plan), &deployment, description);
-        let result = catch_panic(|| stage.run(&plan, script));
+        let mut faults = Vec::new();
+        let result = catch_panic(|| stage.run(&plan, script, &mut faults));
         let verdict = stage.world.verdict(result);
 
         let commits = stage.world.drawing.as_mut().map(|drawing| take(&mut drawing.commits));
         let mut report = stage.world.take_report(simulation, plan, verdict, invariants);
         report.situations = stage.context.situations.borrow().clone();
+        let Ledger { calls, tally, efforts } = stage.context.journal.capture.trail().take_ledger();
+        report.timeline = Timeline { calls, faults, measured_until: None };
+        report.work = Some(Work { rounds: stage.rounds, calls: tally, efforts });
+
         if let Some(commits) = commits {
             // The story does not explain a bug of hamok.
             let failure = report.verdict.violation().filter(|violation| {
@@ -61,7 +68,8 @@ impl Test for Application {
 }
 
 impl Stage {
-    fn run(&mut self, plan: &Plan, script: Option<ScriptFunction>) {
+    /// Stores the times of the faults of a measurement in `faults`.
+    fn run(&mut self, plan: &Plan, script: Option<ScriptFunction>, faults: &mut Vec<Range<u64>>) {
         self.found();
 
         // The servers can prepare for their clients first, for example with an index.
@@ -79,6 +87,9 @@ impl Stage {
         let end = self.now() + time;
         let mut rollout = Rollout::new(self, time);
         let mut chaos = Chaos::new(plan);
+        if plan.is_measurement() {
+            *faults = chaos.run_in_series(self, end);
+        }
         while self.now() < end {
             chaos.step(self, end);
             rollout.advance(self);

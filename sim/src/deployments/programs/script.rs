@@ -4,6 +4,8 @@ use std::fmt;
 use std::panic::resume_unwind;
 use std::time::Duration;
 
+use futures_util::FutureExt;
+
 use super::faults::list;
 use super::journal::Kind;
 use super::machine::Machine;
@@ -86,7 +88,7 @@ impl Script<'_> {
     #[track_caller]
     pub fn pause(&mut self, machine: Machine, time: Duration) {
         self.require(&[machine]);
-        self.stage.pause(machine, time);
+        self.stage.pause(machine, time, "");
     }
 
     /// Cuts these machines off from all others, until [`heal`](Script::heal). They still reach each other.
@@ -147,10 +149,12 @@ impl Script<'_> {
         self.require(&[machine]);
         self.run_until(&format!("{machine} runs"), |script| script.stage.is_up(machine));
 
+        // The script reads the result. Within `Some`, an error does not count as that of a task.
+        let task = async |process| Some(task(process).await);
         let mut task = self.process(machine).expect("it runs").spawn("script", task);
         let mut result = None;
         self.run_until(&format!("the script's task on {machine} returns"), |_| {
-            result = task.0.try_recv().ok().flatten();
+            result = (&mut task).now_or_never().flatten().flatten();
             result.is_some()
         });
         result.expect("the wait has succeeded")

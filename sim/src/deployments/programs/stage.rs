@@ -16,6 +16,7 @@ use super::journal::{Journal, Kind, Line};
 use super::machine::Machine;
 use super::process::Process;
 use super::release::Description;
+use super::rounds::{Acting, Race};
 use crate::collections::QUEUE_ORDER;
 use crate::deployments::pid::Pid;
 use crate::deployments::spec::FolderId;
@@ -27,6 +28,10 @@ use crate::world::{Code, catch_panic, watched};
 
 pub(super) const FINISHES: Invariant =
     Invariant::new("AF", "the application finishes its work within the time limit");
+
+const WITHOUT_TOKIO: &str = "
+The simulator has no tokio runtime. Use `spawn`, `sleep`, `timeout`, `uptime` and `random` of `AppNode`, which also work on
+tokio. Let the test pass a stand-in for code that needs sockets or files.";
 
 /// Rounds and random faults begin at multiples of this time.
 pub(super) const TICK: Duration = Duration::from_millis(100);
@@ -49,6 +54,9 @@ pub(super) struct Stage {
     pub(super) rounds: u64,
     /// The machines whose tasks have run in the last step.
     pub(super) active: Vec<Machine>,
+    /// The task that has begun a write after a read in the last step.
+    pub(super) acting: Option<Acting>,
+    pub(super) race: Race,
 }
 
 /// A machine, and what survives its processes.
@@ -120,6 +128,8 @@ impl Stage {
             next_tick: TICK,
             rounds: 0,
             active: Vec::new(),
+            acting: None,
+            race: Race::default(),
         }
     }
 
@@ -210,7 +220,9 @@ impl Stage {
             // The path of the file is not part of the message.
             let message = panic.split_once(": ").map_or(&*panic, |(_, message)| message);
             if !self.description.expected_panics.iter().any(|text| message.contains(text)) {
-                self.fail(Invariant::APPLICATION, format!("{panic} ({machine}, {place})"));
+                let needs_tokio = message.to_lowercase().contains("context of a tokio");
+                let remedy = if needs_tokio { WITHOUT_TOKIO } else { "" };
+                self.fail(Invariant::APPLICATION, format!("{panic} ({machine}, {place}){remedy}"));
             }
             self.log(Some(machine), Kind::Note, panic);
         }

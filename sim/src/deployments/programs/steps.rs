@@ -6,6 +6,7 @@ use std::time::Duration;
 use hamok::clients::{GatewayInput, Rights};
 use hamok_server::Input;
 
+use super::dice::Dice;
 use super::executor::{Incident, LONGEST_WORK, MOST_EMPTY_SLEEPS};
 use super::machine::Machine;
 use super::rounds::Round;
@@ -15,6 +16,7 @@ use crate::deployments::pid::Pid;
 use crate::deployments::world::Work;
 use crate::observation::Invariant;
 use crate::setup::Stream;
+use crate::story::Culprit;
 use crate::world::{take_caught_panics, unwatched};
 
 impl Stage {
@@ -28,6 +30,7 @@ impl Stage {
     /// Does the next piece of work, or lets the time reach `end`.
     pub(super) fn step(&mut self, end: Duration) {
         self.active.clear();
+        self.acting = None;
 
         let mut next = end.min(self.next_tick);
         for running in self.machines.values().filter_map(|slot| slot.running.as_ref()) {
@@ -93,6 +96,7 @@ impl Stage {
             && self.world.processes[running.pid.0].paused_until <= now
         {
             let result = running.executor.run(now);
+            self.acting = running.executor.acting.take().or(self.acting.take());
             self.active.push(machine);
             self.flush_journal();
             if let Err(incident) = result {
@@ -104,9 +108,11 @@ impl Stage {
     }
 
     fn on_incident(&mut self, machine: Machine, incident: Incident) {
+        self.context.journal.blame(Some(Culprit::LastPolled));
         match incident {
             Incident::Panics { task, messages, ends_process } => {
                 self.judge_panics(machine, &format!("task {task:?}"), messages);
+                self.context.journal.blame(None);
                 if ends_process {
                     self.crash(machine, Some(RESTART_DELAY));
                 }
@@ -151,7 +157,9 @@ impl Stage {
             return;
         };
         let draws = &self.world.draws;
-        let chance = *draws.rng(Stream::Think, 0, 0).pick(&ROUNDS_PER_MILLION_TICKS);
+        let is_race = self.now() < self.race.until;
+        let usual = *draws.rng(Stream::Think, 0, 0).pick(&ROUNDS_PER_MILLION_TICKS);
+        let chance = if is_race { ROUNDS_IN_RACE } else { usual };
 
         for (position, rounds) in running.executor.context.loops.all().iter().enumerate() {
             let key = (position as u64) << 16 | machine.key();
@@ -160,11 +168,12 @@ impl Stage {
             } else if rounds.round.get().is_none()
                 && draws.chance(chance, Stream::Operation, key, self.ticks)
             {
+                let rng = draws.rng(Stream::Operation, key, self.ticks);
+                let is_twin = is_race && draws.rng(Stream::Think, key, self.ticks).chance(500_000);
+                let choices = if is_twin { self.race.choices.clone() } else { Vec::new() };
+
                 self.rounds += 1;
-                rounds.begin(Round {
-                    number: self.rounds,
-                    rng: draws.rng(Stream::Operation, key, self.ticks),
-                });
+                rounds.begin(Round { number: self.rounds, dice: Dice::of_round(rng, choices) });
             }
         }
     }
@@ -173,3 +182,4 @@ impl Stage {
 const TURN: Duration = Duration::from_micros(50);
 /// Each seed has one of these rates.
 const ROUNDS_PER_MILLION_TICKS: [u32; 3] = [30_000, 80_000, 160_000];
+const ROUNDS_IN_RACE: u32 = 300_000;

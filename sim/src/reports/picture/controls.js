@@ -4,6 +4,7 @@ const slider = document.getElementById("slider");
 
 /** Shows everything again after the filters have changed. */
 function refresh() {
+  drawOverview();
   measure();
   updateView();
   updateArrows();
@@ -31,6 +32,7 @@ function select(position) {
   if (top < diagram.scrollTop + size.line) diagram.scrollTop = top - size.line;
   if (bottom > diagram.scrollTop + height) diagram.scrollTop = bottom - height;
   draw();
+  showNow();
   showSelected();
 }
 
@@ -67,6 +69,9 @@ diagram.addEventListener("scroll", () => requestAnimationFrame(draw));
 diagram.addEventListener("click", (event) => {
   const line = event.target.closest(".line");
   if (line) select(view.rows.indexOf(Number(line.dataset.row)));
+});
+overview.addEventListener("click", (event) => {
+  select(latest(view.rows, overviewTime(event), (number) => rows[number].at));
 });
 document.getElementById("previous").addEventListener("click", () => selectCause(-1));
 document.getElementById("next").addEventListener("click", () => selectCause(1));

@@ -9,6 +9,7 @@ use hamok::describe::Edit;
 use serde_json::{Value, json};
 
 use super::causes::Causes;
+use super::overview;
 use crate::recording::{
     FIELDS, Line, Message, Period, Place, Recording, Story, Summary, TimedEdit, Topic,
 };
@@ -49,6 +50,7 @@ pub(super) fn of(
         "isThinned": recording.rows.len() != report.recording.rows.len(),
         "hasSummary": recording.summary().is_some(),
         "edits": recording.story.as_ref().map(edits),
+        "overview": overview::of(report),
         "places": places,
         "topics": Topic::NAMES.map(|(_, name)| name),
         "fields": FIELDS,

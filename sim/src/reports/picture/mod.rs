@@ -1,10 +1,11 @@
 //! What happened in a run, as a web page and as text.
 //!
 //! `page.html` is the template of the page. Its style and its script are files beside it. [`data`]
-//! contains what the script shows, and [`causes`] selects the events that lead to a violation.
+//! and [`overview`] contain what the script shows, and [`causes`] selects the events that lead to a violation.
 
 mod causes;
 mod data;
+mod overview;
 mod text;
 
 use std::fmt;
@@ -50,7 +51,7 @@ impl Picture<'_> {
         let data = data::of(self.report, recording, self.command, self.causes(recording).as_ref())
             .to_string()
             .replace('<', "\\u003c");
-        let script = [MODEL, DIAGRAM, PANELS, COLLECTIONS, CONTROLS].concat();
+        let script = [MODEL, DIAGRAM, OVERVIEW, PANELS, COLLECTIONS, CONTROLS].concat();
         // The data comes last, because it may contain the other marks.
         let page = TEMPLATE.replace("/* style */", STYLE).replace("/* script */", &script);
         page.replacen("/* data */", &data, 1)
@@ -79,6 +80,7 @@ const TEMPLATE: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
 const MODEL: &str = include_str!("model.js");
 const DIAGRAM: &str = include_str!("diagram.js");
+const OVERVIEW: &str = include_str!("overview.js");
 const PANELS: &str = include_str!("panels.js");
 const COLLECTIONS: &str = include_str!("collections.js");
 const CONTROLS: &str = include_str!("controls.js");

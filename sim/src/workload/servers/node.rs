@@ -2,11 +2,12 @@
 
 use std::fmt;
 use std::ops::Deref;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hamok::{Call, Failure, Node, NodeId, NodeView, RunningNode, Status};
-use hamok_app::{AppNode, Host};
+use hamok_app::{AppNode, Host, Runtime};
 
 /// A simulated node, as the async functions of an application use it. See
 /// [`Servers`](super::Servers).
@@ -86,6 +87,21 @@ impl Host for SimulatedHost {
 
     fn confirmed_for(&self) -> Duration {
         self.lent().confirmed_for
+    }
+
+    fn runtime(&self) -> Option<&dyn Runtime> {
+        Some(self)
+    }
+}
+
+/// The default runtime would make the run depend on more than its seed.
+impl Runtime for SimulatedHost {
+    fn spawn(&self, _: &str, _: Pin<Box<dyn Future<Output = ()> + Send>>) {
+        panic!("`Servers` has no `spawn`; use an `Application`");
+    }
+
+    fn random(&self, _: u64) -> u64 {
+        panic!("`Servers` has no `random`; use an `Application`");
     }
 }
 

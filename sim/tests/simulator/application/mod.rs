@@ -2,6 +2,7 @@
 
 mod faults;
 mod scripts;
+mod services;
 mod setups;
 mod shop;
 mod support;

@@ -74,6 +74,16 @@ fn it_shows_the_violated_rule_without_errors_and_without_network() {
 }
 
 #[test]
+fn the_overview_shows_the_whole_run_and_selects_a_moment() {
+    let Some(mut browser) = open("overview") else { return };
+    assert_eq!(count(&mut browser, "#overview [data-role=leader]"), 1);
+    assert!(count(&mut browser, "#overview .done") > 3);
+    browser.evaluate("overview.dispatchEvent(new MouseEvent('click', { clientX: 70 }))");
+    assert_eq!(count(&mut browser, "#state [data-role=leader]"), 0);
+    assert!(browser.errors.is_empty(), "{:?}", browser.errors);
+}
+
+#[test]
 fn the_slider_moves_the_state() {
     let Some(mut browser) = open("slider") else { return };
     assert_eq!(count(&mut browser, "#state [data-role=leader]"), 1);

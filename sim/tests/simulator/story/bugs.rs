@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::clients::Rights;
-use hamok::{Cbor, Collection, Failure, Jobs, Lock, Map, MapEvent};
+use hamok::{Cbor, Collection, Failure, Jobs, Lock, Map, MapEvent, Transaction};
 use hamok_sim::{Application, Machine, Process, ensure};
 use serde::{Deserialize, Serialize};
 
@@ -200,6 +200,74 @@ pub(super) fn ignored_gap(reader: Machine) -> Application {
         ensure!(node.read(|view| view.map(&ORDERS).len()) == cached.get(), "the cache is outdated");
         Ok(())
     })
+}
+
+/// Each start sets the points again.
+pub(super) fn reset_at_start() -> Application {
+    Application::new(async |node| {
+        beat(&node);
+        _ = node.retry(POINTS.set(0, 0)).await;
+        serve(&node, &async |node, number| {
+            let mut transaction = Transaction::new();
+            transaction.add(INVOICES.set(number, 1));
+            transaction.add(POINTS.add(0, 1));
+            node.retry(transaction.commit()).await.map(drop)
+        })
+        .await;
+    })
+    .finally(async |node| {
+        let invoices = node.call(INVOICES.read_len()).await?;
+        assert!(node.call(POINTS.read(0)).await? == Some(invoices as i64), "points are missing");
+        Ok(())
+    })
+}
+
+pub(super) fn job_without_attempts() -> Application {
+    with_check_of_invoices(Application::new(async |node| {
+        beat(&node);
+        node.spawn("worker", async |node| {
+            let bill = async |number| match number {
+                3 => Err("the printer is empty".to_owned()),
+                _ => {
+                    node.retry(INVOICES.set(number, 3)).await.map(drop).map_err(|it| it.to_string())
+                }
+            };
+            node.work(&BONUSES, |job| bill(job.value)).await
+        });
+        serve(&node, &async |node, number| {
+            let mut transaction = Transaction::new();
+            transaction.add(ORDERS.set(number, tea()));
+            transaction.add(BONUSES.with_max_attempts(2).push(number));
+            node.retry(transaction.commit()).await.map(drop)
+        })
+        .await;
+    }))
+}
+
+/// One of eight actions sells one of 40 seats, if a read finds it free.
+pub(super) fn rare_check_then_act() -> Application {
+    const SEATS: Map<u64, u64> = Map::new("seats");
+    service(async |node, customer| {
+        if node.random(0..8) > 0 {
+            return Ok(());
+        }
+        let seat = node.random(0..40);
+        if node.retry(SEATS.read(seat)).await?.is_none() {
+            let earlier = node.retry(SEATS.set(seat, customer)).await?;
+            assert!(earlier.is_none(), "seat {seat} is sold twice");
+        }
+        Ok(())
+    })
+}
+
+fn beat(node: &Process) {
+    const BEATS: Map<u64, u64> = Map::new("beats");
+    node.spawn("heartbeat", async |node| {
+        for count in 0.. {
+            _ = node.call(BEATS.set(node.number() as u64, count)).await;
+            node.sleep(Duration::from_secs(2)).await;
+        }
+    });
 }
 
 fn service(work: impl AsyncFn(&Process, u64) -> Result<(), Failure> + 'static) -> Application {

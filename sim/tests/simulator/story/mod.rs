@@ -29,6 +29,7 @@ fn assert_explains(application: fn() -> Application, cause: &str, others: &[&str
     println!("seed {}: {screen}", failed.seed);
     assert!(screen.lines().count() <= 45);
     assert!(screen.lines().any(|line| line.starts_with('*') && line.contains(cause)), "{cause}");
+    assert!(!screen.lines().any(|line| line.starts_with('*') && line.contains("heartbeat")));
     for other in others {
         assert!(screen.contains(other), "{other}");
     }
@@ -37,6 +38,23 @@ fn assert_explains(application: fn() -> Application, cause: &str, others: &[&str
 #[test]
 fn a_lost_update_shows_the_write_that_was_not_seen() {
     assert_explains(bugs::lost_update, "points.set(", &["points.read(", "has not seen the write"]);
+}
+
+#[test]
+fn a_write_that_loses_data_is_marked_among_heartbeats() {
+    assert_explains(bugs::reset_at_start, "points.set(0, 0)", &["without reading it"]);
+}
+
+#[test]
+fn a_job_without_attempts_is_marked_among_heartbeats() {
+    let others = ["has no attempt left", "attempt 2: 3"];
+    assert_explains(bugs::job_without_attempts, "the printer is empty", &others);
+}
+
+#[test]
+fn a_rare_check_then_act_is_found_by_holding_a_task() {
+    let others = ["has not seen the write", "between a read and a write"];
+    assert_explains(bugs::rare_check_then_act, "seats.set(", &others);
 }
 
 #[test]

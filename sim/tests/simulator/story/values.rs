@@ -122,6 +122,24 @@ fn the_other_collections_have_the_values_of_the_program() {
 }
 
 #[test]
+fn the_summary_folds_a_loop_and_the_transcript_keeps_its_values() {
+    const BEATS: Map<u8, u32> = Map::new("beats");
+    let application = Application::new(async |node| {
+        for count in 100..160 {
+            _ = node.retry(BEATS.set(0, count)).await;
+        }
+    })
+    .script(|_| {})
+    .finally(async |_| panic!("the end"));
+    let text = transcript(&Simulation::new(1).nodes(1).record_steps().test(application));
+
+    let (summary, whole) = text.split_once("WHOLE STORY").expect("it has a story");
+    assert!(summary.contains("beats.set(0, 100) → None (and 59 more such lines)"), "{summary}");
+    assert!(summary.contains("beats.set(0, 159)") && !summary.contains("beats.set(0, 158)"));
+    assert!(whole.contains("beats.set(0, 158)"));
+}
+
+#[test]
 fn a_time_limit_shows_what_each_task_waits_for() {
     let task = async |node: Process| {
         node.spawn("idle", async |node| node.work(&MAILS, async |_| Ok::<(), Failure>(())).await);
