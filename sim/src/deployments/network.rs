@@ -24,6 +24,9 @@ pub(super) struct Network {
     /// The conditions of new hosts.
     pub(super) link: Link,
     pub(super) outages: Vec<Outage>,
+    /// Whether a lost segment waits for a timeout, and can be lost again. That is what TCP does with few small
+    /// messages. Otherwise, a fast retransmit repairs each loss.
+    pub(super) has_timeouts: bool,
     /// The processes that have something new to read.
     pub(super) woken: Vec<Pid>,
     /// When the last bytes of each process have arrived on a connection that it had closed.
@@ -92,6 +95,7 @@ impl Network {
             hosts: Vec::new(),
             link: Link { round_trip: Duration::from_micros(400), ..Link::default() },
             outages: Vec::new(),
+            has_timeouts: false,
             woken: Vec::new(),
             late_arrivals: BTreeMap::new(),
             host_ids: BTreeMap::new(),
@@ -215,20 +219,33 @@ impl Network {
         }
 
         let awaits_acknowledgement = loses_acknowledgements && end.is_unacknowledged;
-        if forward.is_some() || awaits_acknowledgement || end.lasts == Some(0) {
+        if forward.is_some()
+            || awaits_acknowledgement
+            || end.lasts == Some(0)
+            || self.times_out(sender)
+        {
             self.lose_segment(sender);
             return None;
         }
 
         let end = &mut self.ends[sender.0];
         end.stall = None;
+        end.has_backlog = false;
         end.is_unacknowledged = loses_acknowledgements;
         let first = end.segments.pop_front()?;
         if let Some(next) = end.segments.front_mut() {
+            end.has_backlog = next.due <= self.now;
             next.due = next.due.max(self.now);
             self.due.push(Reverse(Due { at: next.due, sender }));
         }
         self.deliver(sender, first.segment)
+    }
+
+    /// Draws whether the first segment of an end is lost. A backlog arrives with the segment before it.
+    fn times_out(&mut self, sender: EndId) -> bool {
+        let end = &self.ends[sender.0];
+        let loss = self.hosts[end.host].link.loss;
+        self.has_timeouts && loss > 0 && !end.has_backlog && self.rng.chance(loss)
     }
 
     /// Repeats the first segment of an end later, or gives up the connection.
@@ -387,7 +404,7 @@ impl Network {
 
         let jitter = self.rng.between(0, host.link.jitter.as_micros() as u64);
         let mut due = host.busy_until + round_trip / 2 + Duration::from_micros(jitter);
-        if self.rng.chance(host.link.loss) {
+        if self.rng.chance(host.link.loss) && !self.has_timeouts {
             due += round_trip * 5 / 4;
         }
 

@@ -31,6 +31,8 @@ pub(super) struct End {
     pub(super) stall: Option<Stall>,
     /// Whether the last segment has arrived, but its acknowledgement was lost.
     pub(super) is_unacknowledged: bool,
+    /// Whether the first segment has only waited for the one before it.
+    pub(super) has_backlog: bool,
     /// The bytes after which the connection is silent.
     pub(super) lasts: Option<usize>,
     pub(super) proxy: Proxy,

@@ -117,6 +117,7 @@ impl Stage {
         }
 
         self.is_founded = true;
+        self.world.network.has_timeouts = true;
         for machine in self.servers() {
             self.attach(machine);
         }
