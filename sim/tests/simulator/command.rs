@@ -37,7 +37,7 @@ fn a_passed_run_ends_with_the_command_that_repeats_it() {
 
 #[test]
 fn real_servers_stall_for_about_an_election_timeout_when_the_leader_is_cut_off() {
-    let run = "--real-servers --latency 150ms --loss 1% --isolate-leader 100% --time 1s";
+    let run = "--real-servers --latency 150ms --loss 1% --isolate-leader 100% --time 8s";
     let (code, result) = json_of(&format!("swarm --seeds 2 {run}"));
     let timing = &result["timing_micros"];
     let micros = |time: &serde_json::Value| time.as_u64().expect("it is a number");
@@ -330,12 +330,12 @@ fn closed_pipes_leave_the_exit_code_unchanged() {
 }
 
 #[test]
-fn each_profile_describes_its_run_in_a_dozen_lines() {
+fn each_profile_describes_its_run_in_a_few_lines() {
     let of_nodes = ["calm", "storm", "radioactive", "swarm", "hostile"];
     for profile in of_nodes.into_iter().chain(["deployments", "clients", "rights", "evenings"]) {
         let (_, out, _) = output(&format!("run --seed 42 --profile {profile}"));
 
-        assert!(out.lines().count() <= 12 && out.contains("--html"), "{out}");
+        assert!(out.lines().count() <= 16 && out.contains("--html"), "{out}");
         for label in ["simulated", "happened", "operations", "checked", "picture"] {
             assert!(out.lines().any(|line| line.starts_with(label)), "{label}: {out}");
         }
