@@ -175,7 +175,7 @@ fn outcome_of(
             CallOutcome::Done { index: Some(index.get()), result }
         }
         Outcome::Refused { index, .. } => CallOutcome::Refused { index: Some(index.get()) },
-        Outcome::NotExecuted(ref reason) => not_executed(Failure::NotExecuted(reason.clone())),
+        Outcome::NotExecuted(reason) => not_executed(Failure::NotExecuted(reason)),
         Outcome::Unknown(_) => CallOutcome::Unknown,
         Outcome::Partial { .. } => unreachable!("no call has so many keys that it is split"),
     }
