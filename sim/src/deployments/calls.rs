@@ -193,6 +193,9 @@ mod tests {
         let rng = &mut Draws::new(1, &[]).rng(Stream::Operation, 0, 0);
         let drawn = Calls::new(&Arc::default()).draw(CallId { client: 1, number: 1 }, rng);
         let failure = Failure::Problem(Problem::new(ProblemKind::LobbyFull, "it is full").into());
-        assert_eq!(outcome_of(&drawn, Err(failure)), CallOutcome::NotExecuted);
+        assert_eq!(
+            outcome_of(&drawn, Err(failure), &mut Tally::default()),
+            CallOutcome::NotExecuted
+        );
     }
 }

@@ -104,7 +104,7 @@ pub struct Plan {
     pub(crate) servers: Option<ServerSetup>,
     /// Whether those servers only write steadily, and get one fault at a time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) is_measurement: bool,
+    pub(crate) is_measurement: bool,
 }
 
 /// What happened to a node before it starts.

@@ -96,7 +96,7 @@ mod tests {
             let plan = Plan {
                 conduct,
                 is_trusted: number % 2 == 1 && conduct != Conduct::Hangs,
-                tasks: 40,
+                tasks: if conduct == Conduct::Hangs { 80 } else { 40 },
                 quota: 100,
                 max_pending_requests: 16,
                 state_limit: 256 << 10,
