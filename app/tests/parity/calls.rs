@@ -90,6 +90,7 @@ fn map(&Context { dice, ids, view }: &Context<'_>) -> Option<Drawn> {
         map.read(dice.key()),
         map.read_all(dice.keys()),
         map.read_len(),
+        map.read_time_left(dice.key()),
         NO_PLAYERS.set(dice.key(), true),
     )
 }
@@ -246,6 +247,9 @@ fn jobs(&Context { dice, ids, view }: &Context<'_>) -> Option<Drawn> {
         JOBS.release(dice.recent(&ids.claims)?),
         JOBS.complete(receipt()?),
         SERVICE.ask(dice.key()),
+        SERVICE.request(dice.key(), dice.ticks()),
+        SERVICE.read_request(dice.recent(&ids.tickets)?, Ticks::ZERO),
+        SERVICE.forget(dice.recent(&ids.tickets)?),
         SERVICE.complete(receipt()?, dice.key()),
         SERVICE.read_result(dice.recent(&ids.tickets)?, Ticks::ZERO),
         JOBS.retry(receipt()?, dice.ticks(), "failed"),
