@@ -40,9 +40,12 @@ struct Forget {
 impl AppNode {
     /// Makes a [request](hamok::manual::jobs#answer-requests), and waits for the result that [`serve`](AppNode::serve) returns.
     ///
-    /// The request is pushed at most once. If its user has too many requests or results, it waits for room, and later requests may overtake it. It ends if no
-    /// worker has got it by its [deadline](Service::with_deadline), which counts from the first poll. A push that the network
-    /// delays moves that deadline by the same time, but by at most its length.
+    /// The request is pushed at most once. If its user has too many requests or results, it waits for room, and later requests
+    /// may overtake it. It ends if no worker has got it by its [deadline](Service::with_deadline).
+    ///
+    /// The deadline counts from the first poll, in the time of the group. That time stands still without a majority, and omits
+    /// the time for which the push is under way. If the reply to the push has not arrived by the deadline, the call fails with
+    /// [`Interrupted`](RequestError::Interrupted), and the request may still run.
     ///
     /// Once the request is pushed, the call waits for its outcome across reconnections and restarts of servers. If the future
     /// is dropped then, a request that has not begun is removed.

@@ -190,8 +190,9 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
    * | `RequestAbandoned` | `unknown` | It has exceeded its time limit, its workers have crashed, or it was removed. |
    * | `Unanswered` | `executed` | It was completed without a result. |
    *
-   * The deadline counts from this call. A push that waits for the network moves it by the same time, but by at most
-   * its length.
+   * The deadline counts from this call, in the time of the group. That time stands still without a majority, and omits
+   * the time for which the push is under way. If the reply to the push has not arrived by the deadline, the call fails
+   * with `TimedOut` and the outcome `unknown`. The request may then still run, as it may after `close`.
    */
   async request(value: T, options?: RequestOptions): Promise<R> {
     const { deadlineInMs = DEADLINE, signal } = optionsOf('options', options, REQUEST_OPTIONS);
