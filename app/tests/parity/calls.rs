@@ -235,6 +235,11 @@ pub(crate) fn topics(&Context { dice, .. }: &Context<'_>) -> Option<Drawn> {
     )
 }
 
+/// In a shared queue, the ids of later jobs would depend on the number of users, and all members are one user.
+fn new_service(number: usize) -> hamok::Service<u64, u64> {
+    hamok::Service::new(hamok::Jobs::named(format!("requests {number}")).unwrap())
+}
+
 fn jobs(&Context { dice, ids, view }: &Context<'_>) -> Option<Drawn> {
     let receipt = || Some(view.jobs(&JOBS).attempt(dice.recent(&ids.claims)?)?.0);
     one_of!(
@@ -247,7 +252,7 @@ fn jobs(&Context { dice, ids, view }: &Context<'_>) -> Option<Drawn> {
         JOBS.release(dice.recent(&ids.claims)?),
         JOBS.complete(receipt()?),
         SERVICE.ask(dice.key()),
-        SERVICE.request(dice.key(), dice.ticks()),
+        new_service(ids.tickets.len()).request(dice.key(), dice.ticks()),
         SERVICE.read_request(dice.recent(&ids.tickets)?, Ticks::ZERO),
         SERVICE.forget(dice.recent(&ids.tickets)?),
         SERVICE.complete(receipt()?, dice.key()),
