@@ -20,6 +20,7 @@
 //! | `evenings/` | the profile `evenings`: players in homes, over several matches |
 //! | `programs/`, `port.rs` | the functions of a user's application, and the port for its clients |
 //! | `run.rs`, `report.rs`, `swarms.rs` | the report of one run, and of many |
+//! | `released.rs` | public items of releases, which the command no longer calls |
 //! | `scripted/`, `journal.rs` | tests without random faults, and the outputs that they read |
 
 #![cfg_attr(not(feature = "command"), expect(dead_code, reason = "the profiles need the rest"))]
@@ -64,6 +65,8 @@ pub(crate) mod programs;
 mod proxy;
 #[cfg(feature = "command")]
 mod recovery;
+#[cfg(feature = "command")]
+mod released;
 mod report;
 #[cfg(feature = "command")]
 mod rounds;
@@ -89,6 +92,8 @@ pub use self::pid::Pid;
 #[cfg(feature = "command")]
 pub use self::programs::measure;
 pub use self::proxy::Damage;
+#[cfg(feature = "command")]
+pub use self::released::{Run, Scenario, run, swarm};
 #[cfg(feature = "command")]
 pub use self::run::{Simulated, invariants, simulate};
 pub use self::spec::{FolderId, Spec};
