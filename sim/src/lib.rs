@@ -96,12 +96,12 @@ mod world;
 
 pub use hamok_app::{
     AppNode, AskError, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe,
-    RequestError, Task,
+    RequestError,
 };
 
 pub use check::{check, check_with};
 pub use coverage::{Coverage, Mark, Reached, Usage};
-pub use deployments::programs::{Application, Machine, Process, Script};
+pub use deployments::programs::{Application, Machine, Process, Script, Task};
 pub use exploration::{Bounds, Exploration, ExplorationReport, ExplorationVerdict, PathStep};
 pub use observation::{
     CatchUpResult, Checker, Cluster, EndOfRun, Invariant, LivenessResult, LoadResult, NodeState,

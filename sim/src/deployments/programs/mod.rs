@@ -39,5 +39,5 @@ pub use self::application::Application;
 pub use self::machine::Machine;
 #[cfg(feature = "command")]
 pub use self::measurement::measure;
-pub use self::process::Process;
+pub use self::process::{Process, Task};
 pub use self::script::Script;

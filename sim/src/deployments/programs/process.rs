@@ -3,10 +3,12 @@
 use std::fmt;
 use std::ops::{Deref, Range};
 use std::panic::Location;
+use std::pin::Pin;
 use std::rc::Rc;
+use std::task::{self, Poll};
 use std::time::Duration;
 
-use hamok_app::{AppNode, Platform, Task};
+use hamok_app::{AppNode, Platform};
 use hamok_server::Handle;
 
 use super::context::Context;
@@ -22,6 +24,20 @@ pub struct Process {
     pub(super) node: AppNode,
     pub(super) server: Option<Handle>,
     pub(super) context: Rc<Context>,
+}
+
+/// The result of a [spawned](Process::spawn) task. The task continues if this is dropped.
+///
+/// The result is `None` if an [expected panic](crate::Application::expect_panic) or a shutdown has ended the task.
+#[derive(Debug)]
+pub struct Task<T>(hamok_app::Task<T>);
+
+impl<T> Future for Task<T> {
+    type Output = Option<T>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut task::Context<'_>) -> Poll<Option<T>> {
+        Pin::new(&mut self.0).poll(context)
+    }
 }
 
 impl Process {
@@ -77,9 +93,9 @@ impl Process {
         task: impl AsyncFnOnce(Self) -> T + 'static,
     ) -> Task<T> {
         let process = self.clone();
-        let (result, run) = Task::of(async move { task(process).await });
+        let (result, run) = hamok_app::Task::of(async move { task(process).await });
         self.context.spawn(name, run);
-        result
+        Task(result)
     }
 
     /// Returns a random number that only depends on the seed.
