@@ -121,7 +121,8 @@ fn each_end_of_a_request_reaches_its_caller_after_one_run() {
         let Either::Left((results, _)) = group.wait(select(pin!(requests), pin!(worker))) else {
             panic!("the worker has ended");
         };
-        let (failed, unknown) = (|| Err(RequestError::Failed), Err(RequestError::Unknown));
+        let failed = || Err(RequestError::Failed);
+        let unknown = Err(RequestError::Unknown);
         assert_eq!(results, [unknown, failed(), failed(), Ok("xxx".into()), failed()]);
         assert_eq!(runs.get(), 5);
 

@@ -279,7 +279,8 @@ fn on_jobs(jobs: Jobs, method: &str, from: &mut Arguments) -> Made {
             made(Service::new(with_job_options(jobs, from)?).ask(value))
         }
         "request" => {
-            let (deadline, value) = (from.ticks()?, from.data()?);
+            let deadline = from.ticks()?;
+            let value = from.data()?;
             made(Service::new(with_job_options(jobs, from)?).request(value, deadline))
         }
         "readRequest" => made(Service::new(jobs).read_request(from.token()?, from.ticks()?)),

@@ -119,7 +119,8 @@ pub(super) async fn visit(node: AppNode, scene: Rc<Scene>) {
 
 pub(super) fn misbehave(node: &AppNode, scene: &Rc<Scene>, tasks: &mut Tasks) {
     for _ in 0..scene.plan.tasks {
-        let (node, scene) = (node.clone(), Rc::clone(scene));
+        let node = node.clone();
+        let scene = Rc::clone(scene);
         tasks.spawn(async move {
             while !scene.is_over.get() {
                 misbehave_once(&node, &scene).await;
@@ -130,7 +131,8 @@ pub(super) fn misbehave(node: &AppNode, scene: &Rc<Scene>, tasks: &mut Tasks) {
 
     // The calls of a limited user also wait for its rate.
     if scene.plan.is_trusted && scene.plan.conduct.only_waits() {
-        let (node, scene) = (node.clone(), Rc::clone(scene));
+        let node = node.clone();
+        let scene = Rc::clone(scene);
         tasks.spawn(async move {
             node.sleep(BOUND).await;
             while !scene.is_over.get() {
