@@ -20,7 +20,7 @@ const LIMITS: [(Transport, u64, u64); 5] = [
 
 /// The same for a single call on other kinds of collections.
 const OF_KINDS: [(Kind, u64); 4] =
-    [(Kind::Queue, 27_000), (Kind::Record, 32_600), (Kind::Jobs, 57_000), (Kind::Lock, 50_000)];
+    [(Kind::Queue, 27_000), (Kind::Record, 32_600), (Kind::Jobs, 55_000), (Kind::Lock, 50_000)];
 
 /// Measures hamok, and returns an error if it exceeds a limit.
 pub(crate) fn check() -> Result<(), Box<dyn Error>> {

@@ -93,6 +93,29 @@ pub(super) struct Account {
     pub(super) outcome_bytes: u64,
 }
 
+/// The value of a slot.
+pub(super) trait SlotValue: Serialize {
+    /// Returns the state of a job, so that the totals need not decode it.
+    fn job_state(&self) -> Option<&JobState> {
+        None
+    }
+}
+
+impl SlotValue for Job {
+    fn job_state(&self) -> Option<&JobState> {
+        Some(&self.state)
+    }
+}
+
+impl SlotValue for Account {}
+impl SlotValue for KeptOutcome {}
+impl SlotValue for KeptResult {}
+impl SlotValue for Request {}
+impl SlotValue for WaitingClaim {}
+impl SlotValue for Vec<JobId> {}
+impl SlotValue for u64 {}
+impl SlotValue for () {}
+
 /// What a slot is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Key {
@@ -274,8 +297,12 @@ pub(crate) fn len(jobs: CollectionRef<'_>) -> u64 {
 
 /// Adds a slot to the totals of its queue.
 pub(crate) fn count(totals: &mut JobTotals, added: &KeyValue) {
-    if let Some(state) = state_in(added) {
-        *totals.counts.of(&state) += 1;
+    count_with_state(totals, added, state_in(added).as_ref());
+}
+
+fn count_with_state(totals: &mut JobTotals, added: &KeyValue, state: Option<&JobState>) {
+    if let Some(state) = state {
+        *totals.counts.of(state) += 1;
     }
     totals.requests += u64::from(added.key().starts_with(&[REQUEST]));
     totals.result_bytes += result_bytes(added);
@@ -308,14 +335,14 @@ pub(super) fn read<T: DeserializeOwned>(jobs: CollectionRef<'_>, key: &Key) -> O
 pub(super) fn write(
     jobs: &mut CollectionMut<'_>,
     key: &Key,
-    value: &impl Serialize,
+    value: &impl SlotValue,
     expiry: Expiry,
 ) {
     let mut encoded = Vec::with_capacity(USUAL_BYTES);
     Writer(&mut encoded).data(value);
     let entry = KeyValue::new(&key.encode(), &encoded);
 
-    count(jobs.job_totals_mut(), &entry);
+    count_with_state(jobs.job_totals_mut(), &entry, value.job_state());
     if let Some(old) = jobs.write(entry, expiry) {
         uncount(jobs.job_totals_mut(), &old);
     }
