@@ -149,12 +149,12 @@ impl AppNode {
     }
 
     /// Submits the call at once. As an `async fn`, it would keep further copies of the call in its future.
-    fn measured<R>(
+    pub(crate) fn measured<R>(
         &self,
         call: Call<R>,
         persistence: Persistence,
-    ) -> impl Future<Output = Result<R, Failure>> {
-        let shared: &Shared = self.shared();
+    ) -> impl Future<Output = Result<R, Failure>> + use<R> {
+        let shared = Arc::clone(self.shared());
         let begun = shared.host.now();
         shared.keep_alive();
 
@@ -323,7 +323,7 @@ impl AppNode {
     where
         F: Future<Output = Result<(), E>> + 'a,
     {
-        workers::work(self.shared(), jobs.clone(), pending::<()>(), execute)
+        self.work_until(jobs, pending::<()>(), execute)
     }
 
     /// Executes jobs like [`work`](AppNode::work). When `stop` completes, it finishes the current job
@@ -343,7 +343,7 @@ impl AppNode {
     where
         F: Future<Output = Result<(), E>> + 'a,
     {
-        workers::work(self.shared(), jobs.clone(), stop, execute)
+        workers::work(self.shared(), jobs.clone(), stop, execute, |_, error| error.to_string())
     }
 
     /// Returns whether a [worker](AppNode::work) of this process still has this attempt at a job.

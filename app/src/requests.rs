@@ -4,8 +4,9 @@ use std::fmt::{self, Display};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use hamok::{
-    Call, Codec, Collection, Denial, EncodeAs, Failure, JobTicket, NotExecuted, Refusal,
+    Call, Codec, Collection, Denial, EncodeAs, Failure, JobTicket, Jobs, NotExecuted, Refusal,
     RequestState, Service, Ticks,
 };
 
@@ -37,6 +38,13 @@ struct Forget {
     call: Call<bool>,
 }
 
+/// A push whose reply is awaited. If its caller gives up, the request is forgotten when the reply arrives.
+struct Push<'a> {
+    shared: &'a Arc<Shared>,
+    queue: &'a str,
+    reply: Option<BoxFuture<'static, Result<JobTicket, Failure>>>,
+}
+
 impl AppNode {
     /// Makes a [request](hamok::manual::jobs#answer-requests), and waits for the result that [`serve`](AppNode::serve) returns.
     ///
@@ -47,8 +55,10 @@ impl AppNode {
     /// the time for which the push is under way. If the reply to the push has not arrived by the deadline, the call fails with
     /// [`Interrupted`](RequestError::Interrupted), and the request may still run.
     ///
-    /// Once the request is pushed, the call waits for its outcome across reconnections and restarts of servers. If the future
-    /// is dropped then, a request that has not begun is removed.
+    /// Once the request is pushed, the call waits for its outcome across reconnections and restarts of servers.
+    ///
+    /// If the future is dropped, the request is removed as soon as possible, unless a worker has it by then. If the whole
+    /// process ends, the request remains until its deadline.
     ///
     /// # Errors
     /// See [`RequestError`].
@@ -87,14 +97,16 @@ impl AppNode {
     ) -> Result<JobTicket, RequestError> {
         let host = &self.shared().host;
         let until = host.now().saturating_add(service.limits().deadline);
+        let queue = service.jobs().name();
         let attempt = || {
             let left = self.ticks(until.saturating_sub(host.now()));
-            self.call(push.clone().with_deadline(left).with_timeout(left))
+            let call = push.clone().with_deadline(left).with_timeout(left);
+            let reply = Box::pin(self.measured(call, Persistence::Once));
+            Push { shared: self.shared(), queue, reply: Some(reply) }.ticket()
         };
 
         // An attempt without time for its reply would have an unknown outcome.
         let last_attempt = until - MAX_MARGIN.min(service.limits().deadline / 10);
-        let queue = service.jobs().name();
         match self.push_when_there_is_room(queue, last_attempt, must_wait, attempt).await {
             None => Err(RequestError::Expired),
             Some(Ok(ticket)) => Ok(ticket),
@@ -111,6 +123,29 @@ fn must_wait(failure: &Failure) -> bool {
             || matches!(reason, NotExecuted::Denied(Denial::Full { .. } | Denial::TooFast));
     }
     matches!(failure, Failure::Refused(Refusal::ResultsFull { .. } | Refusal::TooManyRequests))
+}
+
+impl Push<'_> {
+    async fn ticket(mut self) -> Result<JobTicket, Failure> {
+        let result = self.reply.as_mut().expect("it is awaited once").await;
+        self.reply = None;
+        result
+    }
+}
+
+impl Drop for Push<'_> {
+    fn drop(&mut self) {
+        let Some(reply) = self.reply.take() else { return };
+        let Ok(jobs) = Jobs::named(self.queue.to_owned()) else { return };
+
+        let service: Service<(), ()> = Service::new(jobs);
+        let shared = Arc::clone(self.shared);
+        self.shared.spawn(async move {
+            if let Ok(ticket) = reply.await {
+                drop(Forget { shared, call: service.forget(ticket) });
+            }
+        });
+    }
 }
 
 impl Drop for Forget {

@@ -18,7 +18,7 @@ use hamok_future::future;
 
 use crate::node::AppNode;
 use crate::watch::{Watch, locked, unless};
-use crate::workers::{Job, text_of};
+use crate::workers::{Job, text_of, work};
 
 /// One call of `serve`.
 struct Server<'a, T, R, C, X> {
@@ -66,6 +66,8 @@ impl AppNode {
     /// | returns a result | nothing | the result |
     /// | returns an error, or panics | the error as `Debug` shows it, which for `anyhow` includes its backtrace | [`Failed`](crate::RequestError::Failed) |
     /// | exceeds its [time limit](Service::with_time_limit), and is dropped | that | [`Unknown`](crate::RequestError::Unknown) |
+    ///
+    /// A value that cannot be decoded counts as an error, and `execute` does not get it.
     ///
     /// If the group has no [room](Service#results) for a result, only the storing is repeated. After ten minutes, that counts
     /// as an exceeded time limit.
@@ -187,7 +189,10 @@ where
         let is_stopping = pin!(self.is_stopping.wait_for(|is_stopping| *is_stopping));
 
         let stop = select(has_served, is_stopping);
-        self.node.work_until(self.service.jobs(), stop, |job| self.answer(job, counted)).await
+        let execute = |job| self.answer(job, counted);
+        let on_undecodable =
+            |id, error| self.fail(id, format_args!("cannot be decoded: {error}")).to_owned();
+        work(self.node.shared(), self.service.jobs().clone(), stop, execute, on_undecodable).await
     }
 
     /// Executes a request, and stores its result. An error has no text, since an untrusted user may read it.
@@ -216,25 +221,27 @@ where
                 match self.node.shared().timeout(STORING_TIME, stored).await {
                     Some(Ok(())) => return Ok(()),
                     Some(Err(failure)) => {
-                        return self.fail(id, format_args!("cannot store its result: {failure}"));
+                        return Err(
+                            self.fail(id, format_args!("cannot store its result: {failure}"))
+                        );
                     }
                     None => format!("has had no room for its result for {STORING_TIME:?}"),
                 }
             }
-            Some(Err(error)) => return self.fail(id, format_args!("has failed: {error}")),
+            Some(Err(error)) => return Err(self.fail(id, format_args!("has failed: {error}"))),
             None => format!("has not ended within {time_limit:?}"),
         };
 
-        let failed = self.fail(id, format_args!("{overdue}"));
+        let reason = self.fail(id, format_args!("{overdue}"));
         if is_asked {
             // The attempt cannot fail after that, so the caller learns that the outcome is unknown.
             drop(self.node.retry(self.service.jobs().remove(id)).await);
         }
-        failed
+        Err(reason)
     }
 
     /// Reports a failure in the log. Returns the error for the group.
-    fn fail(&self, id: JobId, what: fmt::Arguments<'_>) -> Result<(), &'static str> {
+    fn fail(&self, id: JobId, what: fmt::Arguments<'_>) -> &'static str {
         let queue = self.service.jobs().name();
         match locked(&self.reports).admit(self.node.shared().host.now()) {
             Some(0) => tracing::error!("{id} of {queue:?} {what}"),
@@ -245,7 +252,7 @@ where
             }
             None => {}
         }
-        Err("the worker's log has the reason")
+        "the worker's log has the reason"
     }
 }
 

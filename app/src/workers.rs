@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use hamok::{
-    ClaimedJob, Codec, Collection, Failure, Fence, JobClaim, JobReceipt, Jobs, NotExecuted, Pusher,
-    Unknown,
+    ClaimedJob, Codec, Collection, Failure, Fence, JobClaim, JobId, JobReceipt, Jobs, NotExecuted,
+    Pusher, Unknown, ValueError,
 };
 
 use crate::ending::RELEASE_TIME;
@@ -45,11 +45,14 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 const MAX_REASON: usize = 1000;
 
 /// Executes jobs until `stop` completes or the node stops.
+///
+/// `on_undecodable` gets each job whose value cannot be decoded, and returns the reason for the group.
 pub(crate) async fn work<T, C: Codec<T>, F, E: Display>(
     shared: &Arc<Shared>,
     jobs: Jobs<T, C>,
     stop: impl Future,
     mut execute: impl FnMut(Job<T>) -> F,
+    on_undecodable: impl Fn(JobId, ValueError) -> String,
 ) -> Result<(), Failure>
 where
     F: Future<Output = Result<(), E>>,
@@ -64,7 +67,8 @@ where
             let Some(taken) = unless(&mut stop, next.take()).await else { break };
             let (held, receipt) = taken.inspect_err(|failure| observed.fail(failure))?;
 
-            let end = attempt(&held, &jobs, receipt, &mut execute, &observed).await;
+            let end =
+                attempt(&held, &jobs, receipt, &mut execute, &on_undecodable, &observed).await;
             observed.report(|| match &end {
                 End::Complete => Progress::Attempted(Ok(())),
                 End::Fail { reason, .. } => Progress::Attempted(Err(reason.clone())),
@@ -157,6 +161,7 @@ async fn attempt<T, C: Codec<T>, F, E: Display>(
     jobs: &Jobs<T, C>,
     receipt: JobReceipt,
     execute: &mut impl FnMut(Job<T>) -> F,
+    on_undecodable: &impl Fn(JobId, ValueError) -> String,
     observed: &Observed,
 ) -> End
 where
@@ -173,7 +178,7 @@ where
                 let job = Job { receipt, value, attempt, fence, pusher, is_asked };
                 execute(job).await.map_err(|it| it.to_string())
             }
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(on_undecodable(receipt.job(), error)),
         })
     };
     let executed = AssertUnwindSafe(unless(lost(held), job)).catch_unwind().await;

@@ -5,6 +5,7 @@ use std::future::pending;
 use std::pin::pin;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::{Either, join, join_all, select};
 use hamok::clients::{AtMost, Rights};
 use hamok::{Collection, Denial, Failure, Jobs, Map, NotExecuted, Service, Transaction};
@@ -154,6 +155,38 @@ fn a_request_without_a_worker_ends_at_its_deadline_or_with_its_caller() {
     let asker = group.connect(user());
     let denied = Failure::NotExecuted(NotExecuted::Denied(Denial::NoRight));
     assert_eq!(group.wait(asker.request(&TEXTS, 3)), Err(RequestError::Rejected(denied)));
+}
+
+#[test]
+fn a_request_whose_caller_gives_up_during_its_push_is_removed() {
+    let mut group = Group::new(0);
+    let member = group.member.clone();
+
+    for node in [group.connect(trusted()), member.clone()] {
+        let mut changes = member.changes(TEXTS.jobs());
+        let request = node.request(&TEXTS.with_deadline(Duration::MAX), 3);
+        assert_eq!(request.now_or_never(), None);
+        group.pass(5);
+
+        assert!(changes.next().now_or_never().is_some(), "the push has arrived");
+        assert_eq!(member.read(|node| node.jobs(TEXTS.jobs()).counts().total()), 0);
+    }
+}
+
+#[test]
+fn a_request_that_cannot_be_decoded_fails_like_an_error_of_the_function() {
+    const BYTES: Service<u8, String> = Service::new(Jobs::new("flags").with_max_attempts(1));
+    const FLAGS: Service<bool, String> = Service::new(Jobs::new("flags"));
+
+    let mut group = Group::new(0);
+    let member = group.member.clone();
+    let mut worker = pin!(member.serve(&FLAGS, async |_| Ok::<_, String>("it has run".into())));
+
+    let asked = pin!(member.ask(&BYTES, 7));
+    let Either::Left((outcome, _)) = group.wait(select(asked, &mut worker)) else {
+        panic!("it has ended")
+    };
+    assert_eq!(outcome, Err(AskError::Failed("the worker's log has the reason".into())));
 }
 
 #[test]
