@@ -16,7 +16,7 @@ export function errorOf(
 ): HamokError {
   const { collection, advice } = explanation ?? explain(reason, request);
 
-  let message = `${OUTCOMES[type]}: ${describe(reason)}`;
+  let message = `${OUTCOMES[type]}: ${sentenceOf(reason)}`;
   if (collection !== undefined) message += ` for ${JSON.stringify(collection)}`;
   if (advice !== undefined) message += `; ${advice}`;
 
@@ -41,6 +41,21 @@ export function closed(): HamokError {
 
 export function notForClients(): HamokError {
   return new HamokError('NotForClients', 'only a member of the group can do this');
+}
+
+/** Says what the numbers of a reason mean. */
+function sentenceOf(reason: Variant): string {
+  const [found, limit] = reason.fields.flat().map(String);
+  switch (reason.name) {
+    case 'GroupTooOld':
+      return `the call needs format version ${limit}, but the group uses ${found}`;
+    case 'TooLarge':
+      return `${found} bytes exceed the limit of ${limit}`;
+    case 'TooManyItems':
+      return `${found} items exceed the limit of ${limit}`;
+    default:
+      return describe(reason);
+  }
 }
 
 /** Explains a failure that the gateway has not explained. */
@@ -76,6 +91,7 @@ const ADVICE = new Map<unknown, string>([
   ['NoIndex', 'the server must build the index of the map'],
   ['TooFast', 'make fewer calls, or let the server raise the rate of the user'],
   ['TooMany', 'use fewer connections or follows, or let the server raise the limits of the user'],
+  ['GroupTooOld', 'upgrade all servers'],
   ['TokenTooLong', `use one of at most ${MAX_TOKEN_BYTES} bytes`],
   ['ClientRefused', 'check the token, or create a new client after a restore'],
 ]);

@@ -203,9 +203,13 @@ test('waits for results take no place from other calls', async (t) => {
 
 test('a request is not sent to a group before format version 6', async (t) => {
   const gateway = new Gateway(t);
-  const refused = codeOf(greetingsOf(gateway.client).request(''));
+  const refused = assert.rejects(greetingsOf(gateway.client).request(''), {
+    code: 'GroupTooOld',
+    message: /needs format version 6, but the group uses 5.*; upgrade all servers/,
+  });
   await gateway.connect();
   await gateway.update();
 
-  assert.deepEqual([await refused, await gateway.calls()], ['GroupTooOld', []]);
+  await refused;
+  assert.deepEqual(await gateway.calls(), []);
 });
