@@ -1,6 +1,6 @@
 //! Results of jobs, for a member and for a client.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::future::pending;
 use std::pin::pin;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::{Either, join, join_all, select};
 use hamok::clients::{AtMost, Rights};
-use hamok::{Collection, Denial, Failure, Jobs, Map, NotExecuted, Service, Transaction};
+use hamok::{Collection, Denial, Failure, Jobs, Map, NotExecuted, Service, Ticks, Transaction};
 use hamok_app::{AskError, Job, RequestError};
 
 use crate::group::{Group, trusted};
@@ -187,6 +187,45 @@ fn a_request_that_cannot_be_decoded_fails_like_an_error_of_the_function() {
         panic!("it has ended")
     };
     assert_eq!(outcome, Err(AskError::Failed("the worker's log has the reason".into())));
+}
+
+#[test]
+fn a_write_does_not_wait_for_more_asks_than_a_client_has_pending_calls() {
+    const VISITS: Map<u8, u8> = Map::new("visits");
+
+    let mut group = Group::new(0);
+    let client = group.connect(trusted());
+    let asks = (0..1_100).map(|length| client.ask(&TEXTS, length));
+    let mut asks = pin!(join_all(asks));
+    assert!(group.wait(client.timeout(Duration::from_millis(300), &mut asks)).is_none());
+    assert_eq!(group.member.read(|node| node.jobs(TEXTS.jobs()).counts().total()), 1_100);
+
+    let write = pin!(client.timeout(Duration::from_millis(100), client.retry(VISITS.set(1, 1))));
+    assert!(matches!(group.wait(select(write, asks)), Either::Left((Some(Ok(None)), _))));
+}
+
+#[test]
+fn a_request_does_not_wait_for_the_backlog_of_another_user() {
+    const LATECOMER: usize = 999;
+
+    let mut group = Group::new(0);
+    let member = group.member.clone();
+    let client = group.connect(trusted());
+    for number in 0..40 {
+        group.on_member(TEXTS.request(number, Ticks::new(1_000)));
+    }
+    group.call(&client, TEXTS.request(LATECOMER, Ticks::new(1_000)));
+
+    let order = RefCell::new(Vec::new());
+    let worker = member.serve(&TEXTS.with_concurrency(1), async |job: Job<usize>| {
+        order.borrow_mut().push(job.value);
+        Ok::<_, String>(String::new())
+    });
+    assert_eq!(group.wait(member.timeout(Duration::from_secs(1), worker)), None);
+
+    let order = order.into_inner();
+    assert_eq!(order.len(), 41);
+    assert_eq!(order[8], LATECOMER, "{order:?}");
 }
 
 #[test]
