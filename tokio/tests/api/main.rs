@@ -5,6 +5,8 @@ mod folders;
 mod futures;
 mod lobbies;
 mod manual;
+#[cfg(feature = "clients")]
+mod manual_clients;
 #[path = "../support/ports.rs"]
 mod ports;
 
