@@ -26,6 +26,11 @@ pub(crate) struct Connection {
 #[derive(Args)]
 pub(crate) struct Servers {
     /// The servers' ports for clients, separated by commas, such as 127.0.0.1:7501 or wss://example.com/hamok. Optional if HAMOK_URL is set
+    ///
+    /// A first argument such as HOST:PORT, localhost or an IP address is always an address. For a collection with such a name,
+    /// pass the address, too.
+    ///
+    /// A URL with a password or a query is refused, so that no error shows a secret.
     addresses: String,
     #[command(flatten)]
     token_file: TokenFile,

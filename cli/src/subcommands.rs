@@ -55,7 +55,7 @@ pub(crate) enum Command {
     ///
     /// When the command exits, its descendants get one second. Then `lock` ends and reports them, releases the lock,
     /// and exits with the code of the command, or 128 plus its signal. A missing program gives 127, and one that cannot
-    /// be executed 126.
+    /// be executed 126. If a script has a filter of its output that needs longer at the end, let the script `wait` for it.
     ///
     /// If the group does not confirm the lock for about 8 s, `lock` ends them all at once, and exits with 8. By default,
     /// the lock passes on about 7 s later.
@@ -69,6 +69,7 @@ pub(crate) enum Command {
     /// on after the time of its lease.
     ///
     /// The command can use the terminal, and Ctrl-C also reaches the calling script. Ctrl-Z does not suspend the command.
+    /// It does suspend a `lock` that still waits, and other waiters then wait until its lease has ended.
     ///
     /// On Linux, if the input of `lock` is redirected or its output is a pipe, a command in the foreground of a terminal
     /// stays in the process group of its caller. So its `kill 0` reaches the caller, as it does without the lock.
@@ -78,10 +79,18 @@ pub(crate) enum Command {
     ///
     /// On Windows, it ends a running command and its children at once, with taskkill. It has no watchdog there, and
     /// does not end the children of a command that has exited.
+    ///
+    /// A process of another user can outlast the lock, and so can a container or a service that the command starts. So can any
+    /// command if the machine is paused or `lock` gets SIGSTOP.
+    ///
+    /// Only a fence protects a resource then. HAMOK_FENCE has it, such as g1122334455667788:258.0. Its part 258 is in
+    /// HAMOK_FENCE_INDEX, and is higher for each later holder in the same group.
     Lock(Lock),
     /// Print who holds a lock
     ///
     /// It prints the value of the holder's request. That of `hamok lock` names its process and its machine.
+    ///
+    /// A program in Rust reads that value through a `Lock<String, Cbor>`.
     ///
     /// It exits with 7 if the lock is free. --json also counts the requests that wait.
     Holder(Holder),

@@ -56,7 +56,10 @@ export interface HamokConfig<AppData = Record<string, unknown>> {
   stateLimitInBytes?: number | undefined;
   /** The unit of time, to which all others are rounded up. Default 50, as in Rust. */
   tickInMs?: number | undefined;
-  /** The latest format version that the node accepts. 1 keeps the group open to servers of 0.1.0. */
+  /**
+   * The latest format version that the node accepts, by default that of this release. A lower one keeps the
+   * group open to servers of earlier releases. The manual's page on upgrades lists the versions.
+   */
   formatVersion?: number | undefined;
   /** The version of the types that the program stores. The group uses the lowest of all members. */
   schemaVersion?: number | undefined;

@@ -40,6 +40,7 @@ export interface HamokStatus {
   ready: boolean;
   /** Whether the node applies nothing, because the group has a later version. */
   halted: boolean;
+  /** The format version of the group, as of the last entry that this node has applied. */
   formatVersion: number;
   schemaVersion: number;
   /** The size of the data above which calls that add data fail with `StateFull`. */

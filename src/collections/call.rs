@@ -63,7 +63,8 @@ enum Decoder<R> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Failure {
-    /// A key or value could not be encoded. The request was not made.
+    /// A key or value could not be encoded, or could not be read again. The request was not made. Correct the
+    /// call, or use [another codec](crate::manual::changing_types#choose-a-codec).
     Encode(EncodeError),
     /// The group refused the command, on every node alike. It had no effect.
     Refused(Refusal),
@@ -72,7 +73,7 @@ pub enum Failure {
     /// The request may have taken effect, or may do so later.
     Unknown(Unknown),
     /// The request was executed, but its result could not be decoded: it was encoded by another
-    /// codec or from another type.
+    /// codec or from another type. After `pop` or `remove`, [`ValueError::Removed`] contains the bytes.
     Value(ValueError),
     /// The external store reported a permanent failure, and changed nothing.
     Store(StoreError),
@@ -88,7 +89,8 @@ pub enum Failure {
         /// of the next command is unknown.
         reason: Box<Failure>,
     },
-    /// The reply belongs to another request than the ticket.
+    /// The reply belongs to another request than the ticket. That is a mistake of the program, and the outcome
+    /// of the call is unknown.
     WrongReply,
     /// The node cannot become ready until an administrator acts. Returned by `ready` of
     /// `hamok-tokio`, and by the retries of a player that a lobby refuses. The call has had no effect.

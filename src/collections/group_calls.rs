@@ -97,6 +97,36 @@ fn call(admin_request: AdminRequest) -> Call<()> {
 /// A session does not belong to a node, so its commands may be retried through any node. It expires
 /// when it is not used (see [`SessionLimits`](crate::SessionLimits)). That includes a session whose
 /// id was lost because this call ended as `Unknown`.
+///
+/// - Store the id and the current number, and another process can continue after a crash.
+/// - Give each new command a new number. To retry a refused command, use a new number too.
+/// - The last argument of `in_session` is the lowest number whose result you still need. The group then forgets
+///   the results of lower numbers.
+/// - The group keeps a limited number of results and sessions. If the result is no longer available, a retry fails
+///   with [`Unknown::ResultUnavailable`](crate::Unknown) or [`Unknown::SessionExpired`](crate::Unknown). The command is
+///   never executed a second time.
+///
+/// ```
+/// use hamok::{Cluster, Queue, Sequence, open_session};
+///
+/// const CHORES: Queue<String> = Queue::new("chores");
+///
+/// fn main() -> Result<(), Box<dyn std::error::Error>> {
+///     let mut cluster = Cluster::new(3)?;
+///     let session = cluster.call(open_session())?;
+///
+///     let first = Sequence::new(1);
+///     let push = || CHORES.push("wash").in_session(session, first, first);
+///     cluster.call_on(1, push())?;
+///     cluster.call_on(2, push())?; // returns the first result and adds nothing
+///     assert_eq!(cluster.node(3).queue(&CHORES).len(), 1);
+///
+///     let second = Sequence::new(2);
+///     cluster.call(CHORES.push("dry").in_session(session, second, second))?;
+///     assert_eq!(cluster.node(3).queue(&CHORES).len(), 2);
+///     Ok(())
+/// }
+/// ```
 pub fn open_session() -> Call<SessionId> {
     Call::new(Request::command(Operation::OpenSession), session)
 }

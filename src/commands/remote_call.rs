@@ -23,6 +23,110 @@ use crate::types::{GroupId, Index, Name, RemoteCallId, Term};
 /// this node has lost leadership in the meantime. If the result is not known, return
 /// [`RemoteResult::Unanswered`]. A call without a result delays the later operations on its map and
 /// counts towards [`Config::max_remote_calls`](crate::Config), but no data is lost.
+///
+/// | what happened | result |
+/// |---|---|
+/// | the operation was executed, now or by an earlier call | `Completed(Done(answer))` |
+/// | the store is full, or can never execute the operation; the entries are unchanged, but the row is updated | `Completed(Failed(error))` |
+/// | the row does not allow the operation | `Refused(reason)` |
+/// | a read was performed | `Read { row, outcome }` |
+/// | anything else, such as a timeout or a lost connection | `Unanswered` |
+///
+/// **Never report a timeout as `Failed`.** The store may have executed the operation. After `Unanswered`, the
+/// node makes the call again, with back-off ([`Config::remote_retry`](crate::Config)), until the store responds.
+///
+/// Each call that executes an operation has a [`RemoteFence`], which the store must check.
+///
+/// # Example
+///
+/// This store is a `BTreeMap`:
+///
+/// ```
+/// use std::collections::BTreeMap;
+///
+/// use hamok::{
+///     Bytes, Cluster, RemoteAction, RemoteAnswer, RemoteCall, RemoteMap, RemoteOperation, RemoteOutcome,
+///     RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError,
+/// };
+///
+/// const USERS: RemoteMap<u64, String> = RemoteMap::new("users");
+///
+/// fn main() -> Result<(), Box<dyn std::error::Error>> {
+///     let mut cluster = Cluster::new(3)?;
+///     let mut store = Store::default();
+///     let mut is_first = true;
+///     cluster.set_remote_store(move |call| {
+///         let result = store.perform(call);
+///         // Simulate the loss of the first response.
+///         if std::mem::take(&mut is_first) { RemoteResult::Unanswered } else { result }
+///     });
+///
+///     // The leader repeats the call. The store does not insert the name again.
+///     assert_eq!(cluster.call(USERS.insert(17, "Ada"))?, None);
+///
+///     assert_eq!(cluster.call(USERS.set(17, "Ada Lovelace"))?, Some("Ada".into()));
+///     assert_eq!(cluster.call(USERS.get(17))?, Some("Ada Lovelace".into()));
+///     Ok(())
+/// }
+///
+/// /// The data of one map.
+/// #[derive(Default)]
+/// struct Store {
+///     entries: BTreeMap<Bytes, Bytes>,
+///     row: Option<RemoteRow>,
+/// }
+///
+/// impl Store {
+///     /// Performs a call. In a real store, this is one transaction.
+///     fn perform(&mut self, call: &RemoteCall) -> RemoteResult {
+///         match call.action() {
+///             RemoteAction::Execute { fence, operation } => {
+///                 let outcome = match fence.judge(self.row.as_ref()) {
+///                     RemoteVerdict::Execute => self.execute(operation),
+///                     RemoteVerdict::Repeat(outcome) => outcome,
+///                     RemoteVerdict::Refuse(reason) => return RemoteResult::Refused(reason),
+///                 };
+///                 self.row = Some(fence.row(outcome.clone()));
+///                 RemoteResult::Completed(outcome)
+///             }
+///             RemoteAction::Read(query) => {
+///                 let row = self.row.as_ref().map(|row| (row.group, row.last));
+///                 RemoteResult::Read { row, outcome: self.read(query) }
+///             }
+///             _ => RemoteResult::Unanswered,
+///         }
+///     }
+///
+///     fn execute(&mut self, operation: &RemoteOperation) -> RemoteOutcome {
+///         let mut previous = Vec::new();
+///         match operation {
+///             RemoteOperation::Set(entries) => {
+///                 for (key, value) in entries {
+///                     previous.push(self.entries.insert(key.clone(), value.clone()));
+///                 }
+///             }
+///             RemoteOperation::Insert(entries) => {
+///                 for (key, value) in entries {
+///                     previous.push(self.entries.get(key).cloned());
+///                     self.entries.entry(key.clone()).or_insert(value.clone());
+///                 }
+///             }
+///             _ => return RemoteOutcome::Failed(StoreError::new("not implemented in this example")),
+///         }
+///         RemoteOutcome::Done(RemoteAnswer::Values(previous))
+///     }
+///
+///     fn read(&self, query: &RemoteQuery) -> RemoteOutcome {
+///         match query {
+///             RemoteQuery::Get(keys) => {
+///                 let values = keys.iter().map(|key| self.entries.get(key).cloned());
+///                 RemoteOutcome::Done(RemoteAnswer::Values(values.collect()))
+///             }
+///             _ => RemoteOutcome::Failed(StoreError::new("not implemented in this example")),
+///         }
+///     }
+/// }
+/// ```
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct RemoteCall {
     pub(crate) id: RemoteCallId,
@@ -89,6 +193,31 @@ pub enum RemoteResult {
 ///
 /// It works like a [`Fence`](crate::Fence): it rejects calls of deposed leaders. In addition, it
 /// detects repeated calls.
+///
+/// The leader may repeat an operation, because a response was lost or because the leader is new. So the store must
+/// compare the row, execute the operation and update the row **in one transaction**. [`judge`](Self::judge) makes the
+/// comparison. A script that runs inside the store must do the same. The first matching line applies:
+///
+/// | row | action | with `fence.adopt` |
+/// |---|---|---|
+/// | does not exist | execute if `fence.previous` is 0, otherwise refuse | execute |
+/// | belongs to another group | refuse | execute |
+/// | has a higher term | refuse | refuse |
+/// | has the outcome of `fence.index` | return the stored outcome | return the stored outcome |
+/// | its last operation is `fence.previous` | execute | execute |
+/// | its last operation is before `fence.index` | refuse | execute |
+/// | its last operation is after `fence.index` | refuse | refuse |
+///
+/// Unless the call is refused, the row gets the group and the term of this call, the last executed operation, and the
+/// outcome, even if that is `Failed`. [`row`](Self::row) returns that row.
+///
+/// This makes each operation take effect exactly once:
+///
+/// - A map has one call at a time. It begins with the first operation of the log whose outcome is not committed.
+/// - A new leader first applies all outcomes that were committed before. So it can only repeat operations of the last call, and
+///   the row contains their outcomes.
+/// - Calls of a replaced leader are refused as soon as the store has executed a call of the new leader on the same
+///   map. Before that, they can only execute the operations that are next anyway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct RemoteFence {

@@ -71,10 +71,6 @@ pub mod group {}
 pub mod operation {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("../../docs/data_commands.md")]
-pub mod data_commands {}
-
-#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/deployment.md")]
 pub mod deployment {}
 
@@ -144,10 +140,6 @@ pub mod typescript {}
 pub mod typescript_clients {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("../../docs/react.md")]
-pub mod react {}
-
-#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/coming_from_typescript.md")]
 pub mod coming_from_typescript {}
 
@@ -207,3 +199,9 @@ pub mod transport {}
 
 /// See [TypeScript](crate::manual::typescript#run-a-server-in-nodejs).
 pub mod typescript_servers {}
+
+/// See [Web pages and React](crate::manual::typescript_clients#show-a-shared-list-in-react).
+pub mod react {}
+
+/// See [The command `hamok`](crate::manual::operation#read-and-change-data).
+pub mod data_commands {}

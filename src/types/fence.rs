@@ -13,11 +13,52 @@ use super::ids::{GroupId, Index, OutOfRange};
 /// [check](Fence::check) whether it has seen a later leader.
 ///
 /// - **The leader** takes its fence once, before it starts the task, and sends it with every access
-///   of that task, including the first read.
+///   of that task, including the first read. A node that loses leadership and regains it has a new
+///   fence, but its task may still use old data.
 /// - **The resource** stores the last fence that it accepted. It checks the fence, stores it and
 ///   performs the access in one atomic step.
 ///
-/// [The manual](crate::manual::group#run-a-task-only-on-the-leader) contains an example.
+/// The holder of a [lock](crate::manual::locks#protect-what-the-lock-protects) has a fence, too.
+///
+/// ```
+/// use hamok::{Cluster, Fence, FenceCheck, transfer_leadership};
+///
+/// /// A resource outside the group, such as a table in a database.
+/// #[derive(Default)]
+/// struct Report {
+///     last_seen: Option<Fence>,
+///     lines: Vec<&'static str>,
+/// }
+///
+/// impl Report {
+///     /// Checks the fence, stores it and makes the change. In a database, this is one transaction.
+///     fn append(&mut self, fence: Fence, line: &'static str) -> FenceCheck {
+///         let check = fence.check(self.last_seen);
+///         if check == FenceCheck::Accept {
+///             self.last_seen = Some(fence);
+///             self.lines.push(line);
+///         }
+///         check
+///     }
+/// }
+///
+/// fn main() -> Result<(), Box<dyn std::error::Error>> {
+///     let mut cluster = Cluster::new(3)?;
+///     let mut report = Report::default();
+///
+///     let first = cluster.node(1).status().fence.ok_or("node 1 does not lead")?;
+///     assert_eq!(report.append(first, "by node 1"), FenceCheck::Accept);
+///
+///     cluster.call(transfer_leadership(Some(2.into())))?;
+///     let second = cluster.node(2).status().fence.ok_or("node 2 does not lead")?;
+///     assert_eq!(report.append(second, "by node 2"), FenceCheck::Accept);
+///
+///     // Node 1 has not noticed the change and continues its task.
+///     assert_eq!(report.append(first, "by node 1"), FenceCheck::Stale);
+///     assert_eq!(report.lines, ["by node 1", "by node 2"]);
+///     Ok(())
+/// }
+/// ```
 ///
 /// # Order
 ///

@@ -35,6 +35,8 @@ pub(crate) enum DataCommand {
     /// map has the plain JSON key too, that one is meant.
     ///
     /// To find a key with more than six fields, the command may load the whole map. --hex avoids that.
+    ///
+    /// Control characters are shown as escapes. Only --raw and --bytes write them unchanged, and only to a pipe or a file.
     Get(reads::Get),
     /// Set the value of a key in a map
     ///
@@ -50,6 +52,11 @@ pub(crate) enum DataCommand {
     /// Standard input is UTF-8 or UTF-16, with or without a byte order mark. --string keeps its last line break.
     ///
     /// A plain set removes the expiry of the entry. With --if-value and without --ttl, it keeps it.
+    ///
+    /// If the condition of --if-absent or --if-value does not hold, it exits with 5. The order of an object's fields does not matter
+    /// for --if-value, so you can pass what `get` has printed.
+    ///
+    /// JSON has no structs, byte strings or dates, so a new key and each value is stored as plain JSON. --hex takes the exact CBOR.
     Set(writes::Set),
     /// Remove keys from a map, and print how many existed
     ///
@@ -67,6 +74,8 @@ pub(crate) enum DataCommand {
     /// Set or remove the time after which a key expires
     Expire(expiry::Expire),
     /// Print the seconds until a key expires, or `never`
+    ///
+    /// The result decreases in steps, so it can be too high: by 24 minutes if the next deadline is a day away.
     Ttl(expiry::Ttl),
     /// Print the number of entries in a map, or of values in a queue
     Count(reads::Count),
@@ -86,10 +95,21 @@ pub(crate) enum DataCommand {
     /// clear: all entries are removed.
     ///
     /// It decides at its start whether --prefix selects arrays or strings.
+    ///
+    /// It reconnects until it is stopped or its reader ends. If the servers only refuse it for 10 s, as after a restore or with
+    /// a removed token, it exits with 5.
     Watch(watch::Watch),
     /// Give a map an index of its keys, so that --prefix and --limit load only their entries
     ///
     /// Each server then keeps a second copy of each key, until the map is dropped. A missing map is created.
+    ///
+    /// CBOR stores the length of a string before its text, so --prefix asks for each length separately.
+    ///
+    /// Without an index, the server then reads all keys up to 30 times. --prefix also loads all entries whose keys are strings of
+    /// 24 bytes or more, and --limit loads as much as without it.
+    ///
+    /// With an index, the server reads only what it sends. --prefix also loads the entries whose keys are strings of 256 bytes or
+    /// more. --limit loads pages of 1,024 entries, which are from several moments.
     Index(index::Index),
     /// Add values to the end of a queue, atomically
     Push(queues::Push),
@@ -113,10 +133,17 @@ pub(crate) enum DataCommand {
     /// Print the events of an emitter as JSON Lines
     ///
     /// It prints "Subscribed." on standard error once it receives events.
+    ///
+    /// It misses the events that are published while it has no connection, and warns when it has reconnected.
+    ///
+    /// It reconnects until it is stopped or its reader ends. If the servers only refuse it for 10 s, as after a restore or with
+    /// a removed token, it exits with 5.
     Subscribe(events::Subscribe),
     /// Print the jobs of a job queue as JSON Lines
     ///
     /// A job is ready, delayed, blocked, claimed or failed.
+    ///
+    /// Like `retry`, it loads all jobs, and also works with Rust's default codec.
     Jobs(jobs::List),
     /// Give failed jobs new attempts, and print their number
     ///

@@ -28,7 +28,6 @@ pub(crate) const CHAPTER: &str = concat!(
     include_str!("../../../docs/capacity.md"),
     include_str!("../../../docs/troubleshooting.md"),
     include_str!("../../../docs/backups.md"),
-    include_str!("../../../docs/data_commands.md"),
     include_str!("../../../docs/upgrades.md"),
 );
 

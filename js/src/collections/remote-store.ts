@@ -29,8 +29,8 @@ export interface RemoteMap<K, V> {
   commit(change: RemoteChange<K, V>): Promise<boolean>;
   /**
    * Returns whether `commit` has thrown this error because the store is full. Calls that set entries
-   * then fail, once a `commit` without them has succeeded. After any other error they are repeated,
-   * and later changes wait.
+   * then fail with `StoreFailed`, once a `commit` without them has succeeded. So a full store must accept
+   * such a `commit`. After any other error the calls are repeated, and later changes wait.
    */
   isFull?(error: unknown): boolean;
 }

@@ -15,7 +15,7 @@ export interface Quota {
   atMost: number;
 }
 
-/** How the entries of a client must end. Use one of these for guests, so that their entries do not pile up. */
+/** How the entries of a client must end. Use one of these for anonymous users, so that their entries do not pile up. */
 export interface Ending {
   /** The client must write with `owned`. */
   owned?: boolean | undefined;

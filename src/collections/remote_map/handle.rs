@@ -67,7 +67,7 @@ use crate::types::{Bytes, Index, KeyValue};
 /// # let _ = register;
 /// ```
 ///
-/// The [manual](crate::manual::remote_maps) has a complete example with a store.
+/// The [manual](crate::manual::remote_maps) shows how to connect a store.
 pub struct RemoteMap<K, V, C = Postcard> {
     handle: Handle,
     events: bool,

@@ -103,7 +103,7 @@ fn calls_of_maps(world: &World, lease: Lease) -> Vec<Row> {
         "MapPrefix::follow" prefix.follow(),
         "MapRange::follow" MAP.only(KEY).follow(),
         "Map::read_len" MAP.read_len(),
-        "Map::read_time_left" MAP.read_time_left(KEY),
+        "hamok ttl" MAP.read_time_left(KEY),
         "Map::follow" MAP.follow(),
         "Map::ready" MAP.ready(),
         "Map::drop_collection" MAP.drop_collection(),

@@ -14,9 +14,8 @@ use crate::inbox::Inbox;
 /// An external store for the entries of [`RemoteMap`](hamok::RemoteMap)s. Pass it to
 /// [`Builder::remote_store`](crate::Builder::remote_store).
 ///
-/// `RedisStore` and `PostgresStore` implement it with the features `redis` and `postgres`. The
-/// manual of hamok explains what another store must do:
-/// [remote maps](hamok::manual::remote_maps). A store without transactions implements [`PlainStore`] instead.
+/// `RedisStore` and `PostgresStore` implement it with the features `redis` and `postgres`.
+/// [`RemoteCall`] explains what another store must do. A store without transactions implements [`PlainStore`] instead.
 ///
 /// Calls run in a separate tokio runtime with two threads, which all nodes of the process share.
 pub trait RemoteStore: Send + Sync + 'static {

@@ -27,9 +27,17 @@ use super::store::RemoteStore;
 /// The server must not lose committed transactions: leave `fsync` and `synchronous_commit` on. Do
 /// not connect to a replica. All nodes that may lead or read must use the same database.
 ///
-/// The store creates the tables `hamok_entries` and `hamok_rows` if they do not exist. Its
-/// connections are not encrypted. They may lead through PgBouncer. The
-/// [manual](hamok::manual::remote_maps) explains rights, time limits and failover.
+/// The store creates the tables `hamok_entries` and `hamok_rows` if they do not exist. The
+/// [manual](hamok::manual::remote_maps) explains rights and failover.
+///
+/// # Connections
+///
+/// Each node opens up to 8 connections, which are not encrypted. They may lead through PgBouncer, in the pool modes
+/// `session` and `transaction` and without further settings. Leave `options` out of the URL then, because PgBouncer
+/// refuses them by default.
+///
+/// A connection is replaced if a response takes more than 5 seconds. A change is then repeated with four times the time
+/// limit. So a slow change, such as `clear` on a large map, completes in the end. The limit for reads does not grow.
 pub struct PostgresStore {
     config: Config,
     /// Connections that no call uses.

@@ -22,7 +22,20 @@ use super::store::RemoteStore;
 /// [manual](hamok::manual::remote_maps) explains how to continue. Do not connect to a replica outside
 /// a Redis Cluster. All nodes that may lead or read must use the same server or cluster.
 ///
-/// The entries of the map `users` are in the hash `hamok:{users}:entries`.
+/// The map `users` consists of the hashes `hamok:{users}:entries` and `hamok:{users}:row`. A connection is replaced
+/// if a response takes more than 5 seconds.
+///
+/// # TLS
+///
+/// Enable the feature `redis-tls`, and use `rediss://`. The store trusts the certificates of the system, or those in the
+/// file that `SSL_CERT_FILE` names. It sends no client certificate. A server without TLS 1.3 needs the feature `tls12` of
+/// `rustls` in your program.
+///
+/// # Redis Cluster
+///
+/// Use a host name that leads to several servers of the cluster. After each failure, the store asks one of them which
+/// server has the map. A map is on one server, and calls may wait while its slot is moved. The name of a map must not
+/// begin with `}`.
 pub struct RedisStore {
     servers: Servers,
     execute: Script,
