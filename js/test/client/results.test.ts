@@ -205,7 +205,7 @@ test('a request is not sent to a group before format version 6', async (t) => {
   const gateway = new Gateway(t);
   const refused = assert.rejects(greetingsOf(gateway.client).request(''), {
     code: 'GroupTooOld',
-    message: /needs format version 6, but the group uses 5.*; upgrade all servers/,
+    message: /needs format version 6, but the group uses \d; upgrade all servers/,
   });
   await gateway.connect();
   await gateway.update();
