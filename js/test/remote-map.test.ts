@@ -247,6 +247,24 @@ test('concurrent changes share a commit, and each has its own result', async (t)
   assert.deepEqual([...store.entries], [['z', 1]]);
 });
 
+test('a batch reads the token only if the store has another one than the last batch has left', async (t) => {
+  const { group, store, maps, errors } = await setUp(t);
+  const batch = (value: number) => Promise.all([...'abc'].map((key) => maps[0].set(key, value)));
+  await group.run(batch(1));
+  const firstToken = store.stored;
+  const reads = t.mock.method(store, 'token');
+
+  assert.deepEqual(await group.run(batch(2)), [1, 1, 1]);
+  assert.equal(reads.mock.callCount(), 0);
+
+  // The store has lost the second batch.
+  store.stored = firstToken;
+  void batch(3).catch(() => {});
+  await group.until(() => errors[0]!.length > 0);
+  assert.equal((errors[0]![0]![1] as { code: string }).code, 'StoreRefused');
+  assert.deepEqual([...store.entries.values()], [2, 2, 2]);
+});
+
 test('a full store and a bad value fail only their own changes of a batch', async (t) => {
   const group = await Group.of(t, 1);
   const store = Object.assign(new Store(), { isFull: () => true });

@@ -59,6 +59,8 @@ export class RemoteStore<K, V> {
   readonly #store: RemoteMap<K, V> | PlainRemoteMap<K, V>;
   readonly #key: Coder<K>;
   readonly #value: Coder<V>;
+  /** The token after the last change of this node, if that was a batch. It contains all results, so it is slow to read. */
+  #ownToken: string | undefined;
 
   constructor(
     driver: Host,
@@ -108,18 +110,39 @@ export class RemoteStore<K, V> {
   /** Returns the token that the store contains afterwards, and the answer to a read. */
   async #performWithToken(store: RemoteMap<K, V>, id: number, action: Action): Promise<Value[]> {
     const [kind, operations, budget] = action;
-    // The token is read first, so the entries are at least as recent.
-    const expectedToken = (await store.token()) ?? undefined;
     if (kind === 'read') {
+      // The token is read first, so the entries are at least as recent.
+      const token = (await store.token()) ?? undefined;
       const evaluate = await this.#read(operations, budget);
-      return [expectedToken, evaluate(false).answers[0]];
+      return [token, evaluate(false).answers[0]];
     }
 
+    const isBatch = operations.length > 1;
+    const guess = isBatch ? this.#ownToken : undefined;
+    this.#ownToken = undefined;
+
+    // The store refuses a change that expects a wrong token, so a guess does no harm.
+    let token = guess && (await this.#change(store, id, action, guess));
+    if (token === guess) {
+      token = await this.#change(store, id, action, (await store.token()) ?? undefined);
+    }
+
+    if (isBatch) this.#ownToken = token;
+    return [token];
+  }
+
+  /** Returns the new token, or `expectedToken` if the store is unchanged. */
+  async #change(
+    store: RemoteMap<K, V>,
+    id: number,
+    [, operations, budget]: Action,
+    expectedToken: string | undefined,
+  ): Promise<string | undefined> {
     // Every change replaces the token. So if it is still the same, so are the entries that were read.
     const commit = async (token: Value, changes: Evaluation<K, V>['changes']) =>
       typeof token === 'string' && (await store.commit({ expectedToken, token, ...changes }))
-        ? [token]
-        : [expectedToken];
+        ? token
+        : expectedToken;
     const commitAnswers = ({ answers, changes }: Evaluation<K, V>) =>
       commit(this.#driver.ask('nextToken', id, expectedToken, answers), changes);
 

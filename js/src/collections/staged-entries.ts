@@ -103,7 +103,8 @@ export class StagedEntries<K, V> {
         const entry = written.get(name) ?? entries.get(name)!;
         const [result, value] = apply(kind, entry.value, values[i], values.at(-1));
         if (value !== entry.value) {
-          written.set(name, { ...entry, value, failure: undefined, isWritten: true });
+          const { key, isStored } = entry;
+          written.set(name, { key, value, failure: undefined, isStored, isWritten: true });
         }
         if (result instanceof Uint8Array) bytes += result.length;
         return result;
@@ -138,8 +139,13 @@ export class StagedEntries<K, V> {
       values.forEach(this.#value.decode);
       const names = keys.map(this.#key.decode).map((key) => {
         const name = this.#key.encode(key).join();
-        const missing = { value: undefined, failure: undefined, isStored: false, isWritten: false };
-        this.#entries.set(name, { key, ...missing });
+        this.#entries.set(name, {
+          key,
+          value: undefined,
+          failure: undefined,
+          isStored: false,
+          isWritten: false,
+        });
         return name;
       });
       return { kind, names, values };
