@@ -78,8 +78,8 @@ impl RemoteCalls {
         };
 
         let RemoteRow { group, term, last, outcome } = fence.row(outcome);
-        let (group, term, last) = (group.get(), term.get(), last.get());
-        Ok(format!("{group}.{term}.{last}.{}", to_hex(&outcome.encode())).into())
+        let outcome = to_hex(&outcome.encode());
+        Ok(format!("{}.{}.{}.{outcome}", group.get(), term.get(), last.get()).into())
     }
 
     /// Takes the id of a call, and the kind of the store if that has responded.
@@ -224,7 +224,8 @@ fn from_hex(hex: &str) -> Option<Vec<u8>> {
     let mut bytes = vec![0; hex.len() / 2];
     let mut all = 0;
     for (byte, pair) in bytes.iter_mut().zip(hex.as_bytes().chunks_exact(2)) {
-        let (high, low) = (values[usize::from(pair[0])], values[usize::from(pair[1])]);
+        let high = values[usize::from(pair[0])];
+        let low = values[usize::from(pair[1])];
         all |= high | low;
         *byte = (high << 4) | low;
     }
