@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::maybe_done;
-use hamok::{Call, Denial, Failure, JobTicket, NotExecuted, Refusal, Ticks};
+use hamok::{Call, Denial, Failure, JobTicket, NotExecuted, Refusal, Ticks, Unknown};
 
 use crate::node::AppNode;
 use crate::retry::delay;
@@ -89,6 +89,16 @@ impl AppNode {
         }
     }
 
+    /// Like `retry`, for a call that may take effect twice. So it is also repeated in a new session.
+    pub(crate) async fn retry_idempotent(&self, call: &Call<bool>) -> Result<bool, Failure> {
+        loop {
+            match self.retry(call.clone()).await {
+                Err(Failure::Unknown(Unknown::SessionExpired)) => {}
+                result => return result,
+            }
+        }
+    }
+
     /// Stores a result. While the group has no room for it, the keeper of the job extends its attempt.
     pub(crate) async fn store_result(
         &self,
@@ -97,7 +107,7 @@ impl AppNode {
     ) -> Result<(), Failure> {
         let mut pause = delay(0);
         loop {
-            match self.retry(complete.clone()).await {
+            match self.retry_idempotent(&complete).await {
                 Err(Failure::Refused(Refusal::ResultsFull { .. } | Refusal::StateFull { .. })) => {}
                 result => return result.map(drop),
             }

@@ -235,7 +235,7 @@ where
         let reason = self.fail(id, format_args!("{overdue}"));
         if is_asked {
             // The attempt cannot fail after that, so the caller learns that the outcome is unknown.
-            drop(self.node.retry(self.service.jobs().remove(id)).await);
+            drop(self.node.retry_idempotent(&self.service.jobs().remove(id)).await);
         }
         Err(reason)
     }

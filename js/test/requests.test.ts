@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { type Hamok, type HamokConfig, type HamokError, cbor } from 'hamok';
+import { type Hamok, type HamokConfig, HamokError, cbor } from 'hamok';
 import { Group } from './support/group.js';
 
 const never = () => new Promise<string>(() => {});
@@ -123,6 +123,22 @@ test('a request does not begin after its deadline, or after its caller has given
   await group.run(rules.request('wanted', { deadlineInMs: Infinity }));
   await group.pass(200);
   assert.deepEqual([seen, size()[1]], [['wanted'], before[1]]);
+});
+
+test('a result is stored although the session of its worker has expired', async (t) => {
+  const { group, rules, errors } = await start(t);
+  // Only a client has such a session, so the first attempt to store is made to fail.
+  const failures = [new HamokError('SessionExpired', 'the session has expired', 'unknown')];
+  const prepare = () => (failures.length > 0 ? Promise.reject(failures.pop()) : undefined);
+
+  void rules.serve((job) => {
+    const completion = Object.assign(job.completionWith('done'), { prepare });
+    Object.assign(job, { completionWith: () => completion });
+    return 'done';
+  });
+
+  assert.equal(await group.run(rules.request('')), 'done');
+  assert.deepEqual([failures, errors], [[], []]);
 });
 
 test('while results fill their budget, pushes and results wait, and writes do not', async (t) => {

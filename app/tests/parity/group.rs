@@ -36,6 +36,8 @@ pub(crate) struct Process {
     pub(crate) rights: Option<Rights>,
     /// After this many further frames for the client, the next one is lost with its connection.
     pub(crate) frames_left: Option<u64>,
+    /// Whether the frames that it sends are lost.
+    pub(crate) is_mute: bool,
     is_offline: bool,
     runner: ClientRunner,
     inputs: Vec<ClientInput>,
@@ -50,7 +52,12 @@ struct Clock(AtomicU64);
 
 impl Group {
     pub(crate) fn new(history_bytes: u64) -> Self {
-        let config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        Self::with_config(history_bytes, |_| {})
+    }
+
+    pub(crate) fn with_config(history_bytes: u64, configure: impl FnOnce(&mut Config)) -> Self {
+        let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        configure(&mut config);
         let gateway = Gateway::new(GatewaySettings::default(), &config, TICK);
         let mut node = Node::new(config.clone()).unwrap();
         node.keep_history(history_bytes);
@@ -78,6 +85,7 @@ impl Group {
         self.clients.push(Process {
             rights: Some(rights),
             frames_left: None,
+            is_mute: false,
             is_offline: false,
             runner: ClientRunner::new(client, None, self.clock.clone(), Waker::noop().clone()),
             inputs: Vec::new(),
@@ -159,7 +167,9 @@ impl Group {
             if let ClientOutput::Connect { connection, .. } = output {
                 self.open(number, connection);
             } else if let ClientOutput::Send(frame) = output {
-                self.gateway.accept(self.clock.now(), GatewayInput::Received(link, frame));
+                if !self.clients[number].is_mute {
+                    self.gateway.accept(self.clock.now(), GatewayInput::Received(link, frame));
+                }
             } else if let ClientOutput::Close(_) = output {
                 self.close(link);
             }

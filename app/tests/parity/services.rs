@@ -8,7 +8,9 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::{Either, join, join_all, select};
 use hamok::clients::{AtMost, Rights};
-use hamok::{Collection, Denial, Failure, Jobs, Map, NotExecuted, Service, Ticks, Transaction};
+use hamok::{
+    Collection, Denial, Failure, Jobs, Map, NotExecuted, RequestState, Service, Ticks, Transaction,
+};
 use hamok_app::{AskError, Job, RequestError};
 
 use crate::group::{Group, trusted};
@@ -226,6 +228,41 @@ fn a_request_does_not_wait_for_the_backlog_of_another_user() {
     let order = order.into_inner();
     assert_eq!(order.len(), 41);
     assert_eq!(order[8], LATECOMER, "{order:?}");
+}
+
+#[test]
+fn a_result_is_stored_although_the_session_of_its_worker_has_expired() {
+    const VISITS: Map<u8, u8> = Map::new("visits");
+
+    let mut group = Group::with_config(0, |config| config.sessions.lifetime_entries = 20);
+    let member = group.member.clone();
+    let client = group.connect(trusted());
+    let runs = Cell::new(0);
+    let mut worker = pin!(client.serve(&TEXTS, async |_| {
+        runs.set(runs.get() + 1);
+        client.sleep(Duration::from_millis(500)).await;
+        Ok::<_, String>("done".into())
+    }));
+    let ticket = group.on_member(TEXTS.request(1, Ticks::new(1_000)));
+    assert_eq!(group.wait(member.timeout(Duration::from_millis(200), &mut worker)), None);
+
+    // The result is sent, and lost.
+    group.clients[0].is_mute = true;
+    assert_eq!(group.wait(member.timeout(Duration::from_millis(500), &mut worker)), None);
+    group.clients[0].is_mute = false;
+    group.offline(|group| {
+        for visits in 0..50 {
+            group.on_member(VISITS.set(1, visits));
+        }
+        // An old session is dropped when another one opens.
+        let other = group.connect(trusted());
+        group.call(&other, VISITS.set(2, 0));
+    });
+
+    assert_eq!(group.wait(member.timeout(Duration::from_secs(3), &mut worker)), None);
+    let state = group.on_member(TEXTS.read_request(ticket, Ticks::ZERO));
+    assert_eq!(state, RequestState::Answered("done".into()));
+    assert_eq!(runs.get(), 1);
 }
 
 #[test]

@@ -398,9 +398,15 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
     ];
   }
 
-  /** Repeats a call until its outcome is known. */
-  #retry<Result>(call: Call<Result>): Promise<Result> {
-    return run(this.driver, undefined, () => call);
+  /** Repeats a call until its outcome is known. It may take effect twice, so it is also repeated in a new session. */
+  async #retry<Result>(call: Call<Result>): Promise<Result> {
+    for (;;) {
+      try {
+        return await run(this.driver, undefined, () => call);
+      } catch (error) {
+        if ((error as HamokError).code !== 'SessionExpired') throw error;
+      }
+    }
   }
 
   /** Runs workers, and calls `stop` when the signal is aborted or this object is closed. */
