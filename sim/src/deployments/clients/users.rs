@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hamok::clients::{GatewayInput, Rights};
-use hamok::{Index, JobState, Map, Node, Queue};
+use hamok::{Collection, Index, JobState, Map, Node, Queue};
 use hamok_app::Platform;
 use hamok_server::Input;
 
@@ -200,7 +200,7 @@ impl Fleet {
             world.require(may_end || is_kept, CONFINED, format_args!("{area:?} is empty"));
         }
 
-        let unknown = node.collections().find(|collection| !is_known_collection(collection.name));
+        let unknown = node.collections().find(|found| !is_known_collection(node, found.name));
         world.require(unknown.is_none(), CONFINED, format_args!("the group has {unknown:?}"));
 
         for area in [Area::Tally, Area::Bin] {
@@ -276,7 +276,14 @@ fn permit_recorded_calls(mut rights: Rights) -> Rights {
     rights
 }
 
-fn is_known_collection(name: &str) -> bool {
+fn is_known_collection(node: &Node, name: &str) -> bool {
+    // The server of a player that leaves a lobby announces that in this map.
+    const LOBBY: Map<String, u64> = Map::new("hamok.lobby");
+    if name == LOBBY.name() {
+        let is_announcement = |(key, player): (String, u64)| key == format!("leaving/{player}");
+        return node.map(&LOBBY).iter().all(|entry| entry.is_ok_and(is_announcement));
+    }
+
     let has_recorded_calls = Kind::ALL.iter().any(|kind| kind.names().contains(&name));
     has_recorded_calls || NAMES.split(' ').any(|known| known == name)
 }
