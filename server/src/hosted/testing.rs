@@ -60,8 +60,7 @@ impl Party {
     /// Does the same without waiting for its handle.
     pub(crate) fn add(&mut self, home: &'static str, change: impl FnOnce(&mut Settings)) -> usize {
         let number = self.players.len();
-        let address = if home == GUEST { NO_ADDRESS.into() } else { format!("{home}.{number}") };
-        let mut settings = Settings::new(address);
+        let mut settings = Settings::new(address(home, number));
         if number == 0 {
             settings.host();
         } else {
@@ -69,12 +68,29 @@ impl Party {
         }
         change(&mut settings);
 
+        let player = self.new_player(home, settings, number as u8);
+        self.players.push(player);
+        number
+    }
+
+    /// Starts a player that has crashed at its former address, with its ticket and without its data.
+    pub(crate) fn restart(&mut self, player: usize) {
+        let home = self.players[player].home;
+        let mut settings = Settings::new(address(home, player));
+        settings.join(self.node(player).invitation().expect("it is a lobby"));
+        settings.ticket = self.node(player).ticket();
+
+        self.change_address(player);
+        self.players[player] = self.new_player(home, settings, !(player as u8));
+        self.wait(|party| party.players[player].handle.is_some());
+    }
+
+    fn new_player(&self, home: &'static str, settings: Settings, seed: u8) -> Player {
         let milliseconds = Arc::clone(&self.milliseconds);
         let clock = Arc::new(move || Duration::from_millis(milliseconds.load(Ordering::Relaxed)));
-        let server = Server::new(settings, [number as u8; 32], clock, Waker::noop().clone());
+        let server = Server::new(settings, [seed; 32], clock, Waker::noop().clone());
         let server = Some(server.expect("the settings are valid"));
-        self.players.push(Player { home, server, handle: None, inputs: Vec::new() });
-        number
+        Player { home, server, handle: None, inputs: Vec::new() }
     }
 
     pub(crate) fn crash(&mut self, player: usize) {
@@ -230,4 +246,8 @@ impl Party {
     fn pass(&mut self, player: usize, input: Input) {
         self.players[player].inputs.push(input);
     }
+}
+
+fn address(home: &str, player: usize) -> String {
+    if home == GUEST { NO_ADDRESS.into() } else { format!("{home}.{player}") }
 }

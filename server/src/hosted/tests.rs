@@ -1,5 +1,7 @@
 //! The life of a lobby, through the handles of its players.
 
+mod setbacks;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -44,6 +44,10 @@ impl Leader {
 }
 
 impl Core {
+    pub(in crate::raft) fn is_in_lobby(&self) -> bool {
+        self.seats.lobby.is_some()
+    }
+
     pub(super) fn may_promote(&self, learner: Peer) -> bool {
         self.seats.lobby.as_ref().is_none_or(|policy| {
             policy.index == self.configurations.index() && policy.promotable.contains(&learner)

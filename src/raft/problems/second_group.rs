@@ -20,6 +20,12 @@ impl Core {
 
     /// The late messages of a group that has ended stop too soon to be reported.
     pub(super) fn second_group(&self) -> Option<Problem> {
+        // After the recovery of a lobby, the players of the former group keep sending until they follow. A
+        // server detects a real split by its surveys, which show whether the other group has a leader.
+        if self.is_in_lobby() {
+            return None;
+        }
+
         let SecondGroup { group, member, first_at, last_at } = *self.second_group.as_ref()?;
         let patience = PATIENCE * self.config.election_timeout.get();
         (last_at - first_at >= patience && self.clock.now - last_at <= patience)
