@@ -74,11 +74,12 @@ impl Party {
     }
 
     /// Starts a player that has crashed at its former address, with its ticket and without its data.
-    pub(crate) fn restart(&mut self, player: usize) {
+    pub(crate) fn restart(&mut self, player: usize, change: impl FnOnce(&mut Settings)) {
         let home = self.players[player].home;
         let mut settings = Settings::new(address(home, player));
         settings.join(self.node(player).invitation().expect("it is a lobby"));
         settings.ticket = self.node(player).ticket();
+        change(&mut settings);
 
         self.change_address(player);
         self.players[player] = self.new_player(home, settings, !(player as u8));
@@ -221,8 +222,10 @@ impl Party {
         }
     }
 
-    /// The address `stranger` has another key. A router drops what it does not forward.
+    /// The address `stranger` has another key, and `192.168.1.NUMBER:7` is in the home `open`. A router drops what
+    /// it does not forward.
     fn connect(&mut self, player: usize, connection: Connection, target: &str) {
+        let target = target.trim_end_matches(":7").replace("192.168.1", "open");
         let Some((home, number)) = target.split_once('.') else {
             let cause = Cause::Incompatible("it has another key".into());
             return self.pass(player, Input::Closed(connection, cause));

@@ -20,6 +20,8 @@ pub(crate) struct Survey {
     pub(crate) failures: BTreeMap<String, Failure>,
     /// The servers that have recently connected to this one.
     pub(crate) visitors: Vec<Card>,
+    /// In a lobby: the members at whose place this player now reaches one that has no group.
+    pub(crate) displaced: BTreeSet<NodeId>,
 }
 
 /// Another process that has replied.

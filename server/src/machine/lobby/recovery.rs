@@ -141,12 +141,12 @@ impl Observer {
             Verdict::Undecided
         };
 
-        let missing = missing_voters(me, status, survey, is_outdated);
         let founder = self.founder(me, first, status, survey);
         self.stranded = LobbyPhase::Stranded { can_recover: founder.is_ok() };
         let may_return =
             voters.is_empty() || voters.is_quorum(|peer| !has_lost_data(peer, me, survey));
-        Assessment { problem: Some(self.no_majority(&missing, may_return, founder, now)), verdict }
+        let missing = may_return.then(|| missing_voters(me, status, survey, is_outdated));
+        Assessment { problem: Some(self.no_majority(missing, founder, now)), verdict }
     }
 
     /// Returns the player that a recovery would choose, or why there is none. `first` outranks this one.
@@ -207,33 +207,45 @@ impl Observer {
             && survey.replies.is_empty()
     }
 
-    /// `may_return` is false if too many voters run again without their data.
+    /// `missing` names the voters that can restore the majority. It is `None` if too many run again without their data.
     fn no_majority(
         &self,
-        missing: &str,
-        may_return: bool,
+        missing: Option<String>,
         founder: Result<&Card, &str>,
         now: Duration,
     ) -> Problem {
         if now - self.had_majority_at < self.lock_timeout {
-            let text = format!("waiting for a majority of the players: no reply from {missing}");
+            let text = match missing {
+                Some(missing) => {
+                    format!("waiting for a majority of the players: no reply from {missing}")
+                }
+                None => {
+                    "checking whether the lobby has lost its majority, since voters have returned \
+                    without their data"
+                        .to_owned()
+                }
+            };
             return Problem::new(ProblemKind::Waiting, text);
         }
 
         let way_out = "call `quit`, and start the next match with `replaces_other_lobby`";
-        let text = match founder {
-            Ok(founder) if !may_return => format!(
+        let text = match (missing, founder) {
+            (None, Ok(founder)) => format!(
                 "the lobby has lost its majority, since voters have returned without their data; call \
                  `recover` on each remaining player to continue with the data of {}",
                 founder.name()
             ),
-            Ok(founder) => format!(
+            (None, Err(obstacle)) => format!(
+                "the lobby has lost its majority, since voters have returned without their data; this \
+                 player cannot take over, since {obstacle}; {way_out}"
+            ),
+            (Some(missing), Ok(founder)) => format!(
                 "the lobby has lost its majority: no reply from {missing}; if it has ended, {way_out}; \
                  otherwise wait for them, or call `recover` on each remaining player to continue with \
                  the data of {}",
                 founder.name()
             ),
-            Err(obstacle) => format!(
+            (Some(missing), Err(obstacle)) => format!(
                 "the lobby is out of reach or has ended: no reply from {missing}; this player cannot \
                  take over, since {obstacle}; wait for them, or {way_out}"
             ),
@@ -283,12 +295,13 @@ fn cards_of<'a>(peer: Peer, me: &'a Card, survey: &'a Survey) -> impl Iterator<I
     group.filter(move |card| card.is_of(peer))
 }
 
-/// Whether a player without a group has the seat or the address of a member. A private address proves nothing.
+/// Whether a player without a group has the seat or the place of a member. The same private address proves nothing.
 fn has_lost_data(peer: Peer, me: &Card, survey: &Survey) -> bool {
     let address = me.address_of(peer.id).filter(|it| can_be_dialed(it) && !is_private(it));
     let replaces = |card: &Card| card.id == peer.id || Some(card.address.as_str()) == address;
-    cards_of(peer, me, survey).next().is_none()
-        && survey.cards().any(|card| !card.has_group && replaces(card))
+    let is_replaced = survey.displaced.contains(&peer.id)
+        || survey.cards().any(|card| !card.has_group && replaces(card));
+    is_replaced && cards_of(peer, me, survey).next().is_none()
 }
 
 /// Names the voters that a player waits for. `is_outdated` if the others have a log with further ones.
@@ -299,7 +312,9 @@ fn missing_voters(me: &Card, status: &Status, survey: &Survey, is_outdated: bool
     } else if is_outdated {
         "voters that the other players need".into()
     } else {
-        let is_missing = |peer: &Peer| cards_of(*peer, me, survey).next().is_none();
+        let is_missing = |peer: &Peer| {
+            cards_of(*peer, me, survey).next().is_none() && !has_lost_data(*peer, me, survey)
+        };
         diagnosis::addresses(me, voters.voters().filter(is_missing))
     };
 
@@ -446,7 +461,7 @@ mod tests {
         status.last.index = hamok::Index::new(5);
         for (results, expected) in [
             ("b data=99, x address=c", "without their data; call `recover` … data of a"),
-            ("b data=99", "no reply from b, c … wait for them"),
+            ("b data=99", "no reply from c; … wait for them"),
         ] {
             let found = observer().on_survey(&card(ME), &status, &survey("", results), ms(9_000));
             assert_problems(found.problem, expected, results);

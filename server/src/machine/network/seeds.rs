@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::mem;
 use std::time::Duration;
 
+use hamok::NodeId;
+
 use super::dialing::{Attempt, Dial, Greeted, take_ready};
 use super::handshake::{HandshakeError, Purpose};
 use super::players::Presence;
@@ -150,8 +152,24 @@ impl Round {
             }
         }
 
+        self.survey.displaced = self.displaced_members(network);
         self.survey.visitors = network.own.visitors(network.context.now).cloned().collect();
         Some(mem::take(&mut self.survey))
+    }
+
+    /// See [`Survey::displaced`]. A private address means one computer if the same player dials it twice.
+    fn displaced_members(&self, Network { players, .. }: &Network) -> BTreeSet<NodeId> {
+        let newcomers = self.survey.cards().filter(|card| !card.has_group);
+        let places: Vec<&str> =
+            newcomers.filter_map(|card| players.reached_at(card.id, &card.address)).collect();
+
+        let mut displaced = BTreeSet::new();
+        for (id, address) in &self.me.members {
+            if players.reached_at(*id, address).is_some_and(|place| places.contains(&place)) {
+                displaced.insert(*id);
+            }
+        }
+        displaced
     }
 
     /// Asks each player to which a trunk leads.
