@@ -1,6 +1,7 @@
 //! Players that return or are removed, silent addresses, busy machines and large lobbies.
 
 use super::*;
+use crate::machine::lifecycle::Phase;
 
 #[test]
 fn a_guest_that_has_not_followed_a_recovery_is_no_second_group() {
@@ -42,4 +43,23 @@ fn the_host_is_not_told_to_wait_for_a_friend_that_is_back_without_its_data() {
             assert!(problem.to_string().contains("returned without their data"), "{problem}");
         }
     }
+}
+
+#[test]
+fn a_start_waits_for_no_silent_address_and_still_finds_a_rival() {
+    let with_silent_address = |settings: &mut Settings| settings.seeds.push("bob.9".into());
+    let mut party = Party::new(&["open"]);
+    let begun = party.now();
+    let guest = party.start(GUEST, with_silent_address);
+    assert_eq!(party.ready(guest), Ok(()));
+    assert!(party.now() - begun < Duration::from_secs(1));
+
+    let ticket = party.node(guest).ticket();
+    let copy = party.add(GUEST, |settings| {
+        with_silent_address(settings);
+        settings.ticket = ticket;
+    });
+    party.run_for(1);
+    assert!(matches!(party.server(copy).machine.phase, Phase::Stopped));
+    assert!(party.server(copy).runner().is_none());
 }

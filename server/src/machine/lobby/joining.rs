@@ -1,7 +1,10 @@
 //! Which group a player without one joins, and what it reports until then.
 
-use hamok::{Problem, ProblemKind};
+use std::collections::BTreeSet;
 
+use hamok::{NodeId, Problem, ProblemKind};
+
+use crate::address::NO_ADDRESS;
 use crate::machine::identity::card::Card;
 use crate::machine::identity::survey::{Reason, Survey};
 
@@ -11,6 +14,34 @@ use crate::machine::identity::survey::{Reason, Survey};
 pub(crate) fn group_to_join<'a>(me: &Card, survey: &'a Survey) -> Result<&'a Card, Problem> {
     let led = survey.cards().filter(|card| has_leader(card));
     led.max_by_key(|card| card.members.len()).ok_or_else(|| nothing_to_join(me, survey))
+}
+
+/// Whether a player that starts can ignore the addresses that are still `silent`, since the lobby has replied.
+///
+/// The member that has replied checks the seat of the player, and reports a [rival](Card::rival). The player waits
+/// only for the addresses at which it could detect a further conflict.
+pub(crate) fn may_ignore(me: &Card, survey: &Survey, silent: &BTreeSet<&str>) -> bool {
+    let mut led = survey.cards().filter(|card| has_leader(card) && !card.is_foreign_to(me));
+    let Some(member) = led.find(|card| card.has_trunks()) else { return false };
+
+    // The player may inherit the seat of a member with its address. That depends on all replies.
+    let has_my_address = |(id, address): &(NodeId, String)| *id != me.id && *address == me.address;
+    if me.address != NO_ADDRESS && member.members.iter().any(has_my_address) {
+        return false;
+    }
+
+    // A copy of the player may be joining, too.
+    let is_listed = |address: &String| member.members.iter().any(|(_, listed)| listed == address);
+    let is_applicant = |address: &String| silent.contains(address.as_str()) && !is_listed(address);
+    if member.reports(|profile| profile.contacts.iter().any(is_applicant)) {
+        return false;
+    }
+
+    // If the player has a seat, a copy may run there, and only one of the members may reach it.
+    let is_awaited = |(id, address): &(NodeId, String)| {
+        silent.contains(address.as_str()) && !survey.cards().any(|card| card.id == *id)
+    };
+    !member.has_member(me.id) || !member.members.iter().any(is_awaited)
 }
 
 fn nothing_to_join(me: &Card, survey: &Survey) -> Problem {
@@ -66,6 +97,32 @@ pub(super) fn has_leader(card: &Card) -> bool {
 mod tests {
     use super::*;
     use crate::machine::testing::{assert_problems, card, id, survey};
+
+    #[test]
+    fn a_start_ignores_a_silent_address_unless_it_could_reveal_a_conflict() {
+        for (me, results, expected) in [
+            ("a", "b group=1 led members=bc", true),
+            ("a", "b group=1 led members=bc contacts=c", true),
+            ("a", "b group=1 members=bc", false),
+            ("a group=2", "b group=1 led members=bc", false),
+            ("a", "b group=1 led members=b contacts=c", false),
+            ("a address=b", "b group=1 led members=bc", false),
+            ("a", "b group=1 led members=ab", true),
+            ("a", "b group=1 led members=abc", false),
+            ("a", "b group=1 led members=abc, n: c group=1", true),
+            ("c address=x", "b group=1 led members=bc", false),
+        ] {
+            let mut survey = survey("bc", results);
+            let silent = BTreeSet::from(["c"]);
+            assert!(
+                !may_ignore(&card(me), &survey, &silent),
+                "an old player reaches too few others"
+            );
+
+            survey.replies[0].card.profile.as_mut().unwrap().has_trunks = true;
+            assert_eq!(may_ignore(&card(me), &survey, &silent), expected, "{me}: {results}");
+        }
+    }
 
     #[test]
     fn a_new_player_joins_the_largest_group_with_a_leader() {

@@ -34,7 +34,7 @@ mod versions;
 mod view;
 
 pub(crate) use self::io::{Action, CallFailure, Event, RequestNumber};
-pub(crate) use self::joining::group_to_join;
+pub(crate) use self::joining::{group_to_join, may_ignore};
 pub(crate) use self::legacy::{last_entry_of, ranked_entry};
 pub(crate) use self::player::{Player, Timeouts};
 pub(crate) use self::recovery::{Recovery, Verdict, check_recovery};

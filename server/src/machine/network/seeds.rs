@@ -14,6 +14,7 @@ use super::sockets::{Query, Sought, tunnel_to};
 use crate::address::NO_ADDRESS;
 use crate::machine::identity::card::Card;
 use crate::machine::identity::survey::{Failure, Survey};
+use crate::machine::lobby;
 
 /// How a server finds the others.
 #[derive(Clone, Debug, Default)]
@@ -140,7 +141,10 @@ impl Round {
 
         let is_complete =
             self.lookups.is_empty() && self.questions.is_empty() && self.tunnels.is_empty();
-        if !is_complete && !network.context.is_due(self.begun + self.limit()) {
+        if !is_complete
+            && !self.lets_player_start()
+            && !network.context.is_due(self.begun + self.limit())
+        {
             return None;
         }
 
@@ -206,6 +210,17 @@ impl Round {
                 self.survey.record(address, card.clone());
             }
         }
+    }
+
+    /// Most invitations have an address that is silent, such as the private one of the host.
+    fn lets_player_start(&self) -> bool {
+        if self.me.is_running() || !self.me.is_in_lobby() {
+            return false;
+        }
+
+        let unresolved = self.lookups.iter().map(|lookup| lookup.address.as_str());
+        let unanswered = self.questions.iter().map(|question| question.address.as_str());
+        lobby::may_ignore(&self.me, &self.survey, &unresolved.chain(unanswered).collect())
     }
 
     fn limit(&self) -> Duration {
