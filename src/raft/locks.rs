@@ -15,6 +15,12 @@
 //! run owned at once: its storage admits only one process. While the removal is in the log and not
 //! committed, the leader confirms nothing to that process.
 //!
+//! **A process that is removed from the group** keeps that timeout: it still counts from the last reply
+//! or proposal. The leader accepts neither from a node outside its latest configuration, and confirms
+//! only what it has accepted. So the last contact before the removal is the last one that can protect
+//! the process, and the proof below holds unchanged. A leader that was elected after the removal has
+//! had no contact, and counts from its first check. If the member is added again, it counts from then.
+//!
 //! **Why no two processes have a lock.** Let leader *L* of term *t* confirm a reply that was sent at
 //! time *s*, and let a removal be committed that was appended in term *u*.
 //!
@@ -38,6 +44,7 @@
 use alloc::vec::Vec;
 
 use super::ownership::{Owners, PendingRound, PostponedEnd};
+use super::progress::Progress;
 use super::roles::Leader;
 use super::state::{Core, Raft, Role};
 use crate::types::{Bytes, Identity, Index, Owner, Peer, small_map};
@@ -116,6 +123,15 @@ impl Leader {
         self.owners.confirmed.get(&peer).copied().unwrap_or(0)
     }
 
+    /// Keeps the last contact with each follower that is not among the `remaining` ones.
+    pub(super) fn record_departures(&mut self, remaining: &[Peer]) {
+        for (peer, progress) in self.progress.iter() {
+            if !remaining.contains(peer) {
+                self.owners.departed.insert(*peer, last_contact(progress));
+            }
+        }
+    }
+
     /// Returns the process runs among `owners` that have ended. Only a leader returns any, and only
     /// regularly.
     fn ended_owners(
@@ -142,13 +158,13 @@ impl Leader {
                 return true;
             }
             let last_contact = match self.progress.get(&owner.peer) {
-                Some(progress) => progress.last_reply_at.max(progress.last_proposal_at),
-                None => *departed.entry(*owner).or_insert(elapsed),
+                Some(progress) => last_contact(progress),
+                None => *departed.entry(owner.peer).or_insert(elapsed),
             };
             now.saturating_sub(last_contact) > timeout
         };
         let mut ended: Vec<Identity> = owners.clone().filter(has_ended).collect();
-        departed.retain(|departed, _| owners.clone().any(|owner| owner == *departed));
+        departed.retain(|departed, _| owners.clone().any(|owner| owner.peer == *departed));
         if core.version() >= ENDS_WORKERS_TOGETHER_FROM_VERSION
             && self.waits_for_workers(
                 core,
@@ -245,6 +261,11 @@ impl Core {
             confirmation.replies.pop_front();
         }
     }
+}
+
+/// Returns when the timeout of a member began. That is never before the election, which resets its progress.
+fn last_contact(progress: &Progress) -> u64 {
+    progress.last_reply_at.max(progress.last_proposal_at)
 }
 
 const ENDS_WORKERS_TOGETHER_FROM_VERSION: u8 = 3;

@@ -16,8 +16,8 @@ pub(super) struct Owners {
     pub(super) confirmed: LiteMap<Peer, u64>,
     /// The log entries that end an owner, until they are applied.
     pub(super) removals: SortedMap<Owner, Index>,
-    /// When this leader noticed that an owner is not a member.
-    pub(super) departed: LiteMap<Identity, u64>,
+    /// When the timeout began for each owner that is not a member.
+    pub(super) departed: LiteMap<Peer, u64>,
     /// Whether to look for owners that have ended.
     pub(super) check_is_due: bool,
     pub(super) postponed: Option<PostponedEnd>,

@@ -178,11 +178,11 @@ impl Leader {
     fn update_followers(&mut self, core: &Core) {
         let (last, now) = (core.log.last().index, core.clock.elapsed);
         let others = core.configurations.others();
+        self.record_departures(others);
         self.progress.retain(|peer, _| others.contains(peer));
         for &peer in others.iter() {
             if !self.progress.contains_key(&peer) {
                 self.progress.insert(peer, Progress::new(last, now));
-                self.owners.departed.retain(|owner, _| owner.peer != peer);
             }
         }
     }

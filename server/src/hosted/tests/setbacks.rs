@@ -63,3 +63,26 @@ fn a_start_waits_for_no_silent_address_and_still_finds_a_rival() {
     assert!(matches!(party.server(copy).machine.phase, Phase::Stopped));
     assert!(party.server(copy).runner().is_none());
 }
+
+#[test]
+fn the_timeout_of_a_removed_player_counts_from_its_last_reply() {
+    for silence in [0, 4] {
+        let mut party = Party::new(&["open", GUEST]);
+        assert_eq!(party.call(1, appear), Ok(()));
+        party.run_for(7);
+        if silence > 0 {
+            party.crash(1);
+            party.run_for(silence);
+        }
+
+        let id = party.id(1);
+        let remove = |node: Handle| async move {
+            node.call(change_members([MemberChange::Remove(id)])).await
+        };
+        assert_eq!(party.call(0, remove), Ok(()));
+        party.run_for(5 - silence);
+        assert!(is_online(&party, 0, 1), "after {silence} s");
+        party.run_for(3);
+        assert!(!is_online(&party, 0, 1), "after {silence} s");
+    }
+}

@@ -33,15 +33,8 @@ pub(super) struct Evening<'a> {
     pub(super) acted_at: Duration,
     /// Whether a running player has had a fault since the lobby was last settled.
     pub(super) has_stalled: bool,
-    /// The processes that have played, and have ended.
-    pub(super) ended: BTreeMap<Pid, Ended>,
-}
-
-pub(super) struct Ended {
-    /// A recovery gives a process another incarnation, and the former group may still have its entries.
-    pub(super) peers: Vec<Peer>,
-    /// The time of its end, or of its removal if that was later.
-    pub(super) silent_since: Duration,
+    /// The processes that have played, and have ended, and since when each is silent.
+    pub(super) ended: BTreeMap<Pid, Duration>,
 }
 
 /// One lobby, from its founding until all players have stopped.
@@ -108,8 +101,6 @@ pub(super) struct Run {
     pub(super) start: Start,
     /// The node that has last asked for its entry and its permit.
     pub(super) entered_as: Option<Identity>,
-    /// All incarnations with which it has entered.
-    pub(super) peers: Vec<Peer>,
     /// Whether it was playing when the lobby was last settled.
     pub(super) is_steady: bool,
     pub(super) call: Option<PendingCall>,

@@ -2,7 +2,7 @@
 
 use hamok_server::Error;
 
-use super::evening::{Call, Contents, Ended, Evening, Run, Start};
+use super::evening::{Call, Contents, Evening, Run, Start};
 use super::rules::FOLDERS;
 use crate::deployments::checks::STOPS;
 use crate::deployments::deployment::configure;
@@ -51,14 +51,7 @@ impl Evening<'_> {
         self.world.network.outages.retain(|outage| outage.from != host && outage.to != host);
 
         let pid = self.world.launch(spec);
-        player.run = Some(Run {
-            pid,
-            start,
-            entered_as: None,
-            peers: Vec::new(),
-            is_steady: false,
-            call: None,
-        });
+        player.run = Some(Run { pid, start, entered_as: None, is_steady: false, call: None });
     }
 
     /// Checks that a player whose node has started was allowed to use its folder.
@@ -76,7 +69,7 @@ impl Evening<'_> {
     pub(super) fn on_ended(&mut self, n: usize, call: Option<Call>) {
         let run = self.players[n].run.take().expect("the player has run");
         if run.entered_as.is_some() {
-            self.ended.insert(run.pid, Ended { peers: run.peers, silent_since: self.world.now() });
+            self.ended.insert(run.pid, self.world.now());
         }
 
         let has_asked = matches!(

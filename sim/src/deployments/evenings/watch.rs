@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{Peer, ProblemKind};
+use hamok::ProblemKind;
 
 use super::evening::{CHAIRS, Evening, ONLINE, Present, Rules};
 use super::reach::Bound;
@@ -38,7 +38,7 @@ impl Evening<'_> {
             if let Some(leader) = same.cloned() {
                 self.check_promotions(former, &leader);
                 self.check_admissions(former, &leader);
-                self.check_silence(former, &leader);
+                self.check_silence(&leader);
             }
         }
     }
@@ -100,7 +100,6 @@ impl Evening<'_> {
         player.invitation = node.invitation();
         self.game.invitation = node.invitation();
         self.run_of(present.n).entered_as = Some(present.status.identity);
-        self.run_of(present.n).peers.push(present.peer());
 
         if !self.has_entered(present.pid) {
             let number = present.pid.0 as u64;
@@ -178,21 +177,13 @@ impl Evening<'_> {
         Ok(())
     }
 
-    /// A leader counts again from its election, and from the removal of the owner. A fault may delay the commit.
-    fn check_silence(&mut self, before: &Present, leader: &Present) {
+    /// A leader counts again from its election. A fault may delay the commit.
+    fn check_silence(&mut self, leader: &Present) {
         let now = self.world.now();
-        for (pid, ended) in &mut self.ended {
+        for (pid, silent_since) in &mut self.ended {
             // The leader cannot tell a late message from a sign of life.
             if let Some(&arrival) = self.world.network.late_arrivals.get(pid) {
-                ended.silent_since = ended.silent_since.max(arrival);
-            }
-
-            let is_removed = |peer: &Peer| {
-                before.status.configuration.contains(*peer)
-                    && !leader.status.configuration.contains(*peer)
-            };
-            if ended.peers.iter().any(is_removed) {
-                ended.silent_since = now;
+                *silent_since = arrival.max(*silent_since);
             }
         }
         if now <= leader.since.max(self.calm_at) + SILENCE_TIME {
@@ -200,7 +191,7 @@ impl Evening<'_> {
         }
 
         for pid in self.silent_owners(leader) {
-            let silence = now - self.ended[&pid].silent_since;
+            let silence = now - self.ended[&pid];
             if silence > SILENCE_TIME && self.reaches_majority(leader, Bound::Certain) {
                 let text =
                     format!("process {} has an entry or a lock {silence:.1?} after its end", pid.0);
