@@ -16,7 +16,7 @@ pub struct LobbyPolicy {
     pub refusal: Option<ChangeRefusal>,
     /// A voter that has a later incarnation. If it is replaceable, it is removed however few voters remain.
     pub replaced: Option<Peer>,
-    /// A voter that becomes a learner, since the lobby avoids two voters. It still wants a vote.
+    /// A voter that becomes a learner, and still wants a vote. If it is the only one, that is part of a promotion.
     pub demoted: Option<Peer>,
     /// The leader switches to no later format version, unless a call needs it.
     pub default_version: u8,

@@ -140,6 +140,10 @@ impl Decision<'_> {
         let mut seats = promoted.iter().filter(needs_seat).count();
         let is_single = after.changes_started == before.changes_started + 1;
         for peer in old.peers().filter(|it| !old.is_joint() && role(old, *it) != role(new, *it)) {
+            if self.is_demoted_by_lobby(peer, old, new) {
+                continue;
+            }
+
             let gives_way = self.gives_way_to_removal(peer, new);
             let limit = match role(new, peer) {
                 _ if gives_way => Some(self.config.election_timeout),
@@ -185,6 +189,20 @@ impl Decision<'_> {
         let is_free = |it: &Peer| role(new, *it) == Some(Voter) && self.replaceable(*it).is_some();
         let free = self.others().filter(is_free).find(|it| seats > 0 && self.is_silent(*it))?;
         Some(format!("no new voter of {new} takes the seat of the silent {free}"))
+    }
+
+    /// Returns whether a lobby demotes a voter that need not be silent: the leader, if it is the only voter and one
+    /// learner takes its place. In evenings, VT checks the reason.
+    fn is_demoted_by_lobby(&self, peer: Peer, old: &Configuration, new: &Configuration) -> bool {
+        let demoted = Outgoing { next: NextRole::Learner { promote: true } };
+        let is_demoted = new.member(peer).is_some_and(|member| member.role == demoted);
+        let is_leader = peer == self.step.after.identity.peer;
+
+        self.is_lobby
+            && is_demoted
+            && new.new_voters().count() == 1
+            && is_leader
+            && old.voters().count() == 1
     }
 
     /// Returns whether a lobby demotes a voter together with a removal that may have had no majority otherwise.

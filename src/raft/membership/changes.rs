@@ -235,7 +235,10 @@ impl Leader {
             return None;
         }
         let promoted = configuration.promoted(&ready).ok()?;
-        let promoted = self.take_free_seats(core, promoted, &ready)?;
+        let mut promoted = self.take_free_seats(core, promoted, &ready)?;
+        if let Some(voter) = core.voter_to_demote() {
+            promoted.demote_if_voter(voter);
+        }
         core.counters.promotions += ready.len() as u64;
         Some(promoted)
     }

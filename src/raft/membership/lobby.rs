@@ -56,9 +56,12 @@ impl Core {
 
     /// Returns the configuration in which the voter that the policy names is a learner.
     pub(super) fn demotion_by_policy(&self) -> Option<Configuration> {
+        self.configurations.configuration().demoted(self.voter_to_demote()?).ok()
+    }
+
+    pub(super) fn voter_to_demote(&self) -> Option<Peer> {
         let policy = self.seats.lobby.as_ref()?;
-        let voter = policy.demoted.filter(|_| policy.index == self.configurations.index())?;
-        self.configurations.configuration().demoted(voter).ok()
+        policy.demoted.filter(|_| policy.index == self.configurations.index())
     }
 
     pub(super) fn is_replaced_player(&self, voter: Peer) -> bool {

@@ -86,3 +86,22 @@ fn the_timeout_of_a_removed_player_counts_from_its_last_reply() {
         assert!(!is_online(&party, 0, 1), "after {silence} s");
     }
 }
+
+#[test]
+fn an_only_voter_that_nobody_reaches_passes_its_vote_to_the_returned_host() {
+    for home in [GUEST, "bob"] {
+        let mut party = Party::new(&["open", home, GUEST]);
+        party.crash(0);
+        party.run_for(8);
+        party.restart(0, |_| {});
+        party.run_for(2);
+        assert_eq!(party.call_all(&[1, 2], recover), [Ok(()); 2]);
+        assert!(!party.votes(0), "a player with data founds the group");
+
+        party.wait(|party| party.node(1).status().leader == Some(party.id(0)));
+        party.run_for(1);
+        assert_eq!([0, 1, 2].map(|player| party.votes(player)), [true, false, false]);
+        assert_eq!(party.call_all(&[1, 2], leave), [Ok(()), Ok(())]);
+        assert_eq!(party.call(0, appear), Ok(()));
+    }
+}

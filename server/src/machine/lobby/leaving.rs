@@ -32,7 +32,7 @@ pub(super) fn keeps_members(view: &View, phase: Phase) -> bool {
 /// Whether another player that stays has a vote, or may get one.
 pub(super) fn may_find_successor(view: &View) -> bool {
     let stays = |voter: &Member| voter.peer != view.me && !view.is_leaving(voter);
-    view.voters().any(stays) || !policy::promotable(view).is_empty()
+    view.voters().any(stays) || !policy::promotable(view).is_empty() || policy::heir(view).is_some()
 }
 
 /// Returns how this player can leave now, or why the leader would refuse it.

@@ -284,9 +284,10 @@ impl Player {
         let gets_no_vote = policy::gets_no_vote(view, had_dial_time);
         self.connectivity.observe_reach(view, now);
 
+        let reach = self.connectivity.reach;
         actions.push(Action::SetStatus { status, gets_no_vote });
-        actions.push(Action::SetPolicy(policy::policy(view, self.phase, self.decides)));
-        actions.push(Action::SetReach(self.connectivity.reach));
+        actions.push(Action::SetPolicy(policy::policy(view, self.phase, reach, self.decides)));
+        actions.push(Action::SetReach(reach));
     }
 
     fn review_phase(&mut self, now: Duration, view: &View) {

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use hamok::{ChangeRefusal, Index, LobbyPolicy, NodeId};
 
+use super::connectivity::Reach;
 use super::phase::Phase;
 use super::view::{Member, Role, View};
 use super::{legacy, versions};
 
 /// Returns the instructions for the node. Unless the player `decides`, the node admits and promotes nobody.
-pub(super) fn policy(view: &View, phase: Phase, decides: bool) -> LobbyPolicy {
+pub(super) fn policy(view: &View, phase: Phase, reach: Reach, decides: bool) -> LobbyPolicy {
     let mut policy = LobbyPolicy {
         index: Index::ZERO,
         promotable: Vec::new(),
@@ -34,6 +35,15 @@ pub(super) fn policy(view: &View, phase: Phase, decides: bool) -> LobbyPolicy {
         return policy;
     }
 
+    // The reach is late to fall, so a connection that is missing for a moment moves no vote.
+    if reach == Reach::Nobody
+        && let Some(heir) = heir(view)
+    {
+        policy.promotable = vec![heir.peer];
+        policy.demoted = Some(view.me);
+        return policy;
+    }
+
     // A leader that leaves needs the second voter.
     let is_leaving = matches!(phase, Phase::Leaving(_));
     if is_leaving || standby(view).is_none() {
@@ -43,6 +53,20 @@ pub(super) fn policy(view: &View, phase: Phase, decides: bool) -> LobbyPolicy {
         policy.demoted = second_voter(view).map(|voter| voter.peer);
     }
     policy
+}
+
+/// Returns the learner that takes the place of this player, if that is the only voter and nobody has dialed it.
+///
+/// No learner could get a vote beside such a voter. A recovery leads to one if only guests have the data.
+pub(super) fn heir(view: &View) -> Option<&Member> {
+    let me = view.own_row().filter(|me| me.votes() && view.voters().count() == 1)?;
+    let dialers = |player: &Member| view.others().filter(|it| it.has_dialed(player.peer)).count();
+    if dialers(me) > 0 || legacy::has_old_player(view) {
+        return None;
+    }
+
+    let candidates = view.others().filter(|it| wants_vote(view, it) && me.has_dialed(it.peer));
+    candidates.max_by_key(|candidate| dialers(candidate))
 }
 
 /// Returns the learner that waits, since it would be the second voter of a lobby that avoids two.
@@ -120,15 +144,15 @@ pub(super) fn promotable(view: &View) -> Vec<&Member> {
     for learner in &view.members {
         let fits =
             |other: &&Member| has_old_player || other.is_old || are_connected(other, learner);
-        if learner.role == (Role::Learner { wants_vote: true })
-            && !view.is_leaving(learner)
-            && may_vote(view, learner)
-            && chosen.iter().all(fits)
-        {
+        if wants_vote(view, learner) && may_vote(view, learner) && chosen.iter().all(fits) {
             chosen.push(learner);
         }
     }
     chosen
+}
+
+fn wants_vote(view: &View, member: &Member) -> bool {
+    member.role == (Role::Learner { wants_vote: true }) && !view.is_leaving(member)
 }
 
 fn reaches(player: &Member, voter: &Member) -> bool {
@@ -166,7 +190,7 @@ mod tests {
             ("a, b old, c learner dialed=", "c"),
             ("a dialed=, b old, c learner", ""),
         ] {
-            let promotable = policy(&view(members), Phase::Playing, true).promotable;
+            let promotable = policy(&view(members), Phase::Playing, Reach::All, true).promotable;
             assert_eq!(letters(promotable.iter().map(|peer| peer.id)), expected, "{members}");
         }
     }
@@ -174,9 +198,9 @@ mod tests {
     #[test]
     fn nobody_is_promoted_after_the_end_or_by_a_player_that_does_not_decide() {
         let mut view = view("a, b learner");
-        assert_eq!(policy(&view, Phase::Playing, false).promotable, []);
+        assert_eq!(policy(&view, Phase::Playing, Reach::All, false).promotable, []);
         view.rules.has_ended = true;
-        assert_eq!(policy(&view, Phase::Playing, true).promotable, []);
+        assert_eq!(policy(&view, Phase::Playing, Reach::All, true).promotable, []);
     }
 
     #[test]
@@ -196,9 +220,29 @@ mod tests {
         ] {
             let mut view = view(members);
             view.rules.avoids_two_voters = true;
-            let policy = policy(&view, phase, true);
+            let policy = policy(&view, phase, Reach::All, true);
             assert_eq!(letters(policy.promotable.iter().map(|it| it.id)), promotable, "{members}");
             assert_eq!(letters(policy.demoted.map(|it| it.id)), demoted, "{members}");
+        }
+    }
+
+    #[test]
+    fn an_only_voter_that_nobody_has_dialed_passes_its_vote_to_the_learner_that_most_have() {
+        for (members, reach, heir) in [
+            ("a, b learner dialed=", Reach::Nobody, "b"),
+            ("a, b learner dialed=", Reach::All, ""),
+            ("a, b learner dialed=, c learner dialed=b", Reach::Nobody, "b"),
+            ("a, b learner dialed=c, c learner dialed=", Reach::Nobody, "c"),
+            ("a, b learner dialed=, c guest", Reach::Nobody, ""),
+            ("a, b guest dialed=", Reach::Nobody, ""),
+            ("a, b learner dialed= leaving", Reach::Nobody, ""),
+            ("a, b learner dialed= silent", Reach::Nobody, ""),
+            ("a, b learner dialed=, c dialed=b", Reach::Nobody, ""),
+        ] {
+            let view = view(members);
+            let policy = policy(&view, Phase::Playing, reach, true);
+            assert_eq!(letters(policy.promotable.iter().map(|it| it.id)), heir, "{members}");
+            assert_eq!(policy.demoted, (!heir.is_empty()).then_some(view.me), "{members}");
         }
     }
 

@@ -278,6 +278,15 @@ impl Present {
         self.status.configuration.is_voter(other.peer())
     }
 
+    pub(super) fn is_only_voter(&self) -> bool {
+        self.status.configuration.voters().eq([self.peer()])
+    }
+
+    /// Returns whether it votes after the current change.
+    pub(super) fn remains_voter(&self) -> bool {
+        self.status.configuration.new_voters().any(|voter| voter == self.peer())
+    }
+
     pub(super) fn seats(&self) -> BTreeSet<NodeId> {
         let members = &self.status.configuration;
         members.peers().chain(members.absent()).map(|peer| peer.id).collect()

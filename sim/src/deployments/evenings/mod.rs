@@ -160,7 +160,10 @@ impl Evening<'_> {
         }
         self.pass(Duration::from_secs(3));
 
-        let remains = self.find(leader.n).is_some_and(|player| player.since == leader.since);
+        // If the last guest that dials the only voter goes, that voter passes its vote on.
+        let remains = self.find(leader.n).is_some_and(|player| {
+            player.since == leader.since || leader.is_only_voter() && !player.remains_voter()
+        });
         self.world.require(remains, VOTES, "players without a vote have cost the leader its role");
     }
 

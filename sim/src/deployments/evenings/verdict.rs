@@ -154,6 +154,15 @@ impl Evening<'_> {
         {
             return Err("has no vote, although it and all voters can dial each other".into());
         }
+
+        let mut others = self.group_of(player);
+        others.retain(|other| other.n != player.n);
+        if player.is_only_voter()
+            && !others.iter().any(|other| self.may_dial(other.n, player.n))
+            && others.iter().any(|other| self.can_dial(player.n, other.n))
+        {
+            return Err("is the only voter, although nobody can dial it".into());
+        }
         Ok(())
     }
 

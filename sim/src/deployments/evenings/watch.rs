@@ -118,11 +118,7 @@ impl Evening<'_> {
         let responds = |voter: &Present| {
             voter.n == leader.n
                 || !before.has_voter(voter)
-                || !self.has_stalled
-                    && self.players[voter.n].is_steady()
-                    // A server that stops closes its connections before its folder.
-                    && self.world.processes[voter.pid.0].contract.can_send()
-                    && self.can_dial_each_other(voter.n, leader.n)
+                || self.is_undisturbed(voter) && self.can_dial_each_other(voter.n, leader.n)
         };
 
         let mut verdict = Ok(());
@@ -130,6 +126,14 @@ impl Evening<'_> {
             if before.has_ended {
                 let text = format!("player {} has got a vote after the end of the lobby", new.n);
                 verdict = Err(VOTES.violated(None, text));
+            }
+
+            if before.is_only_voter() && !leader.remains_voter() {
+                if !self.may_pass_vote(leader, new) {
+                    let text = format!("player {} has passed its vote to {}", leader.n, new.n);
+                    verdict = Err(VOTES.violated(None, text));
+                }
+                continue;
             }
 
             for other in voters.iter().filter(|other| other.n != new.n && responds(other)) {
@@ -143,6 +147,22 @@ impl Evening<'_> {
             }
         }
         self.world.judge(verdict);
+    }
+
+    /// Returns whether an only voter may have dialed its heir, and no player has certainly dialed that voter.
+    fn may_pass_vote(&self, voter: &Present, heir: &Present) -> bool {
+        let has_dialed = |other: &&Present| {
+            other.n != voter.n && self.is_undisturbed(other) && self.can_dial(other.n, voter.n)
+        };
+        self.may_dial(voter.n, heir.n) && !self.group_of(voter).iter().any(has_dialed)
+    }
+
+    /// Returns whether a player certainly has all connections that the routers allow.
+    pub(super) fn is_undisturbed(&self, player: &Present) -> bool {
+        // A server that stops closes its connections before its folder.
+        !self.has_stalled
+            && self.players[player.n].is_steady()
+            && self.world.processes[player.pid.0].contract.can_send()
     }
 
     fn check_admissions(&mut self, before: &Present, leader: &Present) {
