@@ -125,6 +125,9 @@ impl Server {
     }
 
     /// Returns the state of the members at the last regular survey. That takes place every five seconds.
+    ///
+    /// In a lobby, a learner does not ask a healthy learner again if that needs a relay. The report still shows whether
+    /// that player is missing, but it has no index and no later findings. A [survey](Command::Survey) asks all members.
     #[must_use]
     pub fn members(&self) -> Vec<MemberReport> {
         self.machine.members()

@@ -29,6 +29,7 @@ struct Player {
     server: Option<Server>,
     handle: Option<Handle>,
     inputs: Vec<Input>,
+    sent_bytes: usize,
 }
 
 /// The home of a player without an address.
@@ -91,7 +92,7 @@ impl Party {
         let clock = Arc::new(move || Duration::from_millis(milliseconds.load(Ordering::Relaxed)));
         let server = Server::new(settings, [seed; 32], clock, Waker::noop().clone());
         let server = Some(server.expect("the settings are valid"));
-        Player { home, server, handle: None, inputs: Vec::new() }
+        Player { home, server, handle: None, inputs: Vec::new(), sent_bytes: 0 }
     }
 
     pub(crate) fn crash(&mut self, player: usize) {
@@ -117,6 +118,10 @@ impl Party {
 
     pub(crate) fn votes(&self, player: usize) -> bool {
         self.node(player).status().membership == Membership::Voter
+    }
+
+    pub(crate) fn sent_bytes(&self, player: usize) -> usize {
+        self.players[player].sent_bytes
     }
 
     pub(crate) fn now(&self) -> Duration {
@@ -208,6 +213,7 @@ impl Party {
             }
             Output::Connect { connection, target, .. } => self.connect(player, connection, &target),
             Output::Send(connection, bytes) => {
+                self.players[player].sent_bytes += bytes.len();
                 self.pass(player, Input::Sent(connection, bytes.len()));
                 if let Some(&(peer, end)) = self.ends.get(&(player, connection)) {
                     self.pass(peer, Input::Received(end, bytes));

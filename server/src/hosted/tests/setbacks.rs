@@ -105,3 +105,23 @@ fn an_only_voter_that_nobody_reaches_passes_its_vote_to_the_returned_host() {
         assert_eq!(party.call(0, appear), Ok(()));
     }
 }
+
+#[test]
+fn the_idle_upload_for_a_guest_hardly_grows_with_the_lobby() {
+    let upload_per_guest = |guests: usize| {
+        let mut party = Party::new(&["open"]);
+        for _ in 0..guests {
+            party.add(GUEST, |_| {});
+        }
+        party.wait(|party| party.node(0).status().configuration.learners().count() == guests);
+        party.run_for(7);
+
+        let before = party.sent_bytes(0);
+        party.run_for(6);
+        (party.sent_bytes(0) - before) / guests
+    };
+
+    // The growth is linear, so this keeps 32 players below one and a half times the upload with 4.
+    let [few, many] = [3, 15].map(upload_per_guest);
+    assert!(5 * many <= 6 * few, "{few} and {many} bytes");
+}

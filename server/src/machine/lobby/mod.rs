@@ -13,6 +13,7 @@
 //! | `connectivity.rs` | what follows from the connections of this player over time |
 //! | `rules.rs` | what the lobby stores about itself |
 //! | `joining.rs`, `recovery.rs` | what a survey shows: the group to join, a lost majority, and who recovers |
+//! | `routine.rs` | which players a regular survey need not ask |
 //! | `legacy.rs` | players of release 0.1.2, and the encodings that were borrowed for them |
 
 mod calls;
@@ -25,6 +26,7 @@ mod phase;
 mod player;
 mod policy;
 mod recovery;
+mod routine;
 mod rules;
 #[cfg(test)]
 mod testing;
@@ -38,5 +40,6 @@ pub(crate) use self::joining::{group_to_join, may_ignore};
 pub(crate) use self::legacy::{last_entry_of, ranked_entry};
 pub(crate) use self::player::{Player, Timeouts};
 pub(crate) use self::recovery::{Recovery, Verdict, check_recovery};
+pub(crate) use self::routine::lasting_replies;
 pub(crate) use self::rules::Rules;
 pub(crate) use self::view::{Absent, Member, Role, View};

@@ -82,6 +82,11 @@ const MAX_ADDRESSES: usize = 256;
 
 impl Round {
     pub(crate) fn new(network: &mut Network, seeds: &Seeds) -> Self {
+        Self::reusing(network, seeds, &[])
+    }
+
+    /// Begins a survey in which the `earlier` reply of a player counts again, if a relay still leads to its process.
+    pub(super) fn reusing(network: &mut Network, seeds: &Seeds, earlier: &[Card]) -> Self {
         let me = network.card();
         let mut round = Self {
             me: me.clone(),
@@ -94,7 +99,7 @@ impl Round {
             survey: Survey { seeds: seeds.addresses.clone(), ..Survey::default() },
         };
 
-        round.ask_players(network);
+        round.ask_players(network, earlier);
         // The address of a player need not lead to it.
         if seeds.is_forwarded && !me.has_trunks() {
             round.ask(network, &me.address);
@@ -177,12 +182,21 @@ impl Round {
     }
 
     /// Asks each player to which a trunk leads.
-    fn ask_players(&mut self, network: &mut Network) {
+    fn ask_players(&mut self, network: &mut Network, earlier: &[Card]) {
         let others =
             network.players.present().filter(|other| Some(other.process) != self.me.process());
         self.players = others.cloned().collect();
 
         for player in &self.players {
+            if !network.players.neighbours.contains(&player.process)
+                && let Some(card) = earlier.iter().find(|it| it.process() == Some(player.process))
+            {
+                for address in &player.addresses {
+                    self.survey.record(address.clone(), card.clone());
+                }
+                continue;
+            }
+
             let way = tunnel_to(player.process);
             let deadline = network.context.now + LONG_TIMEOUT;
             let attempt = Attempt::new(network, &way, way.clone(), Purpose::Search, deadline);

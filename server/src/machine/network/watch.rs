@@ -132,15 +132,19 @@ impl Watch {
         }
 
         let is_recent = network.context.now < self.surveyed_at + INTERVAL;
-        if is_recent && !network.has_news {
-            let status = slot.status();
-            if is_settled(&status, &network.address) {
-                return self.plan_check(network, status);
-            }
+        let status = slot.status();
+        let is_routine = !network.has_news && is_settled(&status, &network.address);
+        if is_recent && is_routine {
+            return self.plan_check(network, status);
         }
 
+        let earlier = if is_routine {
+            lobby::lasting_replies(&status, &network.own.survey)
+        } else {
+            Vec::new()
+        };
         network.has_news = false;
-        self.round = Some(Round::new(network, &self.seeds));
+        self.round = Some(Round::reusing(network, &self.seeds, &earlier));
     }
 
     fn next_check(&self, network: &Network) -> Duration {
