@@ -16,6 +16,12 @@ pub trait Host: Send + Sync + RefUnwindSafe + 'static {
     /// Calls `read` once with the node. It is short, and runs no code of the application.
     fn inspect(&self, read: &mut dyn FnMut(&Node));
 
+    /// Like [`inspect`](Host::inspect), but `read` may get a [view](Host::view). Only for this crate.
+    #[doc(hidden)]
+    fn inspect_state(&self, read: &mut dyn FnMut(&Node)) {
+        self.inspect(read);
+    }
+
     /// Returns the [view](Node::view) after the last step.
     fn view(&self) -> NodeView;
 

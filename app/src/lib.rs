@@ -20,6 +20,7 @@ mod client_log;
 mod client_runner;
 mod ending;
 mod feed;
+mod frames;
 mod holding;
 mod host;
 mod inbox;

@@ -128,7 +128,8 @@ impl Wanted {
 }
 
 fn fence(held: &Held, lock: &Lock<()>, request: LockRequest) -> Option<Fence> {
-    let fence = held.shared.inspect(|node| node.lock(lock).fence(request));
+    let mut fence = None;
+    held.shared.host.inspect_state(&mut |node| fence = node.lock(lock).fence(request));
     let is_usable = held.touch() && !held.shared.host.confirmed_for().is_zero();
     fence.filter(|_| is_usable)
 }

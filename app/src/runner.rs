@@ -1,7 +1,7 @@
 //! Runs a node in real time, together with the application layer.
 
 use std::ops::{Deref, DerefMut};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::task::Waker;
 use std::time::Duration;
 use std::{fmt, mem};
@@ -10,6 +10,7 @@ use hamok::clients::Gateway;
 use hamok::{Failure, Input, Node, NodeView, Output, Status, Ticker};
 
 use crate::backend::Backend;
+use crate::frames::{Frames, State};
 use crate::host::{Host, Settings};
 use crate::node::AppNode;
 use crate::platform::Platform;
@@ -37,12 +38,14 @@ pub struct Runner {
     outputs: Vec<Output>,
 }
 
-/// Exclusive access to the node of a [`Runner`]. Reads of the application wait until it is dropped.
+/// Exclusive access to the node of a [`Runner`]. Reads of the application may wait until it is dropped.
 pub struct NodeGuard<'a>(MutexGuard<'a, Replica>);
 
 struct RunnerHost {
     replica: Mutex<Replica>,
     platform: Arc<dyn Platform>,
+    /// Only set in a game.
+    frames: OnceLock<Frames>,
 }
 
 struct Replica {
@@ -63,7 +66,7 @@ impl Runner {
         waker: Waker,
     ) -> (Self, AppNode) {
         let replica = Mutex::new(Replica { node, locks_until: Duration::ZERO, view: None });
-        let host = Arc::new(RunnerHost { replica, platform });
+        let host = Arc::new(RunnerHost { replica, platform, frames: OnceLock::new() });
         let ticker = Ticker::new(&settings.config, settings.tick);
         let (backend, node) = Backend::new(host.clone(), settings);
         let (due, inputs, outputs) = (Some(Duration::ZERO), Vec::new(), Vec::new());
@@ -130,6 +133,12 @@ impl Runner {
         due
     }
 
+    /// Lets frequent reads continue during steps, which then copy what they change. Only for `hamok-server`.
+    #[doc(hidden)]
+    pub fn serve_frames(&self) {
+        self.host.frames.get_or_init(Frames::default);
+    }
+
     /// Returns the backend, for the caller of [`step_node`](Runner::step_node).
     #[doc(hidden)]
     pub fn backend_mut(&mut self) -> &mut Backend {
@@ -194,8 +203,33 @@ impl RunnerHost {
             }
             replica.node.step_all(inputs.drain(..), outputs);
             replica.locks_until = ticker.after(replica.node.locks_confirmed_for());
+
+            if let Some(frames) = self.frames.get() {
+                let locks_until = replica.locks_until;
+                frames.on_step(|| State { view: replica.node.view(), locks_until });
+            }
         }
         ticker.plan(replica.node.idle_ticks())
+    }
+
+    /// Returns the state after the last step.
+    fn state(&self) -> State {
+        if let Some(state) = self.published() {
+            return state;
+        }
+
+        let mut replica = locked(&self.replica);
+        let Replica { node, view, locks_until } = &mut *replica;
+        let view = view.get_or_insert_with(|| node.view()).clone();
+        let state = State { view, locks_until: *locks_until };
+        if let Some(frames) = self.frames.get() {
+            frames.begin(state.clone());
+        }
+        state
+    }
+
+    fn published(&self) -> Option<State> {
+        self.frames.get()?.read()
     }
 }
 
@@ -208,23 +242,30 @@ impl Host for RunnerHost {
         read(&locked(&self.replica).node);
     }
 
+    fn inspect_state(&self, read: &mut dyn FnMut(&Node)) {
+        if self.frames.get().is_some() { read(&self.state().view) } else { self.inspect(read) }
+    }
+
     fn view(&self) -> NodeView {
-        let mut replica = locked(&self.replica);
-        let Replica { node, view, locks_until } = &mut *replica;
-        let (view, locks_until) = (view.get_or_insert_with(|| node.view()).clone(), *locks_until);
-        drop(replica);
+        let State { view, locks_until } = self.state();
         let is_outdated = view.locks_confirmed_for().get() > 0 && locks_until <= self.now();
         if is_outdated { view.without_locks() } else { view }
     }
 
     fn status(&self) -> Status {
-        let mut status = locked(&self.replica).node.status();
+        let mut status = match self.frames.get() {
+            Some(_) => self.state().view.status(),
+            None => locked(&self.replica).node.status(),
+        };
         self.platform.complete_status(&mut status);
         status
     }
 
     fn confirmed_for(&self) -> Duration {
-        let until = locked(&self.replica).locks_until;
+        let until = match self.published() {
+            Some(state) => state.locks_until,
+            None => locked(&self.replica).locks_until,
+        };
         until.saturating_sub(self.now())
     }
 

@@ -82,6 +82,9 @@ impl Slot for Runners {
 
         let waker = self.overview.waker.clone();
         let (runner, app) = Runner::new(node, for_app, self.overview.clone(), waker);
+        if settings.lobby.is_some() {
+            runner.serve_frames();
+        }
         self.replaced.extend(self.current.replace(runner));
         self.started = Some(app);
     }

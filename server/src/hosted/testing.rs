@@ -179,6 +179,11 @@ impl Party {
         results.into_values().collect()
     }
 
+    /// Lets time pass without a step.
+    pub(crate) fn pause(&self, seconds: u64) {
+        self.milliseconds.fetch_add(1_000 * seconds, Ordering::Relaxed);
+    }
+
     pub(crate) fn run_for(&mut self, seconds: u64) {
         let end = self.now() + Duration::from_secs(seconds);
         self.wait(|party| party.now() >= end);

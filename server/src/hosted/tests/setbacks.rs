@@ -1,5 +1,8 @@
 //! Players that return or are removed, silent addresses, busy machines and large lobbies.
 
+use std::sync::mpsc;
+use std::thread;
+
 use super::*;
 use crate::machine::lifecycle::Phase;
 
@@ -124,4 +127,38 @@ fn the_idle_upload_for_a_guest_hardly_grows_with_the_lobby() {
     // The growth is linear, so this keeps 32 players below one and a half times the upload with 4.
     let [few, many] = [3, 15].map(upload_per_guest);
     assert!(5 * many <= 6 * few, "{few} and {many} bytes");
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "the result must not depend on the scheduler")]
+fn a_frame_does_not_wait_for_the_thread_of_the_node() {
+    const TURN: Lock<u8> = Lock::new("turn");
+
+    let mut party = Party::new(&["open", GUEST]);
+    let key = party.id(1).get();
+    let guard = party.call(1, |node| async move { node.lock(&TURN, 0).await.expect("it is free") });
+    assert!(!is_online(&party, 1, 1));
+    assert_eq!(party.call(1, appear), Ok(()));
+
+    let node = party.node(1);
+    let frame = || {
+        let (is_online, fence) = node.read(|view| {
+            let lock = view.lock(&TURN);
+            let fence = lock.own_requests().next().and_then(|request| lock.fence(request));
+            (view.map(&ONLINE).contains_key(key) == Ok(true), fence)
+        });
+        [node.status().ready, is_online, fence.is_some(), guard.fence().is_some()]
+    };
+    let draw_during_a_step = |party: &Party| {
+        thread::scope(|scope| {
+            let _step = party.server(1).runner().expect("it runs").node();
+            let (sender, receiver) = mpsc::channel();
+            scope.spawn(move || sender.send(frame()));
+            receiver.recv_timeout(Duration::from_secs(10))
+        })
+    };
+    assert_eq!(draw_during_a_step(&party), Ok([true; 4]));
+
+    party.pause(6);
+    assert_eq!(draw_during_a_step(&party), Ok([true, true, false, false]));
 }
