@@ -137,18 +137,28 @@ fn refusal(view: &View, has_ended: bool) -> Option<ChangeRefusal> {
     }
 }
 
-/// Returns learners that may become voters together.
+/// Returns learners that may become voters together. It finds two of them whenever there are two.
 pub(super) fn promotable(view: &View) -> Vec<&Member> {
     let has_old_player = legacy::has_old_player(view);
-    let mut chosen: Vec<&Member> = Vec::new();
-    for learner in &view.members {
-        let fits =
-            |other: &&Member| has_old_player || other.is_old || are_connected(other, learner);
-        if wants_vote(view, learner) && may_vote(view, learner) && chosen.iter().all(fits) {
-            chosen.push(learner);
+    let mut candidates = Vec::from_iter(&view.members);
+    candidates.retain(|learner| wants_vote(view, learner) && may_vote(view, learner));
+
+    for first in 0..candidates.len() {
+        let mut chosen: Vec<&Member> = Vec::new();
+        for learner in &candidates[first..] {
+            let fits =
+                |other: &&Member| has_old_player || other.is_old || are_connected(other, learner);
+            if chosen.iter().all(fits) {
+                chosen.push(learner);
+            }
+        }
+        if chosen.len() > 1 {
+            return chosen;
         }
     }
-    chosen
+
+    candidates.truncate(1);
+    candidates
 }
 
 fn wants_vote(view: &View, member: &Member) -> bool {
@@ -210,6 +220,7 @@ mod tests {
             ("a, b learner", Phase::Playing, "", ""),
             ("a, b learner", leaving, "b", ""),
             ("a, b learner, c learner", Phase::Playing, "bc", ""),
+            ("a, b learner dialed=a, c learner, d learner", Phase::Playing, "cd", ""),
             ("a, b learner old", Phase::Playing, "b", ""),
             ("a, b, c guest", Phase::Playing, "", "b"),
             ("a, b, c learner", Phase::Playing, "c", ""),
