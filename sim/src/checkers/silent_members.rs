@@ -192,17 +192,16 @@ impl Decision<'_> {
     }
 
     /// Returns whether a lobby demotes a voter that need not be silent: the leader, if it is the only voter and one
-    /// learner takes its place. In evenings, VT checks the reason.
+    /// learner takes its place, or the other one of two voters. In evenings, VT checks the reason.
     fn is_demoted_by_lobby(&self, peer: Peer, old: &Configuration, new: &Configuration) -> bool {
         let demoted = Outgoing { next: NextRole::Learner { promote: true } };
         let is_demoted = new.member(peer).is_some_and(|member| member.role == demoted);
-        let is_leader = peer == self.step.after.identity.peer;
+        let former_voters = if peer == self.step.after.identity.peer { 1 } else { 2 };
 
         self.is_lobby
             && is_demoted
             && new.new_voters().count() == 1
-            && is_leader
-            && old.voters().count() == 1
+            && old.voters().count() == former_voters
     }
 
     /// Returns whether a lobby demotes a voter together with a removal that may have had no majority otherwise.

@@ -150,11 +150,20 @@ impl Evening<'_> {
         self.world.require(!has_lost, DEPARTURES, text);
     }
 
+    /// Returns whether another player has a vote, or gets one when the only voter leaves.
+    fn is_heir(&self, other: &Present, player: &Present) -> bool {
+        let votes = player.status.configuration.new_voters().any(|voter| voter == other.peer());
+        let waits = player.is_only_voter()
+            && player.status.configuration.contains(other.peer())
+            && self.can_dial_each_other(other.n, player.n);
+        other.n != player.n && (votes || waits)
+    }
+
     fn can_leave(&self, player: &Present) -> bool {
         let is_idle = self.players.iter().all(|other| other.call().is_none());
         let is_settled = self.present.iter().all(|other| self.players[other.n].is_steady());
         let reached = self.reached_by(player, Bound::Certain);
-        let has_heir = reached.iter().any(|other| other.n != player.n && player.has_voter(other));
+        let has_heir = reached.iter().any(|other| self.is_heir(other, player));
         let has_leader = reached
             .iter()
             .any(|other| other.leads() && self.reaches_majority(other, Bound::Certain));

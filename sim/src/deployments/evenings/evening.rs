@@ -19,6 +19,8 @@ use crate::setup::servers::ServerSetup;
 /// Each player has an entry and a permit, both with the number of its process.
 pub(super) const ONLINE: Map<u64, ()> = Map::new("online").owned();
 pub(super) const CHAIRS: Lock<u64> = Lock::new("chairs").with_permits(32);
+/// The reserved map of a lobby. Its status does not show all rules.
+pub(super) const STORED_RULES: Map<String, u64> = Map::new("hamok.lobby");
 
 pub(super) struct Evening<'a> {
     pub(super) world: &'a mut World,
@@ -63,6 +65,7 @@ pub(super) struct Rules {
     pub(super) group: Option<GroupId>,
     pub(super) is_closed: bool,
     pub(super) max_players: Option<usize>,
+    pub(super) avoids_two_voters: bool,
 }
 
 pub(super) struct Player {
@@ -112,6 +115,7 @@ pub(super) struct Start {
     pub(super) invitation: Option<Invitation>,
     pub(super) max_players: Option<usize>,
     pub(super) keeps_format_version: bool,
+    pub(super) avoids_two_voters: bool,
     pub(super) replaces_other_lobby: bool,
 }
 

@@ -83,17 +83,23 @@ impl Evening<'_> {
         let max_players = rng.chance(200_000).then(|| 2 + rng.below(self.players.len() - 1));
         self.game.may_be_full = max_players.is_some();
         let keeps_format_version = rng.chance(300_000);
+        let avoids_two_voters = rng.chance(400_000);
         let start = Start {
             invitation: None,
             max_players,
             keeps_format_version,
+            avoids_two_voters,
             replaces_other_lobby: false,
         };
         self.launch(host, start);
         self.note(host, format_args!("hosts match {number} for {max_players:?} players"));
 
         self.settle(Conduct::RelyOn(WAY_OUT));
-        self.game.rules = self.game.rules.map(|rules| Rules { max_players, ..rules });
+        self.game.rules =
+            self.game.rules.map(|rules| Rules { max_players, avoids_two_voters, ..rules });
+        if avoids_two_voters {
+            self.note(host, "avoids two voters");
+        }
         if keeps_format_version {
             self.note(host, "keeps the format version");
             self.game.keeps_version = self.find(host).and_then(|host| host.status.group);

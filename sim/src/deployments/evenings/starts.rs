@@ -33,6 +33,7 @@ impl Evening<'_> {
             invitation: player.invitation.clone(),
             max_players: None,
             keeps_format_version: false,
+            avoids_two_voters: false,
             replaces_other_lobby: player.rng.chance(200_000),
         };
         self.launch(n, start);
@@ -124,6 +125,7 @@ impl Evening<'_> {
         }
         settings.max_players = start.max_players;
         settings.keeps_format_version = start.keeps_format_version;
+        settings.avoids_two_voters = start.avoids_two_voters;
         settings.replaces_other_lobby = start.replaces_other_lobby;
         // The rule NM must know when a folder may change, so a player with one calls `recover`.
         settings.follows_recovery = player.rng.chance(500_000) && player.folder.is_none();

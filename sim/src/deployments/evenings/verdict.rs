@@ -149,7 +149,11 @@ impl Evening<'_> {
         let mut voters = self.group_of(player);
         voters.retain(|other| player.has_voter(other));
 
+        if player.rules.avoids_two_voters && player.status.configuration.voters().count() == 2 {
+            return Err("has two voters, although the lobby avoids that".into());
+        }
         if !player.has_voter(player)
+            && !self.would_be_second_voter(player)
             && voters.iter().all(|voter| self.can_dial_each_other(player.n, voter.n))
         {
             return Err("has no vote, although it and all voters can dial each other".into());
@@ -166,14 +170,52 @@ impl Evening<'_> {
         Ok(())
     }
 
+    /// Returns whether a learner waits for another one, with which the lobby would have three voters.
+    fn would_be_second_voter(&self, learner: &Present) -> bool {
+        let group = self.group_of(learner);
+        let Some(voter) = group.iter().find(|other| other.is_only_voter()) else { return false };
+        let is_third = |other: &&Present| {
+            [learner.n, voter.n]
+                .iter()
+                .all(|n| *n != other.n && self.can_dial_each_other(*n, other.n))
+        };
+        learner.rules.avoids_two_voters && !group.iter().any(is_third)
+    }
+
+    /// Returns the learners of which one waits to take over from this player: the first that is connected to it.
+    fn possible_standbys(&self, player: &Present) -> Vec<&Present> {
+        let mut standbys = Vec::new();
+        if !player.is_only_voter() || !player.rules.avoids_two_voters {
+            return standbys;
+        }
+
+        let mut learners = self.group_of(player);
+        learners.retain(|other| other.n != player.n);
+        learners.sort_by_key(|learner| learner.peer());
+        for learner in learners {
+            if self.may_dial(learner.n, player.n) && self.may_dial(player.n, learner.n) {
+                standbys.push(learner);
+            }
+            if self.can_dial_each_other(learner.n, player.n) {
+                break;
+            }
+        }
+        standbys
+    }
+
     fn check_successors(&self, player: &Present) -> Result<(), String> {
         let mut others = self.group_of(player);
         others.retain(|other| other.n != player.n);
 
         let mut expected = BTreeSet::new();
         let mut possible = BTreeSet::new();
-        for voter in others.iter().filter(|other| player.has_voter(other)) {
-            if others.iter().all(|other| other.n == voter.n || self.can_dial(other.n, voter.n)) {
+        let standbys = self.possible_standbys(player);
+        for voter in others.iter().filter(|other| player.has_voter(other)).chain(&standbys) {
+            let is_certain = player.has_voter(voter)
+                || standbys.len() == 1 && self.can_dial_each_other(voter.n, player.n);
+            if is_certain
+                && others.iter().all(|other| other.n == voter.n || self.can_dial(other.n, voter.n))
+            {
                 expected.insert(voter.peer().id);
             }
             if others.iter().all(|other| other.n == voter.n || self.may_dial(other.n, voter.n)) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hamok::ProblemKind;
 
-use super::evening::{CHAIRS, Evening, ONLINE, Present, Rules};
+use super::evening::{CHAIRS, Evening, ONLINE, Present, Rules, STORED_RULES};
 use super::reach::Bound;
 use super::rules::{ADMISSION, SILENCE, SILENCE_TIME, VOTES};
 use crate::deployments::pid::Pid;
@@ -37,6 +37,7 @@ impl Evening<'_> {
             let same = self.find(former.n).filter(|leader| leader.since == former.since);
             if let Some(leader) = same.cloned() {
                 self.check_promotions(former, &leader);
+                self.check_demotions(former, &leader);
                 self.check_admissions(former, &leader);
                 self.check_silence(&leader);
             }
@@ -73,11 +74,14 @@ impl Evening<'_> {
         }
 
         let status = self.world.status(pid);
-        let lobby = self.world.node(pid).lobby_status().expect("it is a player");
+        let node = self.world.node(pid);
+        let lobby = node.lobby_status().expect("it is a player");
+        let stored = node.read(|view| view.map(&STORED_RULES).contains_key("avoids_two_voters"));
         let rules = Rules {
             group: status.group,
             is_closed: lobby.is_closed,
             max_players: lobby.max_players,
+            avoids_two_voters: stored == Ok(true),
         };
         let mut present = Present { n, pid, status, rules, has_ended: lobby.has_ended, since: now };
         match before.iter().find(|former| former.pid == pid) {
@@ -147,6 +151,25 @@ impl Evening<'_> {
             }
         }
         self.world.judge(verdict);
+    }
+
+    /// A voter that certainly responds keeps its vote, unless the lobby avoids two voters.
+    fn check_demotions(&mut self, before: &Present, leader: &Present) {
+        if leader.rules.avoids_two_voters || !self.is_undisturbed(leader) {
+            return;
+        }
+
+        let is_demoted = |player: &&Present| {
+            before.has_voter(player)
+                && leader.status.configuration.learners().any(|peer| peer == player.peer())
+                && player.n != leader.n
+                && self.is_undisturbed(player)
+                && self.can_dial_each_other(player.n, leader.n)
+        };
+        if let Some(player) = self.group_of(leader).into_iter().find(is_demoted) {
+            let text = format!("player {} responds, but has lost its vote", player.n);
+            self.world.judge(Err(VOTES.violated(None, text)));
+        }
     }
 
     /// Returns whether an only voter may have dialed its heir, and no player has certainly dialed that voter.

@@ -49,6 +49,7 @@ const EVENTS: &[&str] = &[
     "completes Ask: Ok",
     "completes Ask: Err",
     "keeps the format version",
+    "avoids two voters",
     "must have switched its format version",
     "has stopped with the lobby",
     "follows the advice of MajorityLost",
