@@ -28,14 +28,7 @@ impl Evening<'_> {
         };
 
         match call {
-            Call::Leave | Call::Quit => self.on_leaving(&player),
-            Call::QuitNow => {
-                self.on_leaving(&player);
-                // Only a voter ends the lobby, and a player without an address never gets a vote.
-                if !self.players[n].resident.addresses.is_empty() {
-                    self.on_ending();
-                }
-            }
+            Call::Leave | Call::Quit | Call::QuitNow => self.on_leaving(&player),
             Call::End => self.on_ending(),
             Call::Recover => self.players[n].doubt_contents(),
             Call::Remove(id) => _ = self.game.dismissed.insert(id),
@@ -61,6 +54,30 @@ impl Evening<'_> {
         self.game.dismissed.insert(player.peer().id);
         self.players[player.n].doubt_contents();
         self.on_relay_leaving(player.n);
+    }
+
+    /// Permits the end of the lobby once a voter in `quit_now` has no heir that certainly stays. Call it at each look.
+    pub(super) fn look_at_quitters(&mut self) {
+        let stays = |other: &Present| {
+            self.is_undisturbed(other) && !self.game.dismissed.contains(&other.peer().id)
+        };
+        let may_end = |player: &&Present| {
+            let has_heir = || {
+                let reached = self.reached_by(player, Bound::Certain);
+                self.players[player.n].is_steady()
+                    && reached.iter().any(|other| self.is_heir(other, player) && stays(other))
+            };
+            self.players[player.n].call() == Some(Call::QuitNow)
+                && player.has_voter(player)
+                && !has_heir()
+        };
+
+        if !self.game.may_end
+            && let Some(player) = self.present.iter().find(may_end)
+        {
+            self.note(player.n, "has no certain heir, and may end the lobby");
+            self.on_ending();
+        }
     }
 
     fn on_ending(&mut self) {

@@ -50,7 +50,7 @@ pub(super) struct Match {
     /// Whether a player has tried to close the lobby, and to limit it.
     pub(super) may_be_closed: bool,
     pub(super) may_be_full: bool,
-    /// Whether a player has called `end`, or one that may vote has called `quit_now`.
+    /// Whether a player has called `end`, or a voter in `quit_now` has had no certain heir.
     pub(super) may_end: bool,
     /// The group whose host has forbidden a later format version.
     pub(super) keeps_version: Option<GroupId>,

@@ -28,6 +28,7 @@ impl Evening<'_> {
         for n in 0..self.players.len() {
             self.look_at(n, &before);
         }
+        self.look_at_quitters();
 
         for player in &self.present {
             self.world.judge(self.check_refusal(player));

@@ -43,6 +43,7 @@ const EVENTS: &[&str] = &[
     "completes Quit: Ok",
     "completes Quit: Err",
     "completes QuitNow: Ok",
+    "may end the lobby",
     "completes Shutdown: Ok",
     "completes Recover: Ok",
     "completes End: Ok",
