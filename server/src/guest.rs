@@ -1,3 +1,3 @@
 //! The relay of the npm package. Only that package uses this module.
 
-pub use crate::hosted::guest::{GuestOutput, Relay};
+pub use crate::hosted::relay::{GuestOutput, Relay};

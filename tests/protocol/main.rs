@@ -1,9 +1,9 @@
 //! The protocol between nodes, on clusters in memory. One program, since each one is linked separately.
 
 mod batches;
+mod embedder_mistakes;
 mod events;
 mod first_messages;
-mod host_mistakes;
 mod joining;
 mod leader;
 mod members;

@@ -35,7 +35,7 @@ pub(super) struct Processes {
     /// The SIGINTs that `lock` has sent to the watchdog, and that it has not reported yet.
     sent_to_watchdog: usize,
     /// Whether `lock` has sent SIGINT to its own group, and has not received it yet.
-    has_relayed: bool,
+    has_passed_on: bool,
 }
 
 /// The first argument of the process that takes the terminal, and then becomes the command.
@@ -56,7 +56,7 @@ impl Processes {
             command: None,
             status: None,
             sent_to_watchdog: 0,
-            has_relayed: false,
+            has_passed_on: false,
         })
     }
 
@@ -96,7 +96,7 @@ impl Processes {
         self.collect();
         self.family.forget_empty_groups();
         let interrupts = self.watchdog.interrupts();
-        self.relay(interrupts);
+        self.pass_on_interrupt(interrupts);
 
         let command = self.command.expect("the command has started");
         let has_own_group = self.place == Place::OwnGroup || leads_group(command);
@@ -114,7 +114,7 @@ impl Processes {
 
     pub(super) fn forward(&mut self, signal: Signal) {
         let Some(os_signal) = OsSignal::from_named_raw(signal.number) else { return };
-        if os_signal == OsSignal::INT && std::mem::take(&mut self.has_relayed) {
+        if os_signal == OsSignal::INT && std::mem::take(&mut self.has_passed_on) {
             return;
         }
 
@@ -179,7 +179,7 @@ impl Processes {
         };
 
         let interrupts = self.watchdog.dismiss();
-        self.relay(interrupts);
+        self.pass_on_interrupt(interrupts);
         self.collect();
         self.return_terminal();
 
@@ -227,7 +227,7 @@ impl Processes {
     }
 
     /// Passes Ctrl-C on to the caller of `lock`, and to the other groups of the command.
-    fn relay(&mut self, interrupts: usize) {
+    fn pass_on_interrupt(&mut self, interrupts: usize) {
         let echoes = interrupts.min(self.sent_to_watchdog);
         self.sent_to_watchdog -= echoes;
         if interrupts == echoes {
@@ -235,7 +235,7 @@ impl Processes {
         }
         let Some(foreground) = self.terminal.as_ref().and_then(Terminal::borrower) else { return };
 
-        self.has_relayed = kill_current_process_group(OsSignal::INT).is_ok();
+        self.has_passed_on = kill_current_process_group(OsSignal::INT).is_ok();
         for member in self.find().members {
             if member.group() != Some(foreground) {
                 let _ = member.send(OsSignal::INT);
@@ -247,7 +247,7 @@ impl Processes {
     fn leave_group(&mut self) {
         if !has_tree() {
             let interrupts = self.watchdog.dismiss();
-            self.relay(interrupts);
+            self.pass_on_interrupt(interrupts);
         }
     }
 

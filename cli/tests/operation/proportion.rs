@@ -12,12 +12,12 @@ use hamok_tokio::admin::{AdminError, Client};
 use crate::entries::start;
 use crate::support::*;
 
-/// Runs a subcommand through a relay, for which `@` stands. Returns its output, and the bytes that it has received.
+/// Runs a subcommand through a proxy, for which `@` stands. Returns its output, and the bytes that it has received.
 fn measure(root: &TempDir, server: &str, line: &str) -> Result<(String, u64)> {
     let [address] = addresses();
     let listener = TcpListener::bind(&address)?;
     let mut to_server = TcpStream::connect(server)?;
-    let relay = thread::spawn(move || {
+    let proxy = thread::spawn(move || {
         let (mut to_client, _) = listener.accept()?;
         let (mut from_client, mut from_server) = (to_client.try_clone()?, to_server.try_clone()?);
         let replies = thread::spawn(move || {
@@ -31,7 +31,7 @@ fn measure(root: &TempDir, server: &str, line: &str) -> Result<(String, u64)> {
     });
 
     let output = hamok(root, &line.replace('@', &address)).ends(0, "").output;
-    Ok((output, relay.join().expect("it only copies")?))
+    Ok((output, proxy.join().expect("it only copies")?))
 }
 
 #[test]

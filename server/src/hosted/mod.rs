@@ -4,13 +4,13 @@
 //! into results, streams and handles.
 //!
 //! `server.rs` is the machine with its clock, and `io.rs` has its inputs and outputs. An application uses it through
-//! `handle.rs`, which reads `overview.rs` and `runners.rs`. `guest.rs` serves members that use the connections of this
+//! `handle.rs`, which reads `overview.rs` and `runners.rs`. `relay.rs` serves members that use the connections of this
 //! server.
 
-pub(crate) mod guest;
 pub(crate) mod handle;
 pub(crate) mod io;
 mod overview;
+pub(crate) mod relay;
 mod runners;
 pub(crate) mod server;
 #[cfg(test)]

@@ -32,7 +32,7 @@ pub struct World {
     pub(super) folders: Vec<Folder>,
     pub(super) store: ExternalStore,
     /// Only in the profiles `clients` and `rights`.
-    pub(super) fleet: Option<Box<dyn Guests>>,
+    pub(super) fleet: Option<Box<dyn AnyFleet>>,
     /// In nanoseconds.
     pub(super) time: Arc<AtomicU64>,
     /// The number of addresses that were given out.
@@ -70,7 +70,7 @@ pub struct World {
 }
 
 /// The clients of the servers.
-pub(super) trait Guests: std::any::Any {
+pub(super) trait AnyFleet: std::any::Any {
     fn plan(&self) -> FleetPlan;
     fn next_time(&self) -> Option<Duration>;
     fn advance(&mut self, world: &mut World);
@@ -213,7 +213,7 @@ impl World {
         Some(due.work)
     }
 
-    pub(super) fn with_fleet(&mut self, act: impl FnOnce(&mut dyn Guests, &mut Self)) {
+    pub(super) fn with_fleet(&mut self, act: impl FnOnce(&mut dyn AnyFleet, &mut Self)) {
         if let Some(mut fleet) = self.fleet.take() {
             act(&mut *fleet, self);
             self.fleet = Some(fleet);

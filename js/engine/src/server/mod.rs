@@ -1,4 +1,7 @@
 //! Runs a `hamok_server::Server` for `js/src/node/server.ts`. Only the engine of `hamok/node` has it.
+//!
+//! `network.rs`, `disk.rs` and `clients.rs` convert the inputs and outputs of connections, files and clients to
+//! values.
 
 mod clients;
 mod disk;
@@ -32,7 +35,7 @@ pub(crate) struct Served {
     mail: Mail,
     inputs: Vec<Input>,
     outputs: Vec<Output>,
-    for_guests: Vec<GuestOutput>,
+    for_pages: Vec<GuestOutput>,
     /// The handle of the application, from the start until the engine takes it.
     pub(crate) started: Option<AppNode>,
 }
@@ -69,8 +72,8 @@ impl Served {
         });
         let relay = Relay::new(Server::new(settings, random, clock, waker)?);
         let folder = Folder::new(path.unwrap_or_default().into()).with_overwrites();
-        let (inputs, outputs, for_guests) = Default::default();
-        Ok(Self { relay, folder, mail, inputs, outputs, for_guests, started: None })
+        let (inputs, outputs, for_pages) = Default::default();
+        Ok(Self { relay, folder, mail, inputs, outputs, for_pages, started: None })
     }
 
     pub(crate) fn runner(&self) -> Option<&Runner> {
@@ -144,7 +147,7 @@ impl Served {
         }
 
         let mut outputs = mem::take(&mut self.outputs);
-        let wait = self.relay.step(&mut self.inputs, &mut outputs, &mut self.for_guests);
+        let wait = self.relay.step(&mut self.inputs, &mut outputs, &mut self.for_pages);
         for output in outputs.drain(..) {
             match network::carry_out(OWN, output, &self.mail) {
                 Some(Output::Event(event)) => of_node.push(hamok::Output::Event(event)),
@@ -154,7 +157,7 @@ impl Served {
             }
         }
         self.outputs = outputs;
-        for output in mem::take(&mut self.for_guests) {
+        for output in mem::take(&mut self.for_pages) {
             match output {
                 GuestOutput::Network(page, it) => drop(network::carry_out(page, it, &self.mail)),
                 GuestOutput::Deliver(page, it) => {

@@ -85,7 +85,7 @@ fn a_missing_member_has_an_age_unless_it_is_a_guest() {
 
     let mut remote = scene();
     remote.network.bypass.unsurveyed.insert("c".into());
-    assert_cases(remote.of_members(), "", "the guest of another relay");
+    assert_cases(remote.of_members(), "", "the page of another relay");
 }
 
 #[test]

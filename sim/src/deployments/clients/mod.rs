@@ -3,9 +3,10 @@
 //! | file | content |
 //! |---|---|
 //! | `links.rs`, `frames.rs` | their connections, with their latency and bandwidth |
+//! | `fleet.rs`, `driving.rs` | the state of all clients, and how the world drives them |
 //! | `process.rs`, `steps.rs` | a client, its clock and its tasks |
-//! | `workload.rs`, `changes.rs`, `ranges.rs`, `cursors.rs`, `services.rs` | the application, part of which also runs on the members |
-//! | `checks.rs` | the rules that hold after every step |
+//! | `workload.rs`, `actor.rs`, `changes.rs`, `ranges.rs`, `cursors.rs`, `parcels.rs`, `services.rs` | the application, part of which also runs on the members |
+//! | `rules.rs`, `checks.rs`, `costs.rs` | the rules, those that hold after every step, and the bounds for the work of a gateway |
 //! | `permits.rs`, `attempts.rs`, `forger.rs`, `users.rs` | limited clients: the model of their rights, their calls, their altered frames, and their rules |
 //! | `protocol/`, `gateways.rs` | what a client and a gateway may do with a connection, and when |
 //! | `neighbours/` | a small group without faults, in which one user is unruly |
@@ -19,12 +20,12 @@ mod changes;
 mod checks;
 mod costs;
 mod cursors;
+mod driving;
 mod faults;
 mod fleet;
 mod forger;
 mod frames;
 mod gateways;
-mod guests;
 mod links;
 mod neighbours;
 mod parcels;

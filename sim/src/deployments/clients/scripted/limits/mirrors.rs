@@ -10,7 +10,7 @@ use hamok::{
 };
 
 use super::bench::{GatewayBench, trusted};
-use super::guest::Guest;
+use super::bench_client::BenchClient;
 use crate::deployments::scripted::runner::tests;
 use crate::setup::Rng;
 
@@ -35,7 +35,7 @@ const TIME: Ticks = Ticks::new(5_000);
 
 struct Mirrors {
     bench: GatewayBench,
-    guest: Guest,
+    client: BenchClient,
     followed: BTreeSet<String>,
     /// Those that the client has made, also ended ones.
     requests: Vec<LockRequest>,
@@ -45,7 +45,7 @@ struct Mirrors {
 fn random_changes(rng: &mut Rng) {
     let mut mirrors = Mirrors {
         bench: GatewayBench::new(),
-        guest: Guest::new(trusted()),
+        client: BenchClient::new(trusted()),
         followed: BTreeSet::new(),
         requests: Vec::new(),
         claims: Vec::new(),
@@ -54,14 +54,14 @@ fn random_changes(rng: &mut Rng) {
     for _ in 0..60 {
         mirrors.toggle_follow(rng);
         if rng.chance(150_000) {
-            mirrors.guest.disconnect(&mut mirrors.bench);
+            mirrors.client.disconnect(&mut mirrors.bench);
         }
         mirrors.change_data(rng);
         mirrors.change_holdings(rng);
         // The leader removes what has ended.
         mirrors.bench.tick();
 
-        mirrors.guest.expect(&mut mirrors.bench, hamok::sync(), None);
+        mirrors.client.expect(&mut mirrors.bench, hamok::sync(), None);
         mirrors.compare_followed();
         mirrors.compare_holdings();
     }
@@ -72,7 +72,7 @@ fn random_changes(rng: &mut Rng) {
 fn events(rng: &mut Rng) {
     let names = ["a", "ab", "b"];
     let mut bench = GatewayBench::new();
-    let mut guest = Guest::new(trusted());
+    let mut client = BenchClient::new(trusted());
     for name in names {
         bench.on_member(EMITTER.subscribe(name, ()));
     }
@@ -82,24 +82,24 @@ fn events(rng: &mut Rng) {
         let name = *rng.pick(&names);
         if rng.chance(600_000) {
             assert_eq!(
-                guest.call(&mut bench, EMITTER.subscribe(name, ())),
+                client.call(&mut bench, EMITTER.subscribe(name, ())),
                 Ok(wanted.insert(name))
             );
         } else {
-            assert_eq!(guest.call(&mut bench, EMITTER.unsubscribe(name)), Ok(wanted.remove(name)));
+            assert_eq!(client.call(&mut bench, EMITTER.unsubscribe(name)), Ok(wanted.remove(name)));
         }
         let wants_all = rng.chance(200_000);
-        guest.expect(
+        client.expect(
             &mut bench,
             if wants_all { EMITTER.follow() } else { EMITTER.unfollow() },
             None,
         );
 
         for name in names {
-            guest.events.clear();
-            guest.expect(&mut bench, EMITTER.publish(name, 1), None);
+            client.events.clear();
+            client.expect(&mut bench, EMITTER.publish(name, 1), None);
             assert_eq!(
-                guest.events.len(),
+                client.events.len(),
                 usize::from(wants_all || wanted.contains(name)),
                 "{name} of {wanted:?}"
             );
@@ -111,21 +111,21 @@ fn events(rng: &mut Rng) {
 /// The name of an empty collection passes to one of another type or kind, while a client follows it.
 fn reused_names(_: &mut Rng) {
     let mut bench = GatewayBench::new();
-    let mut guest = Guest::new(trusted());
+    let mut client = BenchClient::new(trusted());
     let texts = Queue::<String>::new("queue");
     let map = Map::<u64, u64>::new("queue");
-    guest.expect(&mut bench, QUEUE.follow(), None);
+    client.expect(&mut bench, QUEUE.follow(), None);
     bench.on_member(QUEUE.push(1));
     bench.on_member(QUEUE.pop());
     assert!(bench.on_member(QUEUE.drop_if_empty()));
 
-    guest.expect(&mut bench, texts.push("text"), None);
-    assert_eq!(guest.view(&bench).queue(&texts).iter().next(), Some(Ok("text".into())));
+    client.expect(&mut bench, texts.push("text"), None);
+    assert_eq!(client.view(&bench).queue(&texts).iter().next(), Some(Ok("text".into())));
     bench.on_member(texts.pop());
     assert!(bench.on_member(texts.drop_if_empty()));
 
-    guest.expect(&mut bench, map.set(1, 2), None);
-    assert_eq!(guest.view(&bench).map(&map).get(1), Ok(Some(2)));
+    client.expect(&mut bench, map.set(1, 2), None);
+    assert_eq!(client.view(&bench).map(&map).get(1), Ok(Some(2)));
     bench.finish();
 }
 
@@ -152,9 +152,9 @@ impl Mirrors {
             self.followed.remove(collection.name());
             collection.unfollow()
         };
-        self.guest.expect(&mut self.bench, call, None);
-        assert_eq!(self.guest.view(&self.bench).follows(collection), is_wanted);
-        self.guest.events.clear();
+        self.client.expect(&mut self.bench, call, None);
+        assert_eq!(self.client.view(&self.bench).follows(collection), is_wanted);
+        self.client.events.clear();
     }
 
     fn change_data(&mut self, rng: &mut Rng) {
@@ -179,24 +179,24 @@ impl Mirrors {
     }
 
     fn change_holdings(&mut self, rng: &mut Rng) {
-        let Self { bench, guest, requests, claims, .. } = self;
-        let view = guest.view(bench);
+        let Self { bench, client, requests, claims, .. } = self;
+        let view = client.view(bench);
         let of_client = view.lock(&LOCK).own_requests().next();
         let of_member = bench.node.lock(&LOCK).own_requests().next();
         let attempt = claims.iter().find_map(|claim| view.jobs(&JOBS).attempt(*claim));
 
         match (rng.below(16), of_client, of_member, attempt) {
             (0..2, ..) => {
-                requests.push(guest.call(bench, LOCK.acquire(rng.raw())).expect("it succeeds"))
+                requests.push(client.call(bench, LOCK.acquire(rng.raw())).expect("it succeeds"))
             }
             (2..4, ..) => _ = bench.on_member(LOCK.acquire(0)),
-            (4..6, Some(request), ..) => guest.expect(bench, LOCK.release(request), None),
+            (4..6, Some(request), ..) => client.expect(bench, LOCK.release(request), None),
             (6..8, _, Some(request), _) => _ = bench.on_member(LOCK.release(request)),
             (8..11, ..) => {
-                claims.push(guest.call(bench, JOBS.claim(2, TIME)).expect("it succeeds"))
+                claims.push(client.call(bench, JOBS.claim(2, TIME)).expect("it succeeds"))
             }
-            (11..14, .., Some((receipt, _))) => guest.expect(bench, JOBS.complete(receipt), None),
-            (14, ..) if rng.chance(400_000) => guest.expect(bench, hamok::end_process(), None),
+            (11..14, .., Some((receipt, _))) => client.expect(bench, JOBS.complete(receipt), None),
+            (14, ..) if rng.chance(400_000) => client.expect(bench, hamok::end_process(), None),
             _ => _ = bench.on_member(JOBS.push(rng.raw())),
         }
     }
@@ -205,20 +205,20 @@ impl Mirrors {
     #[track_caller]
     fn call<R>(&mut self, call: Call<R>, rng: &mut Rng) {
         if rng.chance(500_000) {
-            self.guest.expect(&mut self.bench, call, None);
+            self.client.expect(&mut self.bench, call, None);
         } else {
             self.bench.on_member(call);
         }
     }
 
     fn compare_followed(&mut self) {
-        let mut found = take(&mut self.guest.events);
+        let mut found = take(&mut self.client.events);
         found.retain(|event| !matches!(event, Event::LocksConfirmed));
         let mut expected = take(&mut self.bench.events);
         expected.retain(|event| matches!(event, Event::Changed(change) if self.followed.contains(change.collection())));
         assert_eq!(found, expected);
 
-        let view = self.guest.view(&self.bench);
+        let view = self.client.view(&self.bench);
         for name in &self.followed {
             assert_eq!(contents(&view, name), contents(&self.bench.node, name), "{name}");
         }
@@ -232,7 +232,7 @@ impl Mirrors {
     }
 
     fn compare_holdings(&self) {
-        let view = self.guest.view(&self.bench);
+        let view = self.client.view(&self.bench);
         let member = &self.bench.node;
         for &request in &self.requests {
             let holds =
@@ -240,7 +240,7 @@ impl Mirrors {
             assert_eq!(view.lock(&LOCK).contains(request), member.lock(&LOCK).contains(request));
             assert_eq!(view.lock(&LOCK).fence(request).is_some(), holds);
             if member.lock(&LOCK).contains(request) {
-                assert_eq!(self.guest.grants.contains(&request.index()), holds);
+                assert_eq!(self.client.grants.contains(&request.index()), holds);
             }
         }
 
@@ -254,7 +254,7 @@ impl Mirrors {
             };
             assert_eq!(jobs(&view), jobs(member));
             assert_eq!(view.jobs(&JOBS).is_waiting(claim), member.jobs(&JOBS).is_waiting(claim));
-            assert!(jobs(member).is_empty() || self.guest.grants.contains(&claim.index()));
+            assert!(jobs(member).is_empty() || self.client.grants.contains(&claim.index()));
         }
 
         assert_eq!(

@@ -8,14 +8,14 @@
 //! | `bench.rs`, `peer.rs` | a gateway on one node, without latency, and connections whose frames a test writes |
 //! | `admission.rs`, `rates.rs`, `sizes.rs`, `loads.rs`, `results.rs`, `updates.rs`, `resuming.rs` | the tests of that gateway |
 //! | `costly.rs`, `pacing.rs` | the work and the memory that users can cause there |
-//! | `guest.rs`, `rights.rs`, `quotas.rs`, `mirrors.rs` | real clients of that gateway |
+//! | `bench_client.rs`, `rights.rs`, `quotas.rs`, `mirrors.rs` | real clients of that gateway |
 //! | `mock.rs`, `connecting.rs`, `outcomes.rs`, `runner.rs` | a real client whose gateway the test plays |
 
 mod admission;
 mod bench;
+mod bench_client;
 mod connecting;
 mod costly;
-mod guest;
 mod loads;
 mod mirrors;
 mod mock;

@@ -7,7 +7,7 @@ use hamok::{
 };
 
 use super::bench::{GatewayBench, MANY, trusted};
-use super::guest::Guest;
+use super::bench_client::BenchClient;
 use crate::deployments::clients::attempts::Raw;
 use crate::deployments::scripted::runner::tests;
 use crate::setup::Rng;
@@ -35,7 +35,7 @@ fn entries(rng: &mut Rng) {
     let has_prefix = rng.chance(500_000);
     let rights = Rights::user("ada").push(&QUEUE, AtMost(limit));
     let prefix = MAP.prefix(1).expect("it is a number");
-    let mut guest = Guest::new(if has_prefix {
+    let mut client = BenchClient::new(if has_prefix {
         rights.write(&prefix, AtMost(limit)).add(&prefix, AtMost(limit))
     } else {
         rights.write(&MAP, AtMost(limit)).add(&MAP, AtMost(limit))
@@ -44,11 +44,11 @@ fn entries(rng: &mut Rng) {
     let mut bench = GatewayBench::new();
     if has_prefix {
         bench.on_member(MAP.set((2, 0), 0));
-        guest.expect(&mut bench, MAP.set((1, 0), 0), Some(NoIndex));
+        client.expect(&mut bench, MAP.set((1, 0), 0), Some(NoIndex));
         bench.on_member(MAP.build_index());
     }
-    guest.expect(&mut bench, MAP.add((1, 0), 1), None);
-    guest.expect(&mut bench, QUEUE.push(0), None);
+    client.expect(&mut bench, MAP.add((1, 0), 1), None);
+    client.expect(&mut bench, QUEUE.push(0), None);
 
     for (keys, values, denial) in
         [(limit + 1, limit, full), (limit, limit + 1, full), (limit, limit, None)]
@@ -57,14 +57,14 @@ fn entries(rng: &mut Rng) {
         transaction.add(QUEUE.push(1));
         transaction.add(MAP.set_all((0..keys).map(|key| ((1, key), 1))));
         transaction.add(QUEUE.push_all(2..values));
-        guest.expect(&mut bench, transaction.commit(), denial);
+        client.expect(&mut bench, transaction.commit(), denial);
     }
-    guest.expect(&mut bench, MAP.add((1, 99), 1), full);
+    client.expect(&mut bench, MAP.add((1, 99), 1), full);
 
     // Above the quota, a call may still add nothing.
     bench.on_member(MAP.set((1, 99), 0));
     bench.on_member(QUEUE.push(0));
-    guest.expect(&mut bench, MAP.set((1, 0), 5), None);
+    client.expect(&mut bench, MAP.set((1, 0), 5), None);
     let peer = bench.connect_with_session(&Rights::user("bob").push(&QUEUE, AtMost(limit)));
     bench.answer(peer, "[Command queue [Queue [Push []]]]");
     for method in [
@@ -100,8 +100,8 @@ fn overlaps(rng: &mut Rng) {
             };
         }
 
-        let result =
-            Guest::new(rights).call(&mut bench, MAP.set_all(keys.iter().map(|key| (*key, 1))));
+        let result = BenchClient::new(rights)
+            .call(&mut bench, MAP.set_all(keys.iter().map(|key| (*key, 1))));
         assert!(result.is_ok() || !was_permitted, "{quotas:?} deny {keys:?}: {result:?}");
         was_permitted = result.is_ok();
         bench.on_member(MAP.delete_all(keys.clone()));
@@ -117,28 +117,28 @@ fn holdings(rng: &mut Rng) {
         .work(&JOBS, AtMost(limit))
         .push(&JOBS.with_priority(9), AtMost(limit + 1));
     let mut bench = GatewayBench::new();
-    let mut guest = Guest::new(rights.clone());
-    let mut other = Guest::new(rights.clone());
+    let mut client = BenchClient::new(rights.clone());
+    let mut other = BenchClient::new(rights.clone());
 
     bench.on_member(JOBS.push(0));
     let mut claims = Vec::new();
     for _ in 0..limit {
-        guest.expect(&mut bench, JOBS.push(1), None);
-        guest.expect(&mut bench, LOCK.with_permits(9).acquire(1), None);
+        client.expect(&mut bench, JOBS.push(1), None);
+        client.expect(&mut bench, LOCK.with_permits(9).acquire(1), None);
     }
-    guest.expect(&mut bench, JOBS.push(1), Some(Full { limit: limit + 1 }));
+    client.expect(&mut bench, JOBS.push(1), Some(Full { limit: limit + 1 }));
     for _ in 0..limit {
-        claims.push(guest.call(&mut bench, JOBS.claim(99, TIME)).expect("it has room"));
+        claims.push(client.call(&mut bench, JOBS.claim(99, TIME)).expect("it has room"));
     }
-    guest.expect(&mut bench, LOCK.acquire(1), Some(Full { limit }));
-    guest.expect(&mut bench, JOBS.claim(1, TIME), Some(Full { limit }));
+    client.expect(&mut bench, LOCK.acquire(1), Some(Full { limit }));
+    client.expect(&mut bench, JOBS.claim(1, TIME), Some(Full { limit }));
     other.expect(&mut bench, LOCK.acquire(1), None);
 
     assert_eq!(bench.node.lock(&LOCK).holders().count(), 2);
     let jobs = Vec::from_iter(bench.node.jobs(&JOBS).claimed(claims[0]));
     assert!(jobs.len() as u64 == limit && jobs.iter().all(|job| job.value == Ok(1)), "{jobs:?}");
     other.expect(&mut bench, JOBS.complete(jobs[0].receipt), Some(NoRight));
-    assert_eq!(guest.call(&mut bench, JOBS.complete(jobs[0].receipt)), Ok(true));
+    assert_eq!(client.call(&mut bench, JOBS.complete(jobs[0].receipt)), Ok(true));
 
     // A claim that the member has not applied yet may be that of anybody.
     let peer = bench.connect_with_session(&rights);
@@ -159,11 +159,11 @@ fn expiries(rng: &mut Rng) {
     let permitted: [&[usize]; 5] = [&[0, 1, 2, 3], &[1], &[1, 2], &[3], &[4]];
 
     for (own, right) in handles.iter().enumerate() {
-        let mut guest = Guest::new(Rights::user("ada").write(right, MANY).add(right, MANY));
+        let mut client = BenchClient::new(Rights::user("ada").write(right, MANY).add(right, MANY));
         for (used, handle) in handles.iter().enumerate() {
             let denial = (!permitted[own].contains(&used)).then_some(NoRight);
-            guest.expect(&mut bench, handle.set((0, 0), 1), denial);
-            guest.expect(&mut bench, handle.add((0, 0), 1), (used != own).then_some(NoRight));
+            client.expect(&mut bench, handle.set((0, 0), 1), denial);
+            client.expect(&mut bench, handle.add((0, 0), 1), (used != own).then_some(NoRight));
         }
     }
     bench.finish();
@@ -179,17 +179,17 @@ fn types(_: &mut Rng) {
         .lock(&Lock::<u64, Cbor>::new("lock"), MANY)
         .publish(&Emitter::<u64, (), Cbor>::new("emitter"))
         .push(&Queue::<serde_json::Value, Cbor>::new("any"), MANY);
-    let mut guest = Guest::new(rights);
+    let mut client = BenchClient::new(rights);
     let map = Map::<Vec<u8>, Vec<u8>, Raw>::new("map");
 
     // A number, and a text.
     for (bytes, denial) in [(vec![7], None), (vec![0x60], Some(WrongType))] {
-        guest.expect(&mut bench, map.set(vec![1], &bytes), denial);
-        guest.expect(&mut bench, map.set(&bytes, vec![1]), denial);
-        guest.expect(&mut bench, Queue::<Vec<u8>, Raw>::new("queue").push(&bytes), denial);
-        guest.expect(&mut bench, Jobs::<Vec<u8>, Raw>::new("jobs").push(&bytes), denial);
-        guest.expect(&mut bench, Lock::<Vec<u8>, Raw>::new("lock").acquire(&bytes), denial);
-        guest.expect(
+        client.expect(&mut bench, map.set(vec![1], &bytes), denial);
+        client.expect(&mut bench, map.set(&bytes, vec![1]), denial);
+        client.expect(&mut bench, Queue::<Vec<u8>, Raw>::new("queue").push(&bytes), denial);
+        client.expect(&mut bench, Jobs::<Vec<u8>, Raw>::new("jobs").push(&bytes), denial);
+        client.expect(&mut bench, Lock::<Vec<u8>, Raw>::new("lock").acquire(&bytes), denial);
+        client.expect(
             &mut bench,
             Emitter::<Vec<u8>, Vec<u8>, Raw>::new("emitter").notify("event", &bytes),
             denial,
@@ -197,10 +197,10 @@ fn types(_: &mut Rng) {
     }
 
     // A key in a longer form, and nested arrays.
-    guest.expect(&mut bench, map.set(vec![24, 1], vec![1]), Some(WrongType));
+    client.expect(&mut bench, map.set(vec![24, 1], vec![1]), Some(WrongType));
     for (depth, denial) in [(20, None), (100, Some(WrongType))] {
         let nested = [vec![0x81; depth], vec![0]].concat();
-        guest.expect(&mut bench, Queue::<Vec<u8>, Raw>::new("any").push(nested), denial);
+        client.expect(&mut bench, Queue::<Vec<u8>, Raw>::new("any").push(nested), denial);
     }
     bench.finish();
 }
@@ -208,27 +208,27 @@ fn types(_: &mut Rng) {
 /// The first write gives a collection the shape in the right. Calls that state another shape fail.
 fn shapes(_: &mut Rng) {
     let mut bench = GatewayBench::new();
-    let mut guest = Guest::new(Rights::user("ada").write(&MAP, MANY).push(&QUEUE, MANY));
-    let mut program = Guest::new(trusted());
+    let mut client = BenchClient::new(Rights::user("ada").write(&MAP, MANY).push(&QUEUE, MANY));
+    let mut program = BenchClient::new(trusted());
     let other_map = Map::<(u8, u64), bool>::new("map");
     let other_queue = Queue::<bool>::new("queue");
 
-    guest.expect(&mut bench, other_queue.push(true), Some(WrongType));
-    guest.expect(&mut bench, Queue::<Vec<u8>, Raw>::new("queue").push(vec![1]), None);
-    guest.expect(
+    client.expect(&mut bench, other_queue.push(true), Some(WrongType));
+    client.expect(&mut bench, Queue::<Vec<u8>, Raw>::new("queue").push(vec![1]), None);
+    client.expect(
         &mut bench,
         Map::<Vec<u8>, Vec<u8>, Raw>::new("map").set(vec![1, 1], vec![1]),
         None,
     );
-    guest.expect(&mut bench, other_map.delete((1, 1)), Some(WrongType));
-    guest.expect(&mut bench, MAP.read((1, 1)), None);
+    client.expect(&mut bench, other_map.delete((1, 1)), Some(WrongType));
+    client.expect(&mut bench, MAP.read((1, 1)), None);
     program.expect(&mut bench, MAP.set((1, 2), 1), None);
 
     let mut transaction = Transaction::new();
     transaction.add(MAP.delete((1, 2)));
     transaction.add(other_queue.push(true));
     for failure in [
-        guest.call(&mut bench, other_map.read((1, 1))).err(),
+        client.call(&mut bench, other_map.read((1, 1))).err(),
         program.call(&mut bench, other_map.read((1, 1))).err(),
         program.call(&mut bench, other_map.set((1, 1), true)).err(),
         program.call(&mut bench, other_queue.push(true)).err(),

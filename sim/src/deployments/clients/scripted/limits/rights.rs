@@ -12,7 +12,7 @@ use self::Grant::{
     Add, AddCbor, Hold, Pop, Publish, PushJobs, PushValues, Read, ReadPrefix, Work, Write, WriteKey,
 };
 use super::bench::{GatewayBench, MANY, trusted};
-use super::guest::Guest;
+use super::bench_client::BenchClient;
 use crate::deployments::scripted::runner::tests;
 use crate::setup::Rng;
 
@@ -71,23 +71,23 @@ fn all_calls(rng: &mut Rng) {
         }
     }
 
-    let mut guest = Guest::new(rights);
+    let mut client = BenchClient::new(rights);
     for (request, sufficient) in table.0 {
         let is_permitted = is_trusted || sufficient.iter().any(|grant| grants.contains(grant));
         let expected = (!is_permitted).then_some(NotExecuted::Denied(Denial::NoRight));
-        assert_eq!(guest.obstacle(&mut bench, &request), expected, "{request:?} with {grants:?}");
+        assert_eq!(client.obstacle(&mut bench, &request), expected, "{request:?} with {grants:?}");
     }
 
-    guest.expect(&mut bench, hamok::sync(), None);
-    guest.expect(&mut bench, MAP.unfollow(), None);
-    guest.expect(&mut bench, hamok::remove_owned_entries(), None);
-    guest.expect(&mut bench, hamok::end_process(), None);
+    client.expect(&mut bench, hamok::sync(), None);
+    client.expect(&mut bench, MAP.unfollow(), None);
+    client.expect(&mut bench, hamok::remove_owned_entries(), None);
+    client.expect(&mut bench, hamok::end_process(), None);
 
     let mut of_members = Table::default();
     of_members.call(NONE, hamok::leave());
     of_members.call(NONE, hamok::take_snapshot());
     of_members.call(NONE, EMITTER.clear());
-    let mut program = Guest::new(trusted());
+    let mut program = BenchClient::new(trusted());
     for (request, _) in of_members.0 {
         assert_eq!(
             program.obstacle(&mut bench, &request),

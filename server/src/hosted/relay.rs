@@ -1,7 +1,7 @@
 //! Members that run elsewhere, and use the connections of a server: the pages of the npm package's relay.
 //!
-//! Released servers expect one node per address. So each guest has its own listener and endpoint, and
-//! appears as a server without a disk. Envelopes between a server and its guests use no connection, since
+//! Released servers expect one node per address. So each page has its own listener and endpoint, and
+//! appears as a server without a disk. Envelopes between a server and its pages use no connection, since
 //! many networks drop the packets that a machine sends to its own public address.
 
 use std::collections::BTreeMap;
@@ -19,13 +19,13 @@ use crate::machine::identity::card::{Profile, Progress};
 use crate::machine::identity::own::Own;
 use crate::machine::network::{Endpoint, Network};
 
-/// A server and its guests, which the adapter numbers.
+/// A server and its pages, which the adapter numbers.
 pub struct Relay {
     /// Make its steps with [`Relay::step`].
     pub server: Server,
     /// Whether to emit [`GuestOutput::Copy`].
     pub copies_envelopes: bool,
-    guests: BTreeMap<u64, Guest>,
+    pages: BTreeMap<u64, Page>,
     outputs: Vec<GuestOutput>,
     /// When the members were last checked.
     checked_at: Option<Duration>,
@@ -34,15 +34,15 @@ pub struct Relay {
 /// What the adapter of a relay must do in addition to that of a server.
 #[derive(Debug)]
 pub enum GuestOutput {
-    /// Carry out an output for the connections of a guest.
+    /// Carry out an output for the connections of a page.
     Network(u64, Output),
-    /// Pass an envelope to a guest.
+    /// Pass an envelope to a page.
     Deliver(u64, Envelope),
     /// The node of the server has sent this envelope.
     Copy(Envelope),
 }
 
-struct Guest {
+struct Page {
     endpoint: Endpoint,
     progress: Progress,
     inputs: Vec<Input>,
@@ -53,70 +53,70 @@ struct Guest {
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Relay {
-    /// Returns a relay without guests.
+    /// Returns a relay without pages.
     #[must_use]
     pub fn new(server: Server) -> Self {
         Self {
             server,
             copies_envelopes: false,
-            guests: BTreeMap::new(),
+            pages: BTreeMap::new(),
             outputs: Vec::new(),
             checked_at: None,
         }
     }
 
-    /// Adds a guest, which the other servers reach at this address.
+    /// Adds a page, which the other servers reach at this address.
     pub fn open(&mut self, number: u64, peer: Peer, address: String) {
-        let host = &mut self.server.machine.endpoint.network;
+        let of_server = &mut self.server.machine.endpoint.network;
         let mut random = [0; 32];
         for byte in &mut random {
-            *byte = host.context.random().to_le_bytes()[0];
+            *byte = of_server.context.random().to_le_bytes()[0];
         }
 
-        let mut network = Network::new(address, host.cluster.clone(), random);
+        let mut network = Network::new(address, of_server.cluster.clone(), random);
         let profile = Profile {
-            // It is the same on each relay, so a guest that moves is not taken for a copy.
+            // It is the same on each relay, so a page that moves is not taken for a copy.
             process: peer.incarnation.get(),
-            pid: host.own.profile.pid,
+            pid: of_server.own.profile.pid,
             is_running: true,
             data: Some(peer.incarnation),
             starts: 1,
-            // So the guest never counts as a founder.
-            group: host.own.profile.group,
+            // So the page never counts as a founder.
+            group: of_server.own.profile.group,
             ..Profile::default()
         };
         network.own = Own::new(peer.id, profile);
-        host.addresses.learn(&network.card());
-        host.bypass.local.insert(peer.id);
+        of_server.addresses.learn(&network.card());
+        of_server.bypass.local.insert(peer.id);
 
-        let guest = Guest {
+        let page = Page {
             endpoint: Endpoint::new(network),
             progress: Progress::default(),
             inputs: Vec::new(),
             outgoing: Vec::new(),
         };
-        self.guests.insert(number, guest);
+        self.pages.insert(number, page);
         self.checked_at = None;
     }
 
-    /// Removes a guest. The adapter closes its connections.
+    /// Removes a page. The adapter closes its connections.
     pub fn close(&mut self, number: u64) {
-        if let Some(guest) = self.guests.remove(&number) {
-            self.server.machine.endpoint.network.bypass.local.remove(&guest.id());
+        if let Some(page) = self.pages.remove(&number) {
+            self.server.machine.endpoint.network.bypass.local.remove(&page.id());
         }
     }
 
-    /// Records the last entry that a guest has applied, and whether it is ready.
+    /// Records the last entry that a page has applied, and whether it is ready.
     pub fn set_progress(&mut self, number: u64, index: u64, is_ready: bool) {
-        if let Some(guest) = self.guests.get_mut(&number) {
-            guest.progress = Progress { index, is_ready };
+        if let Some(page) = self.pages.get_mut(&number) {
+            page.progress = Progress { index, is_ready };
         }
     }
 
-    /// Adds an input about the connections of a guest.
+    /// Adds an input about the connections of a page.
     pub fn push(&mut self, number: u64, input: Input) {
-        if let Some(guest) = self.guests.get_mut(&number) {
-            guest.inputs.push(input);
+        if let Some(page) = self.pages.get_mut(&number) {
+            page.inputs.push(input);
         }
     }
 
@@ -125,14 +125,14 @@ impl Relay {
         self.server.inputs.push(machine::Input::Node(input));
     }
 
-    /// Sends an envelope of a guest. The adapter has checked its sender.
+    /// Sends an envelope of a page. The adapter has checked its sender.
     pub fn forward(&mut self, number: u64, envelope: Envelope) {
         if envelope.to() == self.server.machine.endpoint.network.own.id {
             self.push_to_node(hamok::Input::Receive(envelope));
         } else if let Some(receiver) = self.number_of(envelope.to()) {
             self.outputs.push(GuestOutput::Deliver(receiver, envelope));
-        } else if let Some(guest) = self.guests.get_mut(&number) {
-            guest.outgoing.push(envelope);
+        } else if let Some(page) = self.pages.get_mut(&number) {
+            page.outgoing.push(envelope);
         }
     }
 
@@ -141,14 +141,14 @@ impl Relay {
         self.server.overview().state().request = Some(Stop::Left);
     }
 
-    /// Makes a [step](Server::step) of the server and of each guest.
+    /// Makes a [step](Server::step) of the server and of each page.
     pub fn step(
         &mut self,
         inputs: &mut Vec<Input>,
         outputs: &mut Vec<Output>,
-        for_guests: &mut Vec<GuestOutput>,
+        for_pages: &mut Vec<GuestOutput>,
     ) -> Duration {
-        let needs_copies = self.copies_envelopes || !self.guests.is_empty();
+        let needs_copies = self.copies_envelopes || !self.pages.is_empty();
         self.server.machine.endpoint.network.bypass.copies = needs_copies.then(Vec::new);
         let mut wait = self.server.step(inputs, outputs);
         let copies = self.server.machine.endpoint.network.bypass.copies.take();
@@ -164,20 +164,20 @@ impl Relay {
 
         let now = self.server.overview().now();
         let servers = self.check_members(now);
-        for (number, guest) in &mut self.guests {
-            let host = &mut self.server.machine.endpoint.network;
-            wait = wait.min(guest.step(*number, now, host, &servers, &mut self.outputs));
+        for (number, page) in &mut self.pages {
+            let of_server = &mut self.server.machine.endpoint.network;
+            wait = wait.min(page.step(*number, now, of_server, &servers, &mut self.outputs));
         }
-        for_guests.append(&mut self.outputs);
+        for_pages.append(&mut self.outputs);
         wait
     }
 
     fn number_of(&self, id: NodeId) -> Option<u64> {
-        self.guests.iter().find(|(_, guest)| guest.id() == id).map(|(number, _)| *number)
+        self.pages.iter().find(|(_, page)| page.id() == id).map(|(number, _)| *number)
     }
 
-    /// Keeps surveys away from the guests of all relays, which are many. Returns the other servers if it
-    /// is time for guests to connect: a guest publishes no address, so each learns it from a connection.
+    /// Keeps surveys away from the pages of all relays, which are many. Returns the other servers if it
+    /// is time for pages to connect: a page publishes no address, so each learns it from a connection.
     fn check_members(&mut self, now: Duration) -> Vec<NodeId> {
         if self.checked_at.is_some_and(|at| now < at + CHECK_INTERVAL) {
             return Vec::new();
@@ -196,7 +196,7 @@ impl Relay {
             }
         }
 
-        // A server may have the port that a guest had before.
+        // A server may have the port that a page had before.
         for address in servers.iter().filter_map(|id| addresses.get(*id)) {
             bypass.unsurveyed.remove(address);
         }
@@ -206,7 +206,7 @@ impl Relay {
     }
 }
 
-impl Guest {
+impl Page {
     fn id(&self) -> NodeId {
         self.endpoint.network.own.id
     }
@@ -216,13 +216,13 @@ impl Guest {
         &mut self,
         number: u64,
         now: Duration,
-        host: &mut Network,
+        of_server: &mut Network,
         servers: &[NodeId],
         outputs: &mut Vec<GuestOutput>,
     ) -> Duration {
         let Self { endpoint, progress, inputs, outgoing } = self;
-        mem::swap(&mut endpoint.network.addresses, &mut host.addresses);
-        endpoint.network.own.profile.has_leader = host.own.profile.has_leader;
+        mem::swap(&mut endpoint.network.addresses, &mut of_server.addresses);
+        endpoint.network.own.profile.has_leader = of_server.own.profile.has_leader;
 
         endpoint.network.context.begin_step(now);
         for input in inputs.drain(..) {
@@ -240,7 +240,7 @@ impl Guest {
         endpoint.flush();
 
         let network = &mut endpoint.network;
-        mem::swap(&mut network.addresses, &mut host.addresses);
+        mem::swap(&mut network.addresses, &mut of_server.addresses);
         let wait = network.end_step(CHECK_INTERVAL);
         for output in network.context.outputs.drain(..).filter_map(for_adapter) {
             outputs.push(GuestOutput::Network(number, output));

@@ -9,7 +9,7 @@ use hamok::{
 
 use super::bench::{GatewayBench, TICK};
 
-pub(super) struct Guest {
+pub(super) struct BenchClient {
     pub(super) events: Vec<Event>,
     pub(super) grants: Vec<Index>,
     client: Client,
@@ -21,7 +21,7 @@ pub(super) struct Guest {
     reply: Option<Reply>,
 }
 
-impl Guest {
+impl BenchClient {
     /// It connects with its first call.
     pub(super) fn new(rights: Rights) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! What a bare node reports if its host does not keep the persistence contract.
+//! What a bare node reports if its embedder does not keep the persistence contract.
 
 use hamok::{
     Bootstrap, Config, Incarnation, Input, Map, Node, NodeId, Output, ProblemKind, RequestId,

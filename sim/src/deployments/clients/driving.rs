@@ -12,9 +12,9 @@ use super::process::ClientProcess;
 use super::workload;
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::deployments::pid::Pid;
-use crate::deployments::world::{Guests, World};
+use crate::deployments::world::{AnyFleet, World};
 
-impl Guests for Fleet {
+impl AnyFleet for Fleet {
     fn plan(&self) -> FleetPlan {
         self.plan
     }
@@ -67,14 +67,14 @@ impl Guests for Fleet {
 
 impl World {
     pub(super) fn clients(&self) -> &Fleet {
-        let guests: &dyn Any = self.fleet.as_deref().expect("it has clients");
-        guests.downcast_ref().expect("they are a fleet")
+        let fleet: &dyn Any = self.fleet.as_deref().expect("it has clients");
+        fleet.downcast_ref().expect("it is a fleet")
     }
 
     pub(super) fn with_clients(&mut self, act: impl FnOnce(&mut Fleet, &mut Self)) {
-        self.with_fleet(|guests, world| {
-            let guests: &mut dyn Any = guests;
-            act(guests.downcast_mut().expect("they are a fleet"), world);
+        self.with_fleet(|fleet, world| {
+            let fleet: &mut dyn Any = fleet;
+            act(fleet.downcast_mut().expect("it is a fleet"), world);
         });
     }
 }
