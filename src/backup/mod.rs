@@ -24,6 +24,8 @@
 //! # }
 //! ```
 
+// `image.rs` has all collections at one log entry, and `contents.rs` reads one of them without its types.
+
 mod contents;
 mod image;
 

@@ -2,6 +2,13 @@
 //!
 //! `command.rs` defines what a log entry contains. The commands of each kind are in a file named
 //! after the kind; `remote_call.rs`, `remote_operation.rs` and `remote_batch.rs` define the calls on external stores.
+//!
+//! - `collection_command.rs` is a command on a collection of any kind, and `transaction.rs` has several. `kind.rs`
+//!   lists the kinds, and `versions.rs` the format version that each operation needs.
+//! - `query.rs` and `range.rs` are reads. `answer.rs` and `refusal.rs` are results, and `change.rs` is what events
+//!   report.
+//! - `span.rs` is a prefix, a range or one key, and `span_set.rs` finds the spans that contain a key.
+//! - `origin.rs` records the pusher of a job, and `ticket.rs` finds its result. `size.rs` counts bytes.
 
 pub(crate) mod answer;
 mod change;

@@ -4,6 +4,9 @@
 //! ([`ReplicatedState::subscribers`](crate::replica::ReplicatedState)). A publisher looks up the
 //! subscribers in the state that it has applied, and sends each of them an [`EventMessage`].
 //!
+//! `event.rs` is a published event. `send_windows.rs` is the side of the publisher, and `receive_windows.rs` that of the
+//! subscriber. `relayed.rs` has the events that a member receives only for its clients.
+//!
 //! # Published events
 //!
 //! The publisher sends an event again until the subscriber acknowledges it or the request times

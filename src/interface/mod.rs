@@ -1,5 +1,11 @@
 //! The types that the application and a node exchange: inputs and outputs, requests and their
 //! outcomes, events, and the status of a node. Begin with `io.rs`.
+//!
+//! - `request.rs` is a request, `demand.rs` what it needs of a node, and `outcome.rs` its reply.
+//! - `event.rs` has the events, `reasons.rs` their reasons, and `event_text.rs` their text. `entry_content.rs`
+//!   describes a log entry for tools.
+//! - `status.rs` is the status, with its `problem.rs`.
+//! - `follow.rs` and `client_event.rs` are what a client follows and reports.
 
 mod client_event;
 mod demand;

@@ -2,7 +2,7 @@
 //!
 //! `frames.rs` has the messages, `data.rs` the commands, results and changes in them, and `cbor.rs` the
 //! rules of the encoding. The names of variants and the order of fields in these files are the protocol:
-//! only append to them.
+//! only append to them. That also holds for `details.rs`, which has what only trusted clients get.
 
 #[macro_use]
 mod cbor;

@@ -34,13 +34,14 @@
 //! |---|---|
 //! | state | `state`, `parts`, `roles`, `progress`, `peers`, `status` |
 //! | steps | `start`, `receive`, `terms`, `timers`, `send` |
-//! | persistence | `persistence`, `outbox` |
+//! | persistence | `persistence`, `outbox`, `disk_stall` |
 //! | leader election | `election`, `heartbeats`, `transfer` |
-//! | log replication | `proposals`, `replication`, `commit`, `backlogs` |
+//! | log replication | `proposals`, `proposal_order`, `replication`, `commit`, `backlogs` |
 //! | snapshots | `compaction`, `snapshot_transfer` |
 //! | linearizable reads | `reads`, `read_queue` |
 //! | committed time | `clock` |
-//! | locks of processes that end | `locks`, `ownership` |
+//! | processes and leases that end | `locks`, `ownership`, `leases` |
+//! | the first limit of the state | `default_limit` |
 //! | membership changes | `admin_requests`, `membership/` |
 //! | what [`Status::problem`](crate::Status::problem) reports | `symptoms`, `problems/` |
 //!

@@ -1,5 +1,8 @@
 //! Pending requests. Each request of the application gets exactly one reply.
 //!
+//! `receive.rs` adds a request to `table.rs`, where it is a `pending.rs` with its `proposals.rs`. `applied.rs` and
+//! `replies.rs` end it.
+//!
 //! # The life of a command
 //!
 //! 1. **Received:** [`Requests::on_request`] stores the command with its deadline.

@@ -2,6 +2,9 @@
 //!
 //! This program starts a copy of itself in callgrind. The copy creates all things, and only then lets
 //! callgrind count, since that slows it down.
+//!
+//! `things.rs` has the things and their calls, which run in `group.rs` and wait with `signal.rs`. `callgrind.rs`
+//! counts.
 
 mod callgrind;
 mod group;

@@ -1,5 +1,7 @@
 //! The systems that are compared. Each runs three nodes in one thread, and applies every write to a
 //! map on all three.
+//!
+//! `hamok.rs`, `omnipaxos.rs` and `raft_rs.rs` each have one system.
 
 mod hamok;
 mod omnipaxos;

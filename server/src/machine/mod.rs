@@ -110,6 +110,15 @@
 
 // Begin with `lifecycle.rs`, which has the step and the phases. `running.rs` connects the node to the network and the
 // disk, and `stepper.rs` to its ticks and its clients. `tests/ratchet` keeps clocks, locks and futures out of this folder.
+//
+// - The interface: `io.rs` has the inputs and outputs, and `bare.rs` the machine for a program that makes its own requests.
+//   `readings.rs` is what that program can read, and `trace.rs` what the simulator can. `context.rs` belongs to one step.
+// - The node: `start.rs` creates it, `slot.rs` keeps it, and `replacement.rs` replaces it. `unsent.rs` has its requests
+//   until it has a leader, `storage.rs` its jobs for the disk, and `departure.rs` whether it has left.
+// - Other servers: `network/` has the connections, and `identity/` the rules for seats, addresses and groups.
+//   `player_driver.rs` connects the player of `lobby/`.
+// - Problems: `health/` has the rules, which read `members.rs` and `measurements.rs`. `survey_problem.rs` has the problem
+//   of the last survey, `problems.rs` decides when one is reported, and `finding.rs` is the form that servers exchange.
 
 mod bare;
 pub(crate) mod context;

@@ -8,6 +8,10 @@
 //! Begin with `kinds`, then read `map`. `emitter` has no operations with results to compare. It
 //! has a checker for deliveries instead.
 
+// All kinds use `generator.rs` to draw operations, `call.rs` and `result.rs` for calls and their results, `state.rs`
+// for contents and changes, `export.rs` for copies, `rule.rs` for their own rules, and `text.rs` for reports.
+// `record.rs` and `remote_map.rs` are further kinds.
+
 mod access;
 mod call;
 pub(crate) mod emitter;

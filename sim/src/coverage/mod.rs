@@ -2,6 +2,8 @@
 //!
 //! A checker detects nothing in a situation that never occurs. [`Mark`] defines the situations, and
 //! [`Observer`] recognises most of them.
+//!
+//! `mark.rs` and `observer.rs` have those two types. `usage.rs` records which calls and settings the runs have used.
 
 mod mark;
 mod observer;

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `pipe.rs`, `proxy.rs`, `names.rs`, `homes.rs`, `network.rs` | connections, and what is between two hosts |
 //! | `folder/` | a data folder on a disk that can lose power |
-//! | `spec.rs`, `process.rs` | a server, its clock and its tasks |
+//! | `spec.rs`, `process.rs`, `pid.rs` | a server, its clock and its tasks |
 //! | `workload.rs`, `streams.rs`, `checks.rs` | the application, and the rules that hold in every step |
 //! | `calls.rs`, `audit/` | calls that must be linearizable, and the way of the nodes' steps to the checkers |
 //! | `world.rs`, `adapter.rs`, `faults.rs`, `script.rs` | a [`World`], which tests and random runs control |
@@ -16,7 +16,7 @@
 //! | `operator.rs`, `mistakes.rs`, `recovery.rs` | the actions of its operator |
 //! | `verdict.rs`, `calm.rs` | what must hold after its faults |
 //! | `causes.rs` | what explains a problem that a server logs |
-//! | `clients/` | the profiles `clients` and `rights`: a deployment whose servers have clients |
+//! | `clients/`, `fleet_plan.rs` | the profiles `clients` and `rights`: a deployment whose servers have clients |
 //! | `evenings/` | the profile `evenings`: players in homes, over several matches |
 //! | `programs/`, `port.rs` | the functions of a user's application, and the port for its clients |
 //! | `run.rs`, `report.rs`, `swarms.rs` | the report of one run, and of many |

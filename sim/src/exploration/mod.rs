@@ -27,6 +27,9 @@
 //! `stateright` needs states that can be copied and hashed, and checks states, not steps. Nodes
 //! cannot be copied, and the checkers examine steps. Beside `nodes` and `memories`, it would replace
 //! only the search, which is short.
+//!
+//! `bounds.rs` limits the exploration, `state.rs` is a state of the group, and `search.rs` visits all of them.
+//! `fingerprint.rs` and `interning.rs` make states cheap to compare, and `path.rs` describes the way to one.
 
 mod bounds;
 mod fingerprint;

@@ -78,6 +78,9 @@
 //! | `insert_instance` | `entries` | `{"entries":…}`, the fields that already had a value |
 //! | `update_instance_if` | `entries`, `expected`: `[[field,value],…]` | `{"flag":…}` |
 
+// `events.rs` has the events, and `file.rs` reads and writes them. `tally.rs` counts the outcomes, `timing.rs`
+// measures calls and stalls, and `efforts.rs` records what an application has tried without success.
+
 mod call;
 mod efforts;
 mod events;

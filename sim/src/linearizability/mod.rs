@@ -16,6 +16,9 @@
 //!
 //! Begin with [`check_file`], which the command `hamok-sim check` uses.
 
+// `check.rs` judges a history, and returns a `verdict.rs`. `search.rs` divides it with `partition.rs`, and rejects
+// orders early with `pending_observations.rs` and `push_order.rs`. `examples.rs` tests both methods.
+
 mod check;
 #[cfg(test)]
 mod examples;

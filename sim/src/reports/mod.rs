@@ -3,7 +3,7 @@
 //! Begin with [`RunResult`] and [`SwarmResult`]. A [`Picture`] shows what happened in a run.
 
 // `result.rs` and `exploration.rs` are the results. `json.rs` and `human.rs` print them, the latter with
-// `overview.rs`, `details.rs` and `lines.rs`. Both use `timing.rs`.
+// `overview.rs`, `details.rs` and `lines.rs`. Both use `timing.rs`. `picture/` draws a run.
 
 mod details;
 mod exploration;

@@ -7,6 +7,7 @@
 //! - `plan.rs` is what a run does, with its `rates.rs`, its configuration of nodes in `knobs.rs`, and its
 //!   `options.rs`. Whole servers have `servers.rs`, `scenarios.rs` and `applications.rs`.
 //! - `validation.rs` rejects a plan that cannot be run, and `simplifications.rs` makes a plan smaller.
+//! - `time.rs`, `request.rs` and `fast_map.rs` are small types that all layers use.
 
 mod applications;
 mod fast_map;

@@ -6,6 +6,8 @@
 //! `phases.rs` and `progress.rs` lead a run from its faults to the group that `recovered.rs` accepts. The healthy
 //! group is then disturbed on purpose, by `service.rs`, `isolation.rs`, `transfer.rs`, `catch_up.rs` and
 //! `departure.rs`. `report.rs` is the result.
+//!
+//! `runner.rs`, `swarm.rs`, `schedule.rs` and `shrink.rs` have the entry points above.
 
 mod catch_up;
 mod departure;

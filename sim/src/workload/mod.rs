@@ -7,7 +7,7 @@
 //! - `api.rs` and `context.rs` are the interface, and `clients.rs` and `client.rs` the simulator's own workload.
 //! - `tasks.rs` lists the tasks, which use `rounds.rs`, `pending_call.rs` and `instant.rs`. They are `locks.rs`,
 //!   `order.rs`, `exports.rs`, `mistakes.rs`, `emitter_tasks.rs`, `event_copies.rs`, `consistency/`, `large/`,
-//!   `model/` and `scripts/`.
+//!   `plain_store.rs`, `model/` and `scripts/`.
 //! - `application/` uses the application layer, and `servers/` runs the async functions of a user.
 
 mod api;

@@ -11,6 +11,9 @@
 //!   `replays.rs` old messages, and `transport.rs` bundles.
 //! - What the simulator knows: `members.rs`, `administration.rs`, `applied.rs`, `tails.rs` and `promises.rs`.
 //! - What it records: `trace_hash.rs`, `counts.rs`, `recorder.rs`, `records.rs` and `activity.rs`.
+//! - The whole: `state.rs` is the world, `events.rs` its queue, and `fault.rs` a fault that lasts.
+//! - Beside the nodes: `external_store.rs` and `plain_store.rs` serve remote maps, `backups/` takes and restores
+//!   backups, and `steady_load.rs` writes without pauses.
 
 mod activity;
 mod administration;

@@ -4,6 +4,11 @@
 //! - `renewal.rs` and `refusals.rs` handle tokens that expire or fail.
 //! - `calls.rs` orders and repeats the calls, and `mirror.rs` has the followed data.
 //! - `lease.rs` decides whether the client can use its locks and jobs.
+//! - `io.rs` has the inputs and outputs, `outbox.rs` collects those of a step, and `random.rs` makes the random
+//!   choices.
+//! - `request.rs` converts a request to a call, which is a `pending.rs` until it has an outcome. `replaceable.rs`
+//!   tracks `set_latest`, and `comparison.rs` the commands that compare values.
+//! - `view.rs` has the local reads, and `coverage.rs` finds the streams that a change of the follows concerns.
 
 mod addresses;
 mod calls;

@@ -8,6 +8,15 @@
 //! - `limited.rs`, `backlog.rs`, `users.rs` and `memory.rs` restrict limited clients. `work.rs` counts what steps cost.
 //! - `reads.rs`, `pops.rs` and `results.rs` keep results within the memory that `room.rs` counts.
 //! - `pushers.rs` and `awaited.rs` serve the clients that push jobs, and await their results.
+//! - `io.rs` has the inputs and outputs, `connection.rs` the state of one client, and `requests.rs` the gateway's
+//!   requests.
+//! - What waits: `tokens.rs` for their check, `arrivals.rs` to be decoded, `inbox.rs` to be passed on, and `queue.rs`
+//!   to be sent. `link.rs` has what overtakes that queue. `gaps.rs` has the commands that later ones wait for.
+//! - What a follow gets: `contents.rs` and `details.rs` read it, `search.rs` finds missed changes, and `edits.rs`
+//!   edited holdings. `routes.rs` finds the connections that follow a key, and `relay_table.rs` the followed
+//!   emitters.
+//! - `price.rs` states what a call counts against its user. `reports.rs` and `notices.rs` report denials, and
+//!   `sums.rs` checks the counters in debug builds.
 
 mod access;
 mod admission;

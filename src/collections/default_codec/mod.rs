@@ -5,7 +5,7 @@
 //! may depend on the value, each value is read once before it is stored.
 //!
 //! `writer.rs` and `reader.rs` leave the bytes to postcard, and record an outline of what the type takes
-//! them for.
+//! them for (`outline.rs`).
 
 mod outline;
 mod reader;

@@ -1,4 +1,8 @@
 //! The replicated record.
+//!
+//! Beside the usual three files, `field.rs` is one field, `writes.rs` has the calls that write fields, and
+//! `instance.rs` converts between a struct and its fields. `check.rs` checks that the struct reads a field as it is
+//! written.
 
 mod check;
 pub(super) mod field;

@@ -1,3 +1,5 @@
+//! What reads of a remote map return: a stored value, or a page with the cursor that leads to the next one.
+
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;

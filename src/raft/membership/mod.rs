@@ -9,6 +9,8 @@
 //! - [`lobby_version`]: how a lobby switches to the format version that a call needs
 //! - [`removal`]: how a removed node learns of its removal
 //! - [`own_status`]: whether this node is a member
+//! - `discovery.rs`, `history.rs` and `replaceable.rs`: the state for founding and joining, for configurations, and
+//!   for seats
 
 mod admission;
 mod changes;

@@ -1,4 +1,7 @@
 //! The problems that a node can observe. They are only reported, and affect no decision.
+//!
+//! `probes.rs` finds out why there is no leader. `repetitions.rs` detects a message that is too large for its link,
+//! `second_group.rs` another group, and `silent_disk.rs` writes that are not confirmed.
 
 mod probes;
 mod repetitions;

@@ -1,4 +1,7 @@
 //! External stores, which contain the entries of remote maps.
+//!
+//! `store.rs` has their interface and their threads, and `change.rs` is a call that changes entries. `redis/` and
+//! `postgres/` are the two stores.
 
 #[cfg(any(feature = "postgres", feature = "redis"))]
 mod change;

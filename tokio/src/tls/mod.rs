@@ -1,4 +1,7 @@
 //! Encrypted connections between nodes that authenticate each other.
+//!
+//! `pem.rs` splits the files, and `certificate.rs` reads the names and dates of a certificate. `clients.rs` encrypts
+//! the connections of clients, and `key.rs` those of a lobby with a key.
 
 mod certificate;
 #[cfg(feature = "clients")]

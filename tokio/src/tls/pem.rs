@@ -1,4 +1,4 @@
-//! Splits PEM texts into blocks (RFC 7468). `js/src/node/tls.ts` applies the same rules in Node.js.
+//! Splits PEM texts into blocks (RFC 7468). `js/src/node/pem.ts` applies the same rules in Node.js.
 //!
 //! The parser of rustls skips a block that it does not recognize, and its errors quote the text. Here, a
 //! text is used whole or refused. A reason contains no part of it, since any text may contain a key.

@@ -1,4 +1,8 @@
 //! The rules for [the problems](crate::health) of a server and its group.
+//!
+//! `facts.rs` has what the rules read and return, and `log.rs` decides when a case is logged. The rules are in
+//! `measured.rs` for one server, `members.rs` for the leader and the members, `outsiders.rs` for servers that should
+//! be members, `state.rs` for the size of the state, and `tokens.rs` for the tokens of clients.
 
 mod facts;
 mod log;

@@ -1,5 +1,8 @@
 //! Recordings of real groups, for tests. A test changes one step of a correct recording, and the
 //! checker must report it.
+//!
+//! `group.rs` runs real nodes through `scenarios.rs`, and produces a `recording.rs`. `assertions.rs` passes that to a
+//! checker. `false_alarms.rs` has correct runs that a checker has once rejected.
 
 mod assertions;
 mod false_alarms;

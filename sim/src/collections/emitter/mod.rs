@@ -2,6 +2,8 @@
 //!
 //! Delivery is not linearizable, so an emitter has no sequential model. [`Deliveries`] compares
 //! what was sent with what each node received.
+//!
+//! `request.rs` has the requests. `deliveries.rs` checks published events, and `notifications.rs` notifications.
 
 mod deliveries;
 mod notifications;

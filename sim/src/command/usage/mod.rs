@@ -1,4 +1,6 @@
 //! Checks that the simulator uses each call and each setting of the library, or that `sim/USAGE.md` has a reason.
+//!
+//! `items.rs` finds the calls in the source code of the library.
 
 mod items;
 

@@ -7,6 +7,8 @@
 //! Raft assumes that a member exists once. A *twin* is a node that runs from a copied folder, or with the id of a
 //! node that still runs. Its steps are not checked, and it changes nothing for the checkers of the original. Only if
 //! it exchanges a message with the group do their checks end.
+//!
+//! `group.rs` has the nodes of one group, as the checkers see them.
 
 mod group;
 #[cfg(test)]

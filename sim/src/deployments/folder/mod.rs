@@ -1,5 +1,8 @@
 //! A data folder on its own disk. It performs the operations of a real [`disk::Folder`] in
 //! simulated time.
+//!
+//! `file_system.rs` has the names of the files, and `contents.rs` what a power cut leaves of their bytes. `usage.rs`
+//! counts the work of a folder.
 
 mod contents;
 mod file_system;

@@ -2,6 +2,9 @@
 //!
 //! `page.html` is the template of the page. Its style and its script are files beside it. [`data`]
 //! and [`overview`] contain what the script shows, and [`causes`] selects the events that lead to a violation.
+//!
+//! The script consists of `model.js` for the data, `diagram.js` for the lanes, `panels.js` for what is around them,
+//! `collections.js` for the contents at one moment, and `controls.js`. `text.rs` prints a run as text.
 
 mod causes;
 mod data;

@@ -1,5 +1,8 @@
 //! A task beside each node whose calls must keep simple rules true, such as a sum. These rules need no model, so
 //! they also detect a mistake that the library and the model share.
+//!
+//! `rule.rs` is such a rule with its calls. The rules are `transfers.rs` for money in accounts, `matches.rs` for
+//! players in matches, and `versions.rs` for a map that two versions of a program use.
 
 pub(super) mod matches;
 mod rule;

@@ -2,6 +2,8 @@
 //!
 //! With faults and all checkers, such sizes would take seconds. So some runs begin with a second group
 //! that has neither.
+//!
+//! `group.rs` is that group. `bulk.rs` changes a map and a queue by bulk calls, and `single.rs` the other kinds.
 
 mod bulk;
 mod group;

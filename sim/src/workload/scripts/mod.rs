@@ -1,6 +1,8 @@
 //! A task beside each node that runs scripts of calls: bulk calls that are split, and rare ones.
 //!
 //! Each script has a new collection that no other task uses, so all results are known in advance.
+//!
+//! `list.rs` has the scripts, and `step.rs` is one call with its expected result.
 
 mod list;
 mod step;

@@ -1,6 +1,8 @@
 //! Runs the async functions of an application on the simulated nodes.
 //!
 //! Time passes only in the simulator, and there is one thread. So a run only depends on its seed.
+//!
+//! `processes.rs` runs a function beside each node, and `node.rs` is the handle that the function gets.
 
 mod node;
 mod processes;

@@ -1,6 +1,7 @@
 //! Takes backups at random moments, reads them while their nodes continue, and restores them.
 //!
-//! `listing.rs` has the rules of a restore, and `restored.rs` runs the new group. None of it changes the run.
+//! `backup.rs` takes and reads one, `listing.rs` has the rules of a restore, and `restored.rs` runs the new group. None
+//! of it changes the run.
 
 mod backup;
 mod listing;

@@ -1,5 +1,7 @@
 //! Remote maps in PostgreSQL. One table contains the entries of all maps, another one their fence
 //! rows.
+//!
+//! `connection.rs` limits the time of each response, and `entries.rs` reads and changes the entries.
 
 mod connection;
 mod entries;

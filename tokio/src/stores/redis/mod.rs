@@ -1,4 +1,6 @@
 //! Remote maps in Redis. Each map has two hashes: one with its entries, and one with its fence row.
+//!
+//! `servers.rs` has the connections. Redis runs `execute.lua` for changes, and `read.lua` for reads.
 
 mod servers;
 
