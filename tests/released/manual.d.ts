@@ -1,4 +1,4 @@
-// The variables that the TypeScript programs in the released manual use without defining them.
+// The variables that the TypeScript programs use without defining them, in the released manual and in today's.
 
 import type { Server } from 'node:https';
 import type { Fence, Hamok, HamokJobs, HamokLock, HamokMap, HamokMessage } from 'hamok';
@@ -63,6 +63,10 @@ declare global {
 
   // The page on React.
   const Rights: typeof UserRights;
+  const site: Server;
+  function userOf(token: string): string | undefined;
+  const selected: [string, string] | undefined;
+  const todos: Collections['todos'];
   const online: Collections['online'];
   const chat: Collections['chat'];
   const inbox: HamokJobs<string>;
@@ -71,6 +75,9 @@ declare global {
   const useWatch: Context['useWatch'];
   const useLatest: Context['useLatest'];
   const usePresence: Context['usePresence'];
+  const useConnection: Context['useConnection'];
+  const useUnsaved: Context['useUnsaved'];
+  const useDraft: typeof import('hamok/react').useDraft;
   const useState: typeof import('react').useState;
   const memo: typeof import('react').memo;
   const TAB: string;

@@ -18,6 +18,7 @@ mod import;
 mod lock;
 #[path = "../../../tokio/tests/support/log.rs"]
 mod log;
+mod manual;
 mod members;
 mod monitoring;
 mod online;

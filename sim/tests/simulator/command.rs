@@ -279,6 +279,31 @@ fn wrong_usage_is_reported_on_standard_error() {
     }
 }
 
+/// The command checks all flags and values that precede `--help`.
+#[test]
+fn the_command_lines_of_the_manual_are_accepted() {
+    let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..");
+    let chapters = fs::read_dir(root.join("docs")).expect("the manual exists");
+    let mut pages: Vec<PathBuf> = chapters.map(|entry| entry.expect("it exists").path()).collect();
+    pages.extend(["README.md", "CONTRIBUTING.md", "sim/README.md"].map(|name| root.join(name)));
+
+    let mut checked = 0;
+    for page in pages {
+        let text = fs::read_to_string(&page).expect("the page can be read");
+        let scripts = text.split("```").filter_map(|block| block.strip_prefix("sh\n"));
+        for line in scripts.flat_map(str::lines) {
+            let command = line.split(" #").next().unwrap_or(line);
+            let call = command.split_once("-p hamok-sim -- ").or(command.split_once("/hamok-sim "));
+            let Some((_, arguments)) = call else { continue };
+
+            let (code, _, err) = output(&format!("{arguments} --help"));
+            assert_eq!(code, Some(0), "{}: {line}\n{err}", page.display());
+            checked += 1;
+        }
+    }
+    assert!(checked > 20, "only {checked} command lines were found");
+}
+
 #[test]
 fn a_planted_bug_that_does_not_apply_is_named() {
     let folder = scratch("mutants");
