@@ -144,6 +144,10 @@ pub struct Config {
     ///
     /// It is part of the group's [`Configuration`](crate::Configuration). If it differs after a
     /// restart, the node updates it there.
+    ///
+    /// With a [table of addresses](crate::manual::bare_core#addresses), a node can join through any member, also with
+    /// `Admission::Manual`, and even if a firewall lets only replies through to it. That table has no address for a
+    /// founder that has not published its metadata yet, or for a member that `remove_after` has removed.
     pub metadata: Bytes,
     /// The priority of this node in elections. Default [`Priority::Normal`].
     pub priority: Priority,

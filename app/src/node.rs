@@ -268,10 +268,17 @@ impl AppNode {
     /// If the process cannot reach the group for too long, another worker may already have the job, and
     /// the future that `execute` returned is dropped.
     ///
-    /// A job may compute without awaiting, since the node extends its attempt. But it then delays the
-    /// other tasks of its thread. On tokio, use `spawn_blocking` for more than a few milliseconds. Such
-    /// a computation continues if the future is dropped, possibly beside the next attempt. So stop its worker
-    /// with [`work_until`](AppNode::work_until), and protect resources with the [fence](Job::fence).
+    /// When the node shuts down, no new job begins. The shutdown waits for a running job, by default for five seconds
+    /// (`shutdown_timeout` of the server). If the job is still running then, it returns to the queue at its timeout.
+    ///
+    /// A job costs one commit, since a worker claims its next job together with the completion of the last one. A worker
+    /// that is stopping claims nothing. A client with limited rights waits for each completion before it claims, so its
+    /// jobs cost two commits.
+    ///
+    /// A job may compute without awaiting, since the node extends its attempt; `stuck_after` of the server sets a limit.
+    /// But the job then delays the other tasks of its thread. On tokio, use `spawn_blocking` for more than a few
+    /// milliseconds. Such a computation continues if the future is dropped, possibly beside the next attempt. So stop its
+    /// worker with [`work_until`](AppNode::work_until), and protect resources with the [fence](Job::fence).
     ///
     /// ```
     /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {

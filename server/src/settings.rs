@@ -83,6 +83,10 @@ pub struct Settings {
     /// Whether a lobby has [one voter instead of two](hamok::manual::lobbies#votes), so that only the crash of that
     /// player stops it. A recovery can then lose acknowledged writes. Only a [host](Settings::host) uses it.
     /// Default false.
+    ///
+    /// The second player waits without a vote, and counts as a [successor](crate::LobbyStatus::successors). It gets its
+    /// vote when there can be three voters, or when the only voter leaves. If two of three voters remain, the leader stays
+    /// the only voter. A write is acknowledged once the only voter has it.
     pub avoids_two_voters: bool,
     /// Whether a player without a vote joins a lobby that another one has [recovered](crate::Handle::recover), once
     /// its own group has no majority. It discards its data then, and never founds a group. Its guards end first, its
@@ -92,6 +96,9 @@ pub struct Settings {
     /// data of this lobby.
     pub ticket: Option<Ticket>,
     /// Whether a player discards the data of another lobby or group in its folder. By default, its start fails.
+    ///
+    /// The log is renamed to `log.left`, as after `leave`. A start that fails because of its settings or a conflict keeps
+    /// the data.
     pub replaces_other_lobby: bool,
     /// Whether only clients get changes. The streams, locks and workers of its handles need them. Only for `hamok serve`.
     #[doc(hidden)]
@@ -167,6 +174,14 @@ impl Settings {
     ///
     /// The invitation replaces the [`seeds`](Settings::seeds) and the [`cluster`](Settings::cluster). The
     /// start fails if the folder belongs to another lobby.
+    ///
+    /// # Votes
+    /// A player becomes a voter once all responding voters have connected to it, and it has connected to them. It keeps its
+    /// vote if it later moves behind a router. The exception is an only voter to which nobody has connected for 3 seconds:
+    /// it passes its vote to a player that it reaches.
+    ///
+    /// `ready` of a reachable player waits for its vote. A [guest](Settings::guest) does not wait for one, and any other
+    /// player waits at most 3 seconds for the connections. These times are those of the default timeouts.
     pub fn join(&mut self, invitation: Invitation) {
         self.lobby = Some(Lobby { name: invitation.lobby, is_new: false });
         self.seeds = invitation.addresses;

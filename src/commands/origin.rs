@@ -7,10 +7,13 @@ use serde::{Deserialize, Serialize};
 use crate::types::Index;
 
 /// Who has pushed a job. The servers record it, so a client cannot forge it.
+///
+/// Each worker sees the pusher, also a limited one. Events never contain it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Pusher {
-    /// It was not recorded, for example because the job is older than format version 5. It may be a limited client.
+    /// It was not recorded, so it may be a limited client. The job is older than format version 5, or the name of its
+    /// user did not fit into a command near `max_entry_bytes`.
     #[default]
     Unknown,
     /// A member, a schedule, or a trusted client.

@@ -20,6 +20,18 @@ use crate::wire::JoinRefusal;
 /// serialize it with a format that has names, since later releases may insert variants.
 ///
 /// *Verbose* events are emitted only if [`Config::verbose`](crate::Config::verbose) is set.
+///
+/// Most events only report changes. A program on [the bare core](crate::manual::bare_core) must react to these:
+///
+/// - After `Removed`, the node is no longer a member. Unless `rejoins` is set, shut it down or call `join`.
+/// - With `Admission::Manual`, `JoinRequested` names a node that waits to be added by `change_members`.
+/// - `PeerUnresponsive` names a member that does not respond. If it will not return,
+///   [remove it](crate::manual::group#remove-a-dead-server).
+/// - After `StorageFailed`, `StorageLost` or `StorageOutdated`,
+///   [the disk is not usable](crate::manual::bare_core#persistence).
+/// - After `VersionUnsupported`, upgrade this node. The group uses a later [format version](crate::manual::upgrades) or
+///   [schema version](crate::manual::changing_types#schema-versions).
+/// - After `RemoteRefused`, the store of a [remote map](crate::manual::remote_maps) rejects operations.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize)]
 #[non_exhaustive]
 pub enum Event {

@@ -117,6 +117,13 @@ pub enum NotExecuted {
     /// The call fails at once, unless the group may be about to change its version. It waits while this
     /// node catches up, and until two election timeouts after a change of the leader or the members.
     /// In a [lobby](crate::manual::lobbies#format-versions), the call itself causes the change, and waits as long.
+    /// That is usually at most 2 seconds. A lobby does not change its version in these cases:
+    ///
+    /// - Its host has set `keeps_format_version`. The lobby then does not switch for clients, either. Host a lobby
+    ///   without that setting.
+    /// - A player with a seat lacks the version. Update its game, or remove it.
+    /// - A member does not respond, or the leader has never met an absent player. Wait for that player, or remove it.
+    /// - The caller or the leader runs [a release that cannot switch](crate::manual::upgrades#lobbies). Update its game.
     GroupTooOld {
         /// The format version of the group.
         version: u8,

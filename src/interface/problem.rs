@@ -159,7 +159,8 @@ kinds! {
     DiskNearlyFull: "disk_nearly_full", Error;
     /// Writes to the disk are often slow, or none was confirmed for ten election timeouts.
     DiskSlow: "disk_slow", Warning;
-    /// A certificate or an authority expires within 30 days, and within a third of its lifetime.
+    /// A certificate or an authority expires within 30 days. If it is valid for less than 90 days, the warning begins
+    /// when a third of its lifetime is left.
     CertificateExpiring: "certificate_expiring", Warning;
     /// A certificate has expired, or all authorities of the servers or of the operators have.
     CertificateExpired: "certificate_expired", Error;

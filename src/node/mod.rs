@@ -256,7 +256,8 @@ impl Node {
     /// sent from then on. Report the backlog before each step, as long as the link makes progress.
     ///
     /// Optional, but a transport in which envelopes [overtake](crate::Envelope::may_overtake) others
-    /// sends large values many times without it. A wrong report only delays repetitions.
+    /// sends large values many times without it. A wrong report only delays repetitions. A report does not
+    /// count as a response of the peer, so it confirms no lock, read or quorum.
     pub fn report_backlog(&mut self, to: NodeId, since: Ticks) {
         self.engine().raft.on_backlog(to, since.get());
     }

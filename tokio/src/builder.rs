@@ -122,7 +122,7 @@ impl Builder {
     ///
     /// The node never founds a group. The start fails if the folder belongs to another lobby. If the
     /// invitation has a key, all connections are encrypted. A player without an address uses
-    /// [`Node::guest`](crate::Node::guest).
+    /// [`Node::guest`](crate::Node::guest). [`hamok_server::Settings::join`] states when a player gets a vote.
     pub fn join(mut self, invitation: Invitation) -> Self {
         self.settings.join(invitation);
         self.lobby = Some(LobbyStart::Join);
@@ -163,6 +163,7 @@ impl Builder {
     /// player stops it. **A recovery can then lose acknowledged writes.**
     ///
     /// Only a [host](Builder::host) uses it. The lobby stores it, so it also holds after the host has left.
+    /// [`hamok_server::Settings::avoids_two_voters`] has the exact rules.
     pub fn avoids_two_voters(mut self) -> Self {
         self.settings.avoids_two_voters = true;
         self
@@ -188,7 +189,8 @@ impl Builder {
 
     /// Lets a player **discard the data** of another lobby or group in its folder.
     ///
-    /// By default, the start fails with [`StartError::OtherLobby`](crate::StartError::OtherLobby).
+    /// By default, the start fails with [`StartError::OtherLobby`](crate::StartError::OtherLobby). See
+    /// [`hamok_server::Settings::replaces_other_lobby`].
     pub fn replaces_other_lobby(mut self) -> Self {
         self.settings.replaces_other_lobby = true;
         self

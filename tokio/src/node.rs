@@ -125,7 +125,7 @@ impl Node {
 
     /// Waits until the node is a member of the group, has its data, and votes. See [`AppNode::ready`].
     ///
-    /// A player of a lobby that the voters cannot reach becomes ready without a vote.
+    /// A player of a lobby that the voters cannot reach becomes ready [without a vote](hamok_server::Settings::join).
     pub async fn ready(&self) -> Result<(), Failure> {
         self.app.ready().await
     }
@@ -257,7 +257,7 @@ impl Node {
     }
 
     /// Closes the lobby to new players, or opens it. Players that have a [seat](hamok::manual::lobbies#seats) can
-    /// always return.
+    /// always return, as [`Ticket`] describes.
     ///
     /// # Errors
     /// If the node is not in a lobby, or the change is not committed within a request timeout.
@@ -269,9 +269,8 @@ impl Node {
     /// returns the node that replaces this one. Call it on each survivor, when the players have decided to
     /// continue without the others.
     ///
-    /// The reachable survivor with the most recent log founds a new group. The others wait for it, discard their
-    /// data and join. **Acknowledged changes may be lost, and survivors that do not reach each other continue as
-    /// separate groups.**
+    /// **Acknowledged changes may be lost, and survivors that do not reach each other continue as separate groups.**
+    /// [`hamok_server::Handle::recover`] states which survivor keeps its data.
     ///
     /// This node then stops, with all its clones, guards and streams. If the future is dropped before that,
     /// nothing changes. If it is dropped later, the next call returns the new node. Await [`ready`](Node::ready) on the new node before you use its data.
@@ -326,7 +325,7 @@ impl Node {
     /// former log is kept as `log.left`.
     ///
     /// In a [lobby](hamok::manual::lobbies#leaving-and-ending), silent voters do not prevent the removal, and the
-    /// last player ends the lobby.
+    /// last player ends the lobby. [`hamok_server::Handle::leave`] has the exact rules.
     ///
     /// # Errors
     /// If the node could not be removed, for example because the remaining voters have no
@@ -340,7 +339,7 @@ impl Node {
     }
 
     /// Tries to [leave](Node::leave) for one request timeout, and stops the node in any case. It waits at most a
-    /// second for jobs and guards.
+    /// second for jobs and guards. A player that has never reached its lobby stops at once.
     ///
     /// # Errors
     /// As for [`shutdown`](Node::shutdown).
@@ -366,7 +365,7 @@ impl Node {
     }
 
     /// [Ends the lobby](hamok::manual::lobbies#leaving-and-ending) for all players, and waits until this node has
-    /// stopped. The other nodes stop by themselves. Their folders are then free for the next match.
+    /// stopped. The other nodes [stop by themselves](hamok_server::Handle::end). Their folders are then free for the next match.
     ///
     /// # Errors
     /// If the node is not in a lobby, or the end is not committed within a request timeout.

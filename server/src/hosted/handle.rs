@@ -78,7 +78,7 @@ impl Handle {
     }
 
     /// Closes the lobby to new players, or opens it. Players that have a [seat](hamok::manual::lobbies#seats) can
-    /// always return.
+    /// always return, as [`Ticket`] describes.
     ///
     /// # Errors
     /// If the server is not in a lobby, or the change is not committed within a request timeout.
@@ -87,7 +87,8 @@ impl Handle {
     }
 
     /// [Ends the lobby](hamok::manual::lobbies#leaving-and-ending) for all players, and waits until this server
-    /// has stopped. The other servers stop by themselves. Their folders are then free for the next match.
+    /// has stopped. Each other player reports `LobbyEnded`, and stops within three election timeouts, which are 3 seconds
+    /// by default. The folders of all players that were connected are then free for the next match.
     ///
     /// # Errors
     /// If the server is not in a lobby, or the end is not committed within a request timeout.
@@ -103,9 +104,15 @@ impl Handle {
     /// Continues a [lobby](hamok::manual::lobbies#after-a-lost-majority) that has lost its majority. Call it
     /// on each survivor, when the players have decided to continue without the others.
     ///
-    /// The survivor with the most recent log founds a new group. The others wait for it, discard their data
-    /// and join. **Acknowledged changes may be lost, and survivors that do not reach each other continue as
-    /// separate groups.**
+    /// **Acknowledged changes may be lost, and survivors that do not reach each other continue as separate groups.**
+    ///
+    /// One survivor founds a new group under the name of the lobby. Of those that all others reach, it is the one with
+    /// the most recent log, and the text of the problem names it. A player that cannot be reached founds the group only
+    /// if no reachable one has data, as when a host without a disk returns. It then passes its vote to that host.
+    ///
+    /// The others wait for that group, discard their data and join it. So do missing players who return later and call
+    /// this method. While they reach the new group, they elect no leader, even if they are a majority. Invitations, seat
+    /// tickets, the limit of the seats and the closing remain valid.
     ///
     /// All handles, guards and streams of the former node then end. This method returns the handle of the new
     /// node, and the server also emits it with [`Started`](crate::Output::Started). Await
@@ -165,8 +172,18 @@ impl Handle {
 
     /// Removes the server from the group and stops it. The process first [winds down](AppNode::wind_down).
     ///
-    /// In a [lobby](hamok::manual::lobbies#leaving-and-ending), silent voters do not prevent that, and the last
-    /// player ends the lobby.
+    /// # In a lobby
+    /// A player that [leaves](hamok::manual::lobbies#leaving-and-ending) frees its seat and its folder. The times below are
+    /// those of the default timeouts.
+    ///
+    /// - **Silent voters do not prevent it.** If the remaining voters would have no majority, the same change demotes those
+    ///   that are silent. They get their votes back when they return and can be reached.
+    /// - **The last voter** ends the lobby if no other player has responded for 2 seconds. Otherwise it waits 5 seconds for
+    ///   the others to leave or to get a vote, and then fails with `NoVoterLeft`. Call [`end`](Handle::end) or
+    ///   [`quit_now`](Handle::quit_now) then.
+    /// - **A player checks that it can leave before it releases anything.** So a refused player keeps its entries, unless
+    ///   another player fails between that check and the commit.
+    /// - While all voters leave a lobby without learners, that lobby admits nobody.
     ///
     /// # Errors
     /// If it could not be removed, for example because the remaining voters have no majority. It then
@@ -176,7 +193,7 @@ impl Handle {
     }
 
     /// Tries to [leave](Handle::leave) for one request timeout, and stops the server in any case. It waits at most
-    /// a second for jobs and guards.
+    /// a second for jobs and guards. A player that has never reached its lobby stops at once.
     ///
     /// # Errors
     /// As for [`shutdown`](Handle::shutdown).

@@ -11,6 +11,9 @@ pub enum LobbyError {
     /// The server was started without `host` or `join`.
     NoLobby,
     /// The call has failed, for example because the lobby has no majority.
+    ///
+    /// The lobby stores its limit, its closing, its end and the settings of its host in a
+    /// [reserved map](hamok::manual::guarantees#limits). So these calls fail like any write while the state is at its limit.
     Failed(Failure),
 }
 
@@ -34,12 +37,15 @@ pub enum RecoverError {
     /// The server was started without `host` or `join`.
     NoLobby,
     /// The lobby has a leader, or a majority of its voters replies.
+    ///
+    /// One voter may reply and still be unable to help: its log is longer than the caller's, and contains further voters
+    /// that are missing. Once that voter has reported `MajorityLost` for a lock timeout, its reply no longer counts.
     HasMajority,
     /// The server has no data of the lobby. It joins by itself once another player has recovered it.
     NoData,
     /// The server has stopped, or an earlier recovery has ended this handle.
     Stopped,
-    /// The player has no vote, reaches no other player, and cannot be reached by them.
+    /// The player has no vote, reaches no other player, and cannot be reached by them. Wait for the host, or quit.
     Unreachable,
 }
 

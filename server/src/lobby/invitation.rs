@@ -10,6 +10,10 @@ use crate::address::MAX_ADDRESS_BYTES;
 /// Its text has one word, which players can paste: `hamok:10.0.0.1:7401,10.0.0.2:7401/5f0c83a1d4e6b792`.
 /// It works as long as a member runs at one of the addresses.
 ///
+/// An invitation never contains `0.0.0.0`. In its place, `hamok-tokio` lists the IPv4 addresses that the machine has at
+/// the start, and for `[::]` also those of IPv6. A `Server` takes the address of its listener, or else the first further
+/// address. With neither, it takes loopback, and only players on the same computer can join.
+///
 /// **An invitation with a [key](Invitation::key) is a secret.** Its text starts with `hamoks:`, and ends with
 /// `/key=` and 64 hexadecimal digits. `Display` shows the key, and `Debug` does not.
 ///

@@ -55,6 +55,10 @@ pub enum LobbyPhase {
 }
 
 /// Why a lobby does not admit a player.
+///
+/// [`Status::problem`](hamok::Status::problem) names the cause and what to do. The problems `LobbyFull`, `LobbyClosed`,
+/// `LobbyEnded`, `WrongVersion` and `Incompatible` end `ready` at once, and `retry` within a request timeout. Both then
+/// fail with `Failure::Problem`. The node keeps asking, and joins if the lobby admits it later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[non_exhaustive]
 pub enum LobbyRefusal {
@@ -62,13 +66,17 @@ pub enum LobbyRefusal {
     Full,
     /// It admits no new players.
     Closed,
-    /// It has ended before the player has joined.
+    /// It has ended before the player has joined. Once its players have stopped, a new player only reports `Waiting`.
     Ended,
-    /// It needs a later version of the game.
+    /// It uses a later `schema_version` or format version than this game. A player with a later version is admitted.
     WrongVersion,
-    /// The addresses of the invitation lead to other lobbies, or refuse its key.
+    /// The addresses of the invitation lead to other lobbies, or refuse its key, the certificate or the protocol. Or only
+    /// one side uses TLS.
+    ///
+    /// A private address may lead to the computer of a stranger. So while another address of the invitation is silent,
+    /// the problem is `Waiting`, and its text contains the refusal.
     WrongInvitation,
-    /// Another player has removed this one.
+    /// Another player has removed this one. Its problem is `Removed`, and its `leave` frees its folder.
     Removed,
 }
 

@@ -10,6 +10,11 @@ use hamok::NodeId;
 ///
 /// Its text has one word. It authenticates nobody, since all players can read each other's ids.
 ///
+/// A player keeps its seat when it crashes, when the leader removes it for its silence, and through a recovery. In the
+/// last two cases, `status().configuration.absent()` lists it. It returns to that seat with its data folder or with this
+/// ticket. A player without a disk also gets its seat back at an address at which other players have reached it before.
+/// If that address is private, such as `192.168.1.5`, one of those players must be in the same home network.
+///
 /// ```
 /// use hamok_server::Ticket;
 ///

@@ -31,6 +31,10 @@ use crate::types::{Identity, Name, NameTooLong, Ticks};
 /// - [`complete`](Jobs::complete) removes a job. It has no effect if the attempt has ended, because
 ///   another worker may already have the job.
 ///
+/// If several workers stop at once, the leader takes back their jobs together. Otherwise a job could pass from one
+/// stopped worker to the next, and lose an attempt each time. So the leader first checks that the other workers still
+/// respond. That takes one heartbeat interval, or up to three election timeouts if another worker is silent.
+///
 /// Two workers can execute a job at the same time, if the first one is slow and does not notice that
 /// its time has passed. A resource that must not be used by both can check the
 /// [fence](crate::ClaimedJob::fence) of the job: later attempts have later fences.

@@ -1,9 +1,14 @@
 //! The programs for servers in the manual. The core cannot run them, since it does not depend on this crate.
 
+use std::sync::Mutex;
 use std::time::Duration;
 
-use hamok_tokio::{Emitter, Jobs, Lock, Map, Node, Pending, Queue, Transaction};
-use tokio::time::timeout;
+use futures_util::future::try_join_all;
+use hamok_tokio::{
+    Emitter, Jobs, LobbyPhase, LobbyRefusal, Lock, Map, Node, Pending, Queue, RequestError,
+    Service, Transaction,
+};
+use tokio::time::{sleep, timeout};
 
 use crate::start_in_a_task;
 
@@ -12,11 +17,16 @@ type Result = std::result::Result<(), Box<dyn std::error::Error>>;
 #[test]
 fn the_manual_shows_these_programs() -> Result {
     let tested = include_str!("manual.rs").replace("\n    ", "\n");
-    for chapter in ["failures", "maps", "jobs", "emitters", "locks", "embedding"] {
+    for chapter in ["failures", "maps", "jobs", "emitters", "locks", "embedding", "lobbies"] {
         let path = format!("{}/../docs/{chapter}.md", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path)?;
-        let program = text.split("```").find_map(|block| block.strip_prefix("rust,ignore"));
-        assert!(tested.contains(program.ok_or(chapter)?), "the program in {chapter}.md differs");
+        let programs = text.split("```").filter_map(|block| block.strip_prefix("rust,ignore"));
+        let programs: Vec<&str> = programs.collect();
+
+        assert!(!programs.is_empty(), "{chapter}.md has no program");
+        for program in programs {
+            assert!(tested.contains(program), "this program of {chapter}.md differs: {program}");
+        }
     }
     Ok(())
 }
@@ -63,6 +73,84 @@ async fn jobs() -> Result {
     // Executes jobs until the node stops. If `send` returns an error, the job is tried again.
     node.work(&MAILS, async |job| send(&job.value).await).await?;
     Ok(())
+}
+
+#[tokio::test]
+async fn workers_share_state() -> Result {
+    const MAILS: Jobs<String> = Jobs::new("mails");
+    let node = start_in_a_task().await;
+    node.retry(MAILS.push("ada@example.com")).await?;
+
+    let stop = async {
+        while node.read(|view| view.jobs(&MAILS).counts().total()) > 0 {
+            sleep(Duration::from_millis(10)).await;
+        }
+        node.shutdown().await
+    };
+    let (sent, stopped) = tokio::join!(send_with_four_workers(&node), stop);
+    stopped?;
+    assert_eq!(sent?, 1);
+    Ok(())
+}
+
+async fn send_with_four_workers(node: &Node) -> std::result::Result<usize, hamok::Failure> {
+    const MAILS: Jobs<String> = Jobs::new("mails");
+    let sent = &Mutex::new(Vec::new());
+    let workers = (0..4).map(|worker| {
+        node.work(&MAILS, move |job| async move {
+            sent.lock().unwrap().push((worker, job.value));
+            Ok::<(), String>(())
+        })
+    });
+    try_join_all(workers).await?;
+    Ok(sent.lock().unwrap().len())
+}
+
+type Order = String;
+type Receipt = u64;
+
+#[derive(Debug, serde::Serialize, serde::Deserialize)]
+enum Refused {
+    NoUser,
+}
+
+async fn place(
+    _user: &str,
+    _order: Order,
+) -> std::io::Result<std::result::Result<Receipt, Refused>> {
+    Ok(Ok(17))
+}
+
+#[rustfmt::skip]
+async fn serve_orders(node: &Node) -> Result {
+    use std::result::Result;
+    const ORDERS: Service<Order, Result<Receipt, Refused>> = Service::new(Jobs::new("orders"));
+
+    node.serve(&ORDERS, async |request| match request.pusher.user() {
+        Some(user) => place(user, request.value).await,
+        None => Ok(Err(Refused::NoUser)),
+    }).await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn requests() -> Result {
+    let node = start_in_a_task().await;
+    let (served, ordered) = tokio::join!(serve_orders(&node), order_and_stop(&node, "tea"));
+    served.and(ordered)
+}
+
+async fn order_and_stop(node: &Node, order: &str) -> Result {
+    const ORDERS: Service<Order, std::result::Result<Receipt, Refused>> =
+        Service::new(Jobs::new("orders"));
+    let answer = match node.request(&ORDERS, order).await {
+        Ok(Ok(receipt)) => format!("ordered: {receipt:?}"),
+        Ok(Err(refusal)) => format!("refused: {refusal:?}"),
+        Err(RequestError::Rejected(_) | RequestError::Expired) => "not ordered".to_owned(),
+        Err(error) => format!("perhaps ordered: {error}"),
+    };
+    assert_eq!(answer, "refused: NoUser");
+    Ok(node.shutdown().await?)
 }
 
 #[tokio::test]
@@ -119,4 +207,63 @@ fn embedding() -> Result {
         draw(node.read(|view| view.map(&COINS).len()));
     }
     Ok(())
+}
+
+#[tokio::test]
+async fn a_friend_joins_a_lobby() -> Result {
+    let address = "127.0.0.1:0";
+    const COINS: Map<u32, String> = Map::new("coins");
+
+    // The host listens at `address`, such as "0.0.0.0:7401", and sends this text to its friends.
+    let host = Node::builder(address).host_encrypted().max_players(8).in_memory().start().await?;
+    let invitation = host.invitation().ok_or("no lobby")?.to_string();
+
+    // A friend joins from another machine, plays, and leaves.
+    let friend = Node::guest(invitation.parse()?).in_memory().start().await?;
+    friend.ready().await?;
+    friend.retry(COINS.insert(7, "ada")).await?;
+    friend.leave().await?;
+
+    assert_eq!(host.retry(COINS.read(7)).await?.as_deref(), Some("ada"));
+    host.end().await?;
+    Ok(())
+}
+
+#[rustfmt::skip]
+#[tokio::test]
+async fn a_friend_returns_to_its_seat() -> Result {
+    let host = Node::builder("127.0.0.1:0").host_encrypted().in_memory().start().await?;
+    let invitation = host.invitation().ok_or("no lobby")?.to_string();
+    let friend = Node::guest(invitation.parse()?).in_memory().start().await?;
+    friend.ready().await?;
+
+    // The match begins, so the lobby admits no new players.
+    host.set_closed(true).await?;
+    let ticket = friend.ticket().ok_or("no lobby")?.to_string();
+    friend.shutdown().await?;
+
+    // The friend starts the game again.
+    let friend = Node::guest(invitation.parse()?).ticket(ticket.parse()?).in_memory().start().await?;
+    friend.ready().await?;
+
+    while screen_of(&friend)? != "the match" {
+        sleep(Duration::from_millis(10)).await;
+    }
+    Ok(())
+}
+
+fn screen_of(node: &Node) -> std::result::Result<&'static str, &'static str> {
+    let screen = match node.lobby_status().ok_or("no lobby")?.phase {
+        LobbyPhase::Playing => "the match",
+        LobbyPhase::Joining | LobbyPhase::Reconnecting => "connecting",
+        LobbyPhase::Refused(LobbyRefusal::Full) => "the game is full",
+        LobbyPhase::Refused(LobbyRefusal::WrongVersion) => "update the game",
+        LobbyPhase::Refused(_) => "ask for a new invitation",
+        LobbyPhase::Stranded { can_recover: true } => "players are missing: wait, recover or quit",
+        LobbyPhase::Stranded { can_recover: false } => "players are missing: wait or quit",
+        LobbyPhase::Superseded => "the others have continued: recover to join them, or quit",
+        LobbyPhase::Replaced => "connecting", // call `recover()` to get the next node
+        LobbyPhase::Leaving | LobbyPhase::Over => "goodbye", // await `stopped()`
+    };
+    Ok(screen)
 }

@@ -49,7 +49,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// For how many request timeouts an announcement lasts: for preparing, for winding down, and for leaving.
 const ANNOUNCEMENT: u64 = 3;
 /// The election timeouts for which a player stays after the end. Another one may need the first to detect a silent
-/// connection. Stopping can take a further one, and the manual promises three in all.
+/// connection. Stopping can take a further one, and `Handle::end` promises three in all.
 const END_TIME: f64 = 1.75;
 /// The election timeouts after which a refusal that was not repeated is over. A player asks once in each.
 const REFUSAL_TIME: u32 = 5;
