@@ -1,4 +1,4 @@
-//! The game that `game_loop.rs` and `quic.rs` run. The first player who picks a coin gets it.
+//! The game that `game_loop.rs`, `quic.rs` and `iroh/` run. The first player who picks a coin gets it.
 //!
 //! The arguments are this player's address, a data folder, and the invitation unless the player is the host.
 //! A guest passes `-` as its address. It accepts no connections, and has no vote. Further addresses, such as that of a
@@ -57,6 +57,12 @@ impl Game {
         let local = env::var("LISTEN").unwrap_or_else(|_| settings.address.clone());
         let listen = (addresses != GUEST).then_some(local);
 
+        let (game, server) = Self::with_settings(settings)?;
+        Ok((Self { listen, folder, ..game }, server))
+    }
+
+    /// Creates the game and its server, for an adapter that has neither a listener nor a folder.
+    pub(crate) fn with_settings(settings: Settings) -> Result<(Self, Server)> {
         // Each frame makes a step, so nothing needs to be woken.
         let server =
             Server::new(settings, os::random()?, Arc::new(os::now), Waker::noop().clone())?;
@@ -68,8 +74,8 @@ impl Game {
         thread::spawn(move || typed().try_for_each(|line| lines.send(line)));
 
         let game = Self {
-            listen,
-            folder,
+            listen: None,
+            folder: PathBuf::new(),
             node: None,
             frame,
             controls,
