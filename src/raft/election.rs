@@ -246,6 +246,7 @@ impl Leader {
             uncommitted_bytes,
             admin: AdminQueue::default(),
             round_at_change: 0,
+            round_at_nomination: 0,
             removed_members: Vec::new(),
             applicants: LiteMap::new(),
             transfer: None,

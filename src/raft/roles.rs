@@ -73,6 +73,8 @@ pub(super) struct Leader {
     pub(super) admin: AdminQueue,
     /// The last round of heartbeats before this leader last changed the members.
     pub(super) round_at_change: u64,
+    /// The last round of heartbeats before the policy of a lobby has named its promotable learners.
+    pub(super) round_at_nomination: u64,
     /// Removed members, to be notified once their removal is committed.
     pub(super) removed_members: Vec<Identity>,
     /// Nodes that asked to join and have not yet answered the leader's `Hello`.

@@ -229,7 +229,7 @@ impl Leader {
             .filter(|(_, member)| matches!(member.role, MemberRole::Learner { promote: true, .. }))
             .map(|(peer, _)| peer)
             .filter(has_caught_up)
-            .filter(|peer| core.may_promote(*peer))
+            .filter(|peer| self.may_promote(core, *peer))
             .collect();
         if ready.is_empty() {
             return None;

@@ -5,12 +5,18 @@
 
 use crate::raft::admin_requests::are_removals;
 use crate::raft::roles::Leader;
-use crate::raft::state::{Core, Raft};
+use crate::raft::state::{Core, Raft, Role};
 use crate::types::{Configuration, LobbyPolicy, Peer};
 use crate::wire::Task;
 
 impl Raft {
     pub(crate) fn set_lobby_policy(&mut self, policy: LobbyPolicy) {
+        let former = self.core.seats.lobby.as_ref();
+        if former.is_none_or(|former| former.promotable != policy.promotable)
+            && let Role::Leader(leader) = &mut self.role
+        {
+            leader.round_at_nomination = leader.round;
+        }
         self.core.seats.lobby = Some(policy);
     }
 }
@@ -33,6 +39,19 @@ impl Leader {
             })
     }
 
+    /// Whether the policy names a learner. An only voter will depend on that learner, so it first waits for a reply:
+    /// a learner that has waited for its vote may have crashed a moment ago.
+    pub(super) fn may_promote(&self, core: &Core, learner: Peer) -> bool {
+        let Some(policy) = &core.seats.lobby else { return true };
+        if policy.index != core.configurations.index() || !policy.promotable.contains(&learner) {
+            return false;
+        }
+
+        let progress = self.progress.get(&learner);
+        let has_replied = progress.is_some_and(|it| it.acked_round > self.round_at_nomination);
+        has_replied || core.configurations.configuration().voters().count() > 1
+    }
+
     /// Adds to a change that the silent voters become learners.
     pub(super) fn demote_silent_voters(&self, core: &Core, target: &mut Configuration) {
         for &peer in core.configurations.others() {
@@ -46,12 +65,6 @@ impl Leader {
 impl Core {
     pub(in crate::raft) fn is_in_lobby(&self) -> bool {
         self.seats.lobby.is_some()
-    }
-
-    pub(super) fn may_promote(&self, learner: Peer) -> bool {
-        self.seats.lobby.as_ref().is_none_or(|policy| {
-            policy.index == self.configurations.index() && policy.promotable.contains(&learner)
-        })
     }
 
     /// Returns the configuration in which the voter that the policy names is a learner.

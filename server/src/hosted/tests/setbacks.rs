@@ -110,6 +110,18 @@ fn an_only_voter_that_nobody_reaches_passes_its_vote_to_the_returned_host() {
 }
 
 #[test]
+fn a_host_that_leaves_gives_no_vote_to_a_friend_that_has_just_crashed() {
+    let mut party = Party::default();
+    party.start("open", |settings| settings.avoids_two_voters = true);
+    let friend = party.start("open", |_| {});
+    party.wait(|party| lobby(party, 0).successors == [party.id(friend)]);
+    party.run_for(1);
+
+    party.crash(friend);
+    assert_eq!(party.call(0, leave), Ok(()));
+}
+
+#[test]
 fn the_idle_upload_for_a_guest_hardly_grows_with_the_lobby() {
     let upload_per_guest = |guests: usize| {
         let mut party = Party::new(&["open"]);
