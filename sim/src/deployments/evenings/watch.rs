@@ -134,7 +134,11 @@ impl Evening<'_> {
             }
 
             if before.is_only_voter() && !leader.remains_voter() {
-                if !self.may_pass_vote(leader, new) {
+                // A promotion and the removal of a leader that leaves may both lie between two looks.
+                let has_handed_over = self.game.dismissed.contains(&leader.peer().id)
+                    && self.may_dial(leader.n, new.n)
+                    && self.may_dial(new.n, leader.n);
+                if !has_handed_over && !self.may_pass_vote(leader, new) {
                     let text = format!("player {} has passed its vote to {}", leader.n, new.n);
                     verdict = Err(VOTES.violated(None, text));
                 }
@@ -173,10 +177,14 @@ impl Evening<'_> {
         }
     }
 
-    /// Returns whether an only voter may have dialed its heir, and no player has certainly dialed that voter.
+    /// Returns whether an only voter may have dialed its heir, and no member has certainly dialed that voter.
     fn may_pass_vote(&self, voter: &Present, heir: &Present) -> bool {
+        // A removed player may still run, but can get no vote.
         let has_dialed = |other: &&Present| {
-            other.n != voter.n && self.is_undisturbed(other) && self.can_dial(other.n, voter.n)
+            other.n != voter.n
+                && voter.status.configuration.contains(other.peer())
+                && self.is_undisturbed(other)
+                && self.can_dial(other.n, voter.n)
         };
         self.may_dial(voter.n, heir.n) && !self.group_of(voter).iter().any(has_dialed)
     }
