@@ -14,6 +14,8 @@ pub(super) struct Connectivity {
     is_reach_observed: bool,
     /// When the observed reach was last not lower than `reach`.
     reached_at: Duration,
+    /// The highest reach that was observed since then.
+    best_since: Reach,
     /// When another member last responded.
     accompanied_at: Duration,
     /// Since when the player has been a learner that has caught up.
@@ -40,6 +42,7 @@ impl Connectivity {
             reach: Reach::All,
             is_reach_observed: false,
             reached_at: now,
+            best_since: Reach::Nobody,
             accompanied_at: now,
             caught_up_at: now,
         }
@@ -61,7 +64,7 @@ impl Connectivity {
         now - self.caught_up_at >= self.election_timeout * DIAL_TIME
     }
 
-    /// Updates the reach. It falls only after a while, and remains when the other players are gone.
+    /// Updates the reach. It falls only as far as it has stayed for a while, and remains when the other players are gone.
     pub(super) fn observe_reach(&mut self, view: &View, now: Duration) {
         let observed = current_reach(view);
         self.is_reach_observed |= observed.is_some();
@@ -70,8 +73,13 @@ impl Connectivity {
         self.reach = match observed {
             _ if !view.has_address => Reach::Nobody,
             Some(reach) if reach >= self.reach => reach,
-            Some(reach) if now - self.reached_at >= self.election_timeout * DIAL_TIME => reach,
-            Some(_) => return,
+            Some(reach) => {
+                self.best_since = self.best_since.max(reach);
+                if now - self.reached_at < self.election_timeout * DIAL_TIME {
+                    return;
+                }
+                self.best_since
+            }
             None if self.is_reach_observed => self.reach,
             None if matches!(role, None | Some(Role::Learner { wants_vote: true })) => {
                 Reach::Nobody
@@ -79,6 +87,7 @@ impl Connectivity {
             None => Reach::All,
         };
         self.reached_at = now;
+        self.best_since = Reach::Nobody;
     }
 }
 
@@ -115,6 +124,9 @@ mod tests {
             (9_000, "a, b silent, c silent", Reach::Some),
             (12_000, "a, b dialed=, c dialed=", Reach::Nobody),
             (12_001, "a, b, c dialed= old", Reach::All),
+            (14_000, "a, b dialed=c, c", Reach::All),
+            (15_001, "a, b dialed=c, c silent", Reach::Some),
+            (18_001, "a, b dialed=c, c silent", Reach::Nobody),
         ] {
             connectivity.observe_reach(&view(members), ms(now));
             assert_eq!(connectivity.reach, expected, "{members} at {now}");
