@@ -39,7 +39,7 @@ impl Evening<'_> {
         let has_rival = possible
             .iter()
             .any(|other| other.status.group.is_some() && other.status.group != group);
-        let is_lost = !is_led && !self.reaches_majority(player, Bound::Certain);
+        let is_lost = !is_led && !self.reaches_usable_majority(player);
 
         let call = match problem.kind() {
             ProblemKind::MajorityLost if text.contains("`recover`") => {

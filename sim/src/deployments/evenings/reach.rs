@@ -44,8 +44,27 @@ impl Evening<'_> {
 
     /// Returns whether a player reaches a majority of its voters.
     pub(super) fn reaches_majority(&self, player: &Present, bound: Bound) -> bool {
+        self.has_majority_among(player, bound, |_| true)
+    }
+
+    /// Returns whether a player certainly reaches a majority, without the voters that cannot help. Such a voter has a
+    /// longer log, so it votes for no other, and it reaches no majority of the voters in that log.
+    pub(super) fn reaches_usable_majority(&self, player: &Present) -> bool {
+        let rank = |player: &Present| (player.status.last.term, player.status.last.index);
+        let can_help = |other: &Present| {
+            rank(other) <= rank(player) || self.reaches_majority(other, Bound::Possible)
+        };
+        self.has_majority_among(player, Bound::Certain, can_help)
+    }
+
+    fn has_majority_among(
+        &self,
+        player: &Present,
+        bound: Bound,
+        counts: impl Fn(&Present) -> bool,
+    ) -> bool {
         let mut reached = self.reached_by(player, bound);
-        reached.retain(|other| other.status.group == player.status.group);
+        reached.retain(|other| other.status.group == player.status.group && counts(other));
 
         let voters = &player.status.configuration;
         !voters.is_empty()
