@@ -43,11 +43,11 @@
 
 use alloc::vec::Vec;
 
-use super::ownership::{Owners, PendingRound, PostponedEnd};
+use super::ownership::{Departure, Owners, PendingRound, PostponedEnd};
 use super::progress::Progress;
 use super::roles::Leader;
 use super::state::{Core, Raft, Role};
-use crate::types::{Bytes, Identity, Index, Owner, Peer, small_map};
+use crate::types::{Bytes, Configuration, Identity, Index, Owner, Peer, small_map};
 use crate::wire::Proposal;
 
 /// The leader's side.
@@ -123,11 +123,13 @@ impl Leader {
         self.owners.confirmed.get(&peer).copied().unwrap_or(0)
     }
 
-    /// Keeps the last contact with each follower that is not among the `remaining` ones.
-    pub(super) fn record_departures(&mut self, remaining: &[Peer]) {
+    /// Keeps what decides the end of each follower that the `next` configuration lacks.
+    pub(super) fn record_departures(&mut self, core: &Core, next: &Configuration) {
         for (peer, progress) in self.progress.iter() {
-            if !remaining.contains(peer) {
-                self.owners.departed.insert(*peer, last_contact(progress));
+            if !next.contains(*peer) {
+                let latest = core.peers.latest_life(*peer);
+                let departure = Departure { last_contact: last_contact(progress), latest };
+                self.owners.departed.insert(*peer, departure);
             }
         }
     }
@@ -152,14 +154,26 @@ impl Leader {
             if *owner == me || removals.contains_key(&(*owner).into()) {
                 return false;
             }
+
+            let is_over = |latest: Option<Identity>| {
+                latest.is_some_and(|latest| latest.life.number() > owner.life.number())
+            };
             let latest =
                 if owner.peer == me.peer { Some(me) } else { core.peers.latest_life(owner.peer) };
-            if latest.is_some_and(|latest| latest.life.number() > owner.life.number()) {
+            if is_over(latest) {
                 return true;
             }
+
             let last_contact = match self.progress.get(&owner.peer) {
                 Some(progress) => last_contact(progress),
-                None => *departed.entry(owner.peer).or_insert(elapsed),
+                None => {
+                    let unknown = Departure { last_contact: elapsed, latest: None };
+                    let departure = departed.entry(owner.peer).or_insert(unknown);
+                    if is_over(departure.latest) {
+                        return true;
+                    }
+                    departure.last_contact
+                }
             };
             now.saturating_sub(last_contact) > timeout
         };

@@ -16,11 +16,20 @@ pub(super) struct Owners {
     pub(super) confirmed: LiteMap<Peer, u64>,
     /// The log entries that end an owner, until they are applied.
     pub(super) removals: SortedMap<Owner, Index>,
-    /// When the timeout began for each owner that is not a member.
-    pub(super) departed: LiteMap<Peer, u64>,
+    /// The owners that are not members.
+    pub(super) departed: LiteMap<Peer, Departure>,
     /// Whether to look for owners that have ended.
     pub(super) check_is_due: bool,
     pub(super) postponed: Option<PostponedEnd>,
+}
+
+/// What a leader keeps of a member that it has removed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Departure {
+    /// When its timeout began.
+    pub(super) last_contact: u64,
+    /// Its latest process run. Earlier ones have no timeout.
+    pub(super) latest: Option<Identity>,
 }
 
 /// The end of a worker, which waits until it is known whether the other workers still run.

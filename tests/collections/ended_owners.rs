@@ -1,8 +1,9 @@
 //! What happens when processes and leases end, and in which order.
 
 use hamok::{
-    Cluster, Collection, Config, Event, Jobs, Leases, Lock, Map, Schedule, Sequence, Ticks,
-    Transaction, end_process, open_session, remove_owned_entries, transfer_leadership,
+    Cluster, Collection, Config, Event, Jobs, Leases, Lock, Map, MemberChange, Schedule, Sequence,
+    Ticks, Transaction, change_members, end_process, open_session, remove_owned_entries,
+    transfer_leadership,
 };
 
 // Its name comes first.
@@ -169,5 +170,29 @@ fn the_leader_waits_for_other_workers_only_briefly() -> Result {
         cluster.advance(Ticks::new(ticks));
         assert!(cluster.node(1).map(&FEW).is_empty(), "after {ticks} ticks");
     }
+    Ok(())
+}
+
+#[test]
+fn the_former_run_of_a_member_that_is_removed_after_its_restart_has_no_timeout() -> Result {
+    let mut is_reached = false;
+    for delay in 0..4 {
+        let mut cluster = Cluster::with_config(3, |config| {
+            config.heartbeat_interval = Ticks::new(4);
+            config.election_timeout = Ticks::new(20);
+        })?;
+        cluster.call(transfer_leadership(Some(1.into())))?;
+        cluster.call_on(3, FEW.owned().set(1, 1))?;
+        cluster.advance(Ticks::new(delay));
+
+        cluster.restart(3);
+        cluster.call(change_members([MemberChange::Remove(3.into())]))?;
+        is_reached |= !cluster.node(1).map(&FEW).is_empty();
+
+        cluster.advance(Ticks::new(8));
+        assert!(cluster.node(1).map(&FEW).is_empty(), "with a delay of {delay} ticks");
+    }
+
+    assert!(is_reached, "the leader has always looked for ended owners before the removal");
     Ok(())
 }

@@ -167,6 +167,7 @@ impl Leader {
             .filter_map(|&peer| core.peers.latest_life(peer))
             .collect();
         self.removed_members.extend(removed_members);
+        self.record_departures(core, &configuration);
         let id = self.append_entry(core, Payload::Members(Box::new(configuration)));
         let entry = core.log.entry(id.index).expect("the entry was just appended").clone();
         core.configurations.on_append(&[entry]);
@@ -178,7 +179,6 @@ impl Leader {
     fn update_followers(&mut self, core: &Core) {
         let (last, now) = (core.log.last().index, core.clock.elapsed);
         let others = core.configurations.others();
-        self.record_departures(others);
         self.progress.retain(|peer, _| others.contains(peer));
         for &peer in others.iter() {
             if !self.progress.contains_key(&peer) {
