@@ -28,6 +28,8 @@ impl Evening<'_> {
     /// Waits until each player plays or has stopped.
     pub(super) fn settle(&mut self, conduct: Conduct) {
         self.pass(self.calm_at.saturating_sub(self.world.now()));
+        // A slow link is only over once it has sent what waits.
+        self.pass(self.world.network.busy_until().saturating_sub(self.world.now()));
         let deadline = self.world.now() + Duration::from_micros(self.setup.recovery_time);
 
         let workload = self.world.checks.workload.as_ref().expect("an evening has one");
