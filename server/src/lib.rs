@@ -84,7 +84,8 @@
 //! | [`Client`](Output::Client), with [`clients`](Settings::clients) | [`Client`](Input::Client), as [`GatewayOutput`](hamok::clients::GatewayOutput) describes |
 //!
 //! - **A connection is an ordered stream of bytes** in both directions. It may end at any time, and may split
-//!   or join what was sent. Any two members must be able to open one to each other.
+//!   or join what was sent. Any two servers must be able to open one to each other. The players of a
+//!   [lobby](hamok::manual::lobbies#routers) only need to reach the host.
 //! - **Use [`Cause::Refused`] only if no process listens at the target.** The group then replaces its leader
 //!   without waiting for a timeout. If in doubt, use [`Cause::Unreachable`].
 //! - **The clock never decreases, and includes the sleep of the machine.** Otherwise pass [`Input::Slept`].
@@ -98,7 +99,7 @@
 //! An address is any text of at most 255 bytes, such as `steam:76561198000000000`. The server only compares and
 //! publishes addresses. It asks the adapter to resolve each into *targets*, and connects to those. A transport
 //! without names returns the address as its only target. The rules for `host:port` apply only if
-//! [`Settings::listens_at`] is set.
+//! [`Settings::listens_at`] is set. Messages hide an address that contains `@` or `=`, since it may be a secret.
 //!
 //! # Transports with costly sessions
 //!

@@ -73,7 +73,8 @@ pub struct Settings {
     /// Other addresses of this player, such as that of its router. Invitations contain the first
     /// [15](crate::address::MAX_FURTHER_ADDRESSES). They are ignored outside a [lobby](hamok::manual::lobbies).
     pub further_addresses: Vec<String>,
-    /// The key that invitations carry. [`join`](Settings::join) sets it. The server itself encrypts nothing.
+    /// The key that invitations carry. A host sets it itself, and [`join`](Settings::join) takes it from the invitation.
+    /// The server encrypts nothing and checks no key; its adapter does.
     pub lobby_key: Option<LobbyKey>,
     /// The first limit of the [seats](hamok::manual::lobbies#seats) of a lobby. Only a [host](Settings::host) uses it.
     pub max_players: Option<usize>,

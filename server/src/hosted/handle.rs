@@ -177,7 +177,8 @@ impl Handle {
     /// those of the default timeouts.
     ///
     /// - **Silent voters do not prevent it.** If the remaining voters would have no majority, the same change demotes those
-    ///   that are silent. They get their votes back when they return and can be reached.
+    ///   that are silent. They get their votes back when they return and can be reached. A voter whose replies are
+    ///   seconds late is not silent, so the call waits for it, and may time out.
     /// - **The last voter** ends the lobby if no other player has responded for 2 seconds. Otherwise it waits 5 seconds for
     ///   the others to leave or to get a vote, and then fails with `NoVoterLeft`. Call [`end`](Handle::end) or
     ///   [`quit_now`](Handle::quit_now) then.

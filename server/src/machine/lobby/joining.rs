@@ -75,8 +75,8 @@ fn nothing_to_join(me: &Card, survey: &Survey) -> Problem {
     }
 
     let text = format!(
-        "waiting for a player of the lobby at {}; check that the host's port is forwarded, or ask for \
-         a new invitation; if it has ended, host a new one",
+        "waiting for a player of the lobby at {}; check that the host can be reached, for example \
+         that its port is forwarded, or ask for a new invitation; if it has ended, host a new one",
         survey.seeds.join(", ")
     );
     Problem::new(ProblemKind::Waiting, text)
