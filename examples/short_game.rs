@@ -66,6 +66,7 @@ fn main() -> Result<()> {
         if phase == LobbyPhase::Over {
             return Ok(node.blocking_stopped()?);
         } else if phase == LobbyPhase::Replaced && actions.is_empty() {
+            // Otherwise a pending `recover` returns the next node.
             actions.push(Pending::new(act(node.clone(), "recover".into())));
         }
         thread::sleep(Duration::from_secs(1) / 60);

@@ -352,8 +352,9 @@ impl Node {
     /// Leaves the lobby, or [ends](Node::end) it if no other player can get a vote. Call it when the player closes the
     /// window.
     ///
-    /// The node begins to stop after two election timeouts at the latest, which are 2 seconds by default. It waits at
-    /// most 250 ms for jobs and guards. A [stranded](crate::LobbyPhase::Stranded) player stops at once. Outside a
+    /// The node begins to stop after two election timeouts, which are 2 seconds by default. On a slow link, it takes up to
+    /// twice as long if the others would lose their majority, so hide the window first. An end adds up to a second. It waits
+    /// at most 250 ms for jobs and guards. A [stranded](crate::LobbyPhase::Stranded) player stops at once. Outside a
     /// lobby, this is [`quit`](Node::quit) with these shorter times.
     ///
     /// # Errors

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use futures_channel::oneshot;
 use hamok::{
-    Failure, NodeId, NotExecuted, Role, Status, Unknown, leave, sync, transfer_leadership,
+    Failure, Membership, NodeId, NotExecuted, Role, Status, Unknown, leave, sync,
+    transfer_leadership,
 };
 use hamok_app::AppNode;
 
@@ -111,7 +112,8 @@ impl Handle {
     /// if no reachable one has data, as when a host without a disk returns. It then passes its vote to that host.
     ///
     /// The others wait for that group, discard their data and join it. So do missing players who return later and call
-    /// this method. While they reach the new group, they elect no leader, even if they are a majority. Invitations, seat
+    /// this method. While they reach the new group, they elect no leader, even if they are a majority. An only voter that
+    /// returns keeps leading, and can join with this method unless other players have continued with it. Invitations, seat
     /// tickets, the limit of the seats and the closing remain valid.
     ///
     /// All handles, guards and streams of the former node then end. This method returns the handle of the new
@@ -190,7 +192,7 @@ impl Handle {
     /// If it could not be removed, for example because the remaining voters have no majority. It then
     /// continues to run.
     pub async fn leave(&self) -> Result<(), Failure> {
-        self.leave_with(self.shutdown_timeout).await
+        self.leave_with(self.shutdown_timeout, false).await
     }
 
     /// Tries to [leave](Handle::leave) for one request timeout, and stops the server in any case. It waits at most
@@ -205,8 +207,9 @@ impl Handle {
     /// Leaves the lobby, or [ends](Handle::end) it if no other player can get a vote. Call it when the player closes the
     /// window.
     ///
-    /// The server begins to stop after two election timeouts at the latest, which are 2 seconds by default. It waits at
-    /// most 250 ms for jobs and guards. A [stranded](crate::LobbyPhase::Stranded) player stops at once. Outside a
+    /// The server begins to stop after two election timeouts, which are 2 seconds by default. On a slow link, it takes up to
+    /// twice as long if the others would lose their majority, so hide the window first. An end adds up to a second. It waits
+    /// at most 250 ms for jobs and guards. A [stranded](crate::LobbyPhase::Stranded) player stops at once. Outside a
     /// lobby, this is [`quit`](Handle::quit) with these shorter times.
     ///
     /// # Errors
@@ -216,17 +219,18 @@ impl Handle {
     }
 
     async fn quit_with(&self, deadline: Command, patience: Duration) -> Result<Quit, Error> {
+        let is_urgent = matches!(deadline, Command::StopSoon);
         self.overview.state().quits.push(deadline);
         self.overview.waker.wake_by_ref();
 
         // The lobby may also end after this has failed, so the result comes from the server.
-        let _ = self.leave_with(self.shutdown_timeout.min(patience)).await;
+        let _ = self.leave_with(self.shutdown_timeout.min(patience), is_urgent).await;
         self.stop(Stop::Requested).await?;
         Ok(if self.overview.state().has_left { Quit::Left } else { Quit::Stopped })
     }
 
-    async fn leave_with(&self, patience: Duration) -> Result<(), Failure> {
-        match self.leave_lobby(patience).await {
+    async fn leave_with(&self, patience: Duration, is_urgent: bool) -> Result<(), Failure> {
+        match self.leave_lobby(patience, is_urgent).await {
             Err(LobbyError::NoLobby) => self.leave_group(patience).await,
             Err(LobbyError::Failed(failure)) if !self.has_ended() => Err(failure),
             Ok(()) | Err(LobbyError::Failed(_)) => {
@@ -237,10 +241,23 @@ impl Handle {
         }
     }
 
-    async fn leave_lobby(&self, patience: Duration) -> Result<(), LobbyError> {
-        self.call_lobby(LobbyCall::PrepareLeave).await?;
-        let _wound_down = self.wind_down(patience).await;
-        self.call_lobby(LobbyCall::Leave).await
+    async fn leave_lobby(&self, patience: Duration, is_urgent: bool) -> Result<(), LobbyError> {
+        let prepared = self.call_lobby(LobbyCall::PrepareLeave);
+
+        // A player that stops in any case saves round trips if it releases its entries during the check.
+        let mut wound_down = None;
+        if is_urgent && self.invitation.is_some() && self.status().ready {
+            wound_down = Some(self.wind_down(patience).await);
+        }
+        prepared.await?;
+
+        // A removed player can release nothing.
+        if wound_down.is_none() && self.status().membership != Membership::Removed {
+            wound_down = Some(self.wind_down(patience).await);
+        }
+        let result = self.call_lobby(LobbyCall::Leave).await;
+        drop(wound_down);
+        result
     }
 
     async fn leave_group(&self, patience: Duration) -> Result<(), Failure> {
@@ -263,7 +280,17 @@ impl Handle {
         self.overview.state().lobby.has_ended
     }
 
-    async fn call_lobby(&self, call: LobbyCall) -> Result<(), LobbyError> {
+    /// Makes the call at once, and returns its result.
+    fn call_lobby(&self, call: LobbyCall) -> impl Future<Output = Result<(), LobbyError>> {
+        let reply = self.pass_lobby_call(call);
+        let stopped = LobbyError::Failed(Failure::Unknown(Unknown::Stopped));
+        async move { reply?.await.unwrap_or(Err(stopped)) }
+    }
+
+    fn pass_lobby_call(
+        &self,
+        call: LobbyCall,
+    ) -> Result<oneshot::Receiver<Result<(), LobbyError>>, LobbyError> {
         if self.invitation.is_none() {
             return Err(LobbyError::NoLobby);
         }
@@ -278,7 +305,7 @@ impl Handle {
         }
 
         self.overview.waker.wake_by_ref();
-        result.await.unwrap_or(Err(LobbyError::Failed(Failure::Unknown(Unknown::Stopped))))
+        Ok(result)
     }
 
     /// Returns the result of a recovery. It is cancelled at once if the node has already ended.
@@ -288,7 +315,7 @@ impl Handle {
 
         let mut state = self.overview.state();
         if state.successor.is_none() && state.ending.is_none() {
-            check_recovery(&status)?;
+            check_recovery(&status, state.lobby.phase)?;
             state.recoveries.retain(|call| !call.is_canceled());
             state.recoveries.push(sender);
         }

@@ -3,7 +3,7 @@
 //! The address of a player is `HOME.NUMBER`. All can connect to the host and to the home `open`. Only the players of
 //! any other home can connect to it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Waker;
@@ -21,6 +21,15 @@ pub(crate) struct Party {
     /// The other end of each connection.
     ends: BTreeMap<(usize, Connection), (usize, Connection)>,
     accepted: u64,
+    /// How long bytes and closings take to arrive.
+    pub(crate) latency: Duration,
+    in_transit: VecDeque<InTransit>,
+}
+
+struct InTransit {
+    due: Duration,
+    player: usize,
+    input: Input,
 }
 
 struct Player {
@@ -97,6 +106,13 @@ impl Party {
 
     pub(crate) fn crash(&mut self, player: usize) {
         self.players[player].server = None;
+    }
+
+    /// Makes no step for a player while this happens.
+    pub(crate) fn without(&mut self, player: usize, happen: impl FnOnce(&mut Self)) {
+        let server = self.players[player].server.take();
+        happen(self);
+        self.players[player].server = server;
     }
 
     /// Lets the connections of a player go silent. It can open new ones.
@@ -196,6 +212,12 @@ impl Party {
             assert!(self.now() < deadline, "timeout: {:?}", Vec::from_iter(problems));
 
             self.milliseconds.fetch_add(25, Ordering::Relaxed);
+            while self.in_transit.front().is_some_and(|first| first.due <= self.now()) {
+                let InTransit { player, input, .. } =
+                    self.in_transit.pop_front().expect("it is due");
+                self.pass(player, input);
+            }
+
             for number in 0..self.players.len() {
                 let Player { server: Some(server), inputs, .. } = &mut self.players[number] else {
                     continue;
@@ -221,12 +243,12 @@ impl Party {
                 self.players[player].sent_bytes += bytes.len();
                 self.pass(player, Input::Sent(connection, bytes.len()));
                 if let Some(&(peer, end)) = self.ends.get(&(player, connection)) {
-                    self.pass(peer, Input::Received(end, bytes));
+                    self.transmit(peer, Input::Received(end, bytes));
                 }
             }
             Output::Close(connection) => {
                 if let Some(&(peer, end)) = self.ends.get(&(player, connection)) {
-                    self.pass(peer, Input::Closed(end, Cause::Unreachable("closed".into())));
+                    self.transmit(peer, Input::Closed(end, Cause::Unreachable("closed".into())));
                 }
             }
             _ => {}
@@ -255,6 +277,14 @@ impl Party {
         self.pass(peer, Input::Accepted(accepted, player.to_string()));
         self.pass(peer, Input::Opened(accepted, Access::Member));
         self.pass(player, Input::Opened(connection, Access::Member));
+    }
+
+    fn transmit(&mut self, player: usize, input: Input) {
+        if self.latency.is_zero() {
+            self.pass(player, input);
+        } else {
+            self.in_transit.push_back(InTransit { due: self.now() + self.latency, player, input });
+        }
     }
 
     fn pass(&mut self, player: usize, input: Input) {

@@ -180,7 +180,8 @@ pub enum Command {
     /// A player that has not reached its lobby stops at once.
     StopAfterTimeout,
     /// Does the same after two [election timeouts](hamok::Config::election_timeout). A player that tries to leave in
-    /// that time ends its lobby if no other player can get a vote. A player without a majority stops at once.
+    /// that time ends its lobby if no other player can get a vote. It takes up to twice as long while the others
+    /// need its vote. A player without a majority stops at once.
     StopSoon,
 }
 

@@ -339,7 +339,7 @@ impl<S: Slot> Lifecycle<S> {
     }
 
     /// Sets the deadline for a server that tries to leave, unless it has an earlier one. Returns the deadline.
-    fn stop_after(&mut self, timeout: fn(&Config) -> Ticks) -> Option<Duration> {
+    fn stop_after(&mut self, timeout: impl Fn(&Config) -> Ticks) -> Option<Duration> {
         match (&self.phase, &self.running) {
             // A player that has not asked to join has nothing to leave.
             (Phase::Running, Some(Running { lobby: Some(_), watch, .. }))
@@ -358,16 +358,29 @@ impl<S: Slot> Lifecycle<S> {
     }
 
     fn stop_soon(&mut self) {
-        let two_elections =
-            |config: &Config| Ticks::new(config.election_timeout.get().saturating_mul(2));
-        let Some(stops_at) = self.stop_after(two_elections) else { return };
-        let Some(Running { lobby: Some(lobby), .. }) = &mut self.running else { return };
+        let is_player = self.lobby().is_some();
+        let Some(latest) = self.stop_after(|config| {
+            let elections = if is_player { 4 } else { 2 };
+            Ticks::new(config.election_timeout.get().saturating_mul(elections))
+        }) else {
+            return;
+        };
+        let Some(Running { lobby: Some(lobby), config, .. }) = &mut self.running else { return };
 
         if matches!(lobby.status.phase, LobbyPhase::Stranded { .. } | LobbyPhase::Superseded) {
             self.close(Ok(()));
         } else {
-            lobby.events.push(lobby::Event::StopsAt(stops_at));
+            let soon = self.settings.duration(config.election_timeout).saturating_mul(2);
+            let soon = self.endpoint.network.context.now + soon;
+            lobby.events.push(lobby::Event::StopsAt(soon.min(latest)));
         }
+    }
+
+    /// Whether a server that tries to leave has had its time.
+    fn must_give_up(&mut self) -> bool {
+        let of_player = self.lobby().and_then(|lobby| lobby.gives_up_at());
+        let earliest = self.stops_at.into_iter().chain(of_player).min();
+        earliest.is_some_and(|at| self.endpoint.network.context.is_due(at))
     }
 
     fn on_lobby_call(&mut self, id: RequestId, call: LobbyCall) {
@@ -382,9 +395,10 @@ impl<S: Slot> Lifecycle<S> {
     }
 
     fn on_recover(&mut self) {
+        let lobby_phase = self.lobby().map(|lobby| lobby.status.phase).unwrap_or_default();
         let result = match self.phase {
             _ if self.settings.lobby.is_none() => Err(RecoverError::NoLobby),
-            Phase::Running => check_recovery(&self.slot.status()),
+            Phase::Running => check_recovery(&self.slot.status(), lobby_phase),
             Phase::Opening | Phase::Claiming(_) => Err(RecoverError::NoData),
             Phase::Leaving { .. } | Phase::Closing { .. } | Phase::Stopped => {
                 Err(RecoverError::Stopped)
@@ -444,7 +458,7 @@ impl<S: Slot> Lifecycle<S> {
                         self.enter_leaving();
                         self.endpoint.network.context.step_again();
                     }
-                } else if self.stops_at.is_some_and(|at| self.endpoint.network.context.is_due(at)) {
+                } else if self.must_give_up() {
                     self.close(Ok(()));
                 } else {
                     self.answer_recovery()?;

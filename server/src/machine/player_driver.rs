@@ -126,6 +126,10 @@ impl PlayerDriver {
         self.status.phase = self.player.phase_for_game(&status);
     }
 
+    pub(crate) fn gives_up_at(&self) -> Option<Duration> {
+        self.player.gives_up_at(&self.view)
+    }
+
     fn update_view(&mut self, slot: &impl Slot, status: &Status, network: &Network) {
         let view = &mut self.view;
         let mut has_changed = self.connections != network.players.version

@@ -258,11 +258,13 @@ fn screen_of(node: &Node) -> std::result::Result<&'static str, &'static str> {
         LobbyPhase::Joining | LobbyPhase::Reconnecting => "connecting",
         LobbyPhase::Refused(LobbyRefusal::Full) => "the game is full",
         LobbyPhase::Refused(LobbyRefusal::WrongVersion) => "update the game",
+        LobbyPhase::Refused(LobbyRefusal::Closed) => "the match has begun",
+        LobbyPhase::Refused(LobbyRefusal::Removed) => "you were removed",
         LobbyPhase::Refused(_) => "ask for a new invitation",
         LobbyPhase::Stranded { can_recover: true } => "players are missing: wait, recover or quit",
         LobbyPhase::Stranded { can_recover: false } => "players are missing: wait or quit",
         LobbyPhase::Superseded => "the others have continued: recover to join them, or quit",
-        LobbyPhase::Replaced => "connecting", // call `recover()` to get the next node
+        LobbyPhase::Replaced => "connecting", // call `recover()` for the next node, unless a call is pending
         LobbyPhase::Leaving | LobbyPhase::Over => "goodbye", // await `stopped()`
     };
     Ok(screen)

@@ -122,6 +122,85 @@ fn a_host_that_leaves_gives_no_vote_to_a_friend_that_has_just_crashed() {
 }
 
 #[test]
+fn a_voter_that_the_others_need_hands_over_in_quit_now_also_on_a_slow_link() {
+    for (quits, avoids_two_voters) in [(0, false), (0, true), (1, false)] {
+        for (round_trip, limit) in [(100, 1_500), (400, 4_000)] {
+            let mut party = Party::default();
+            party.start("open", |settings| settings.avoids_two_voters = avoids_two_voters);
+            let [friend, guest] = ["open", GUEST].map(|home| party.start(home, |_| {}));
+            party.wait(|party| lobby(party, 0).successors == [party.id(friend)]);
+            assert_eq!(party.call_all(&[0, friend, guest], appear), [Ok(()), Ok(()), Ok(())]);
+            party.latency = Duration::from_millis(round_trip / 2);
+            party.run_for(2);
+
+            let begun = party.now();
+            let result = party.call(quits, quit_now);
+            let time = party.now() - begun;
+            let case = format!("{quits}, {avoids_two_voters}, {round_trip} ms: {time:?}");
+            assert_eq!(result, Quit::Left, "{case}");
+            assert!(time <= Duration::from_millis(limit), "{case}");
+
+            party.run_for(3);
+            assert_eq!(party.call(guest, appear), Ok(()), "{case}");
+            assert!(!is_online(&party, guest, quits), "{case}");
+        }
+    }
+}
+
+#[test]
+fn quit_now_waits_no_longer_for_a_voter_that_has_crashed() {
+    for [quits, crashes] in [[0, 1], [1, 0]] {
+        let mut party = Party::new(&["open", "open"]);
+        party.crash(crashes);
+
+        let begun = party.now();
+        assert_eq!(party.call(quits, quit_now), Quit::Stopped);
+        assert!(party.now() - begun < Duration::from_millis(2_100));
+    }
+}
+
+#[test]
+fn a_removed_player_quits_at_once() {
+    let mut party = Party::new(&["open", GUEST]);
+    assert_eq!(party.call(1, appear), Ok(()));
+    let id = party.id(1);
+    let remove =
+        |node: Handle| async move { node.call(change_members([MemberChange::Remove(id)])).await };
+    assert_eq!(party.call(0, remove), Ok(()));
+    party.wait(|party| matches!(phase(party, 1), LobbyPhase::Refused(_)));
+
+    let begun = party.now();
+    assert_eq!(party.call(1, quit_now), Quit::Left);
+    assert!(party.now() - begun < Duration::from_secs(1));
+}
+
+#[test]
+fn an_only_voter_that_wakes_after_a_recovery_can_join_the_others() {
+    let mut party = Party::default();
+    party.start("open", |settings| settings.avoids_two_voters = true);
+    let friend = party.start("open", |_| {});
+    party.wait(|party| lobby(party, 0).successors == [party.id(friend)]);
+    assert_eq!(party.call(friend, appear), Ok(()));
+
+    party.without(0, |party| {
+        party.wait(|party| phase(party, friend) == LobbyPhase::Stranded { can_recover: true });
+        assert_eq!(party.call(friend, recover), Ok(()));
+    });
+    party.run_for(12);
+    assert_eq!(
+        [0, friend].map(|n| phase(&party, n)),
+        [LobbyPhase::Superseded, LobbyPhase::Playing]
+    );
+    assert!(party.call(friend, recover).is_err());
+
+    assert_eq!(party.call(0, recover), Ok(()));
+    assert_eq!(party.call(0, appear), Ok(()));
+    party.run_for(6);
+    assert!(is_online(&party, friend, 0));
+    assert_eq!([0, friend].map(|player| party.node(player).status().problem), [None, None]);
+}
+
+#[test]
 fn the_idle_upload_for_a_guest_hardly_grows_with_the_lobby() {
     let upload_per_guest = |guests: usize| {
         let mut party = Party::new(&["open"]);

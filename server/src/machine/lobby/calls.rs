@@ -5,6 +5,7 @@
 //! | `End`, `SetMaxPlayers`, `SetClosed` | `Writing`, `Settling` |
 //! | `PrepareLeave`, `Leave` | `Announcing`, `Settling`, `Leaving` |
 //! | the same, of a player that needs no announcement or has made it | `Confirming`, `Leaving` |
+//! | the same, if that player must stop soon | `Leaving` |
 //!
 //! A player that cannot leave and must stop soon continues with `Writing`, to end the lobby.
 
@@ -45,6 +46,15 @@ enum Stage {
     Removed,
 }
 
+/// What a call does before the player decides how it leaves.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Check {
+    Announce,
+    Confirm,
+    /// The server stops soon, so a lost majority would change nothing.
+    Skip,
+}
+
 /// What the next request of a sequence waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Wait {
@@ -82,13 +92,16 @@ pub(super) struct Situation<'a> {
 const PAUSE: u64 = 2;
 
 impl Call {
-    pub(super) fn new(id: RequestId, kind: LobbyCall, deadline: Ticks, announces: bool) -> Self {
+    pub(super) fn new(id: RequestId, kind: LobbyCall, deadline: Ticks, check: Check) -> Self {
         let stage = match kind {
             LobbyCall::End => Stage::Writing(Request::End),
             LobbyCall::SetMaxPlayers(limit) => Stage::Writing(Request::SetMaxPlayers(limit)),
             LobbyCall::SetClosed(is_closed) => Stage::Writing(Request::SetClosed(is_closed)),
-            LobbyCall::PrepareLeave | LobbyCall::Leave if announces => Stage::Announcing,
-            LobbyCall::PrepareLeave | LobbyCall::Leave => Stage::Confirming,
+            LobbyCall::PrepareLeave | LobbyCall::Leave => match check {
+                Check::Announce => Stage::Announcing,
+                Check::Confirm => Stage::Confirming,
+                Check::Skip => Stage::Leaving,
+            },
         };
         let failure = CallFailure::NotExecuted(NotExecuted::TimedOut);
         Self { id, kind, deadline, stage, wait: Wait::Nothing, failure }

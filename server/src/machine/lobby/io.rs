@@ -24,7 +24,7 @@ pub(crate) enum Event {
     Reply(RequestNumber, Result<(), CallFailure>),
     /// The leader does not admit this player.
     Refused(JoinRefusal),
-    /// The server stops at this time, which is soon. If the player cannot leave until then, it ends the lobby.
+    /// The server stops at this time, which is soon, unless the others need this player. If the player cannot leave until then, it ends the lobby.
     StopsAt(Duration),
 }
 

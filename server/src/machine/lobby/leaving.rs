@@ -35,6 +35,20 @@ pub(super) fn may_find_successor(view: &View) -> bool {
     view.voters().any(stays) || !policy::promotable(view).is_empty() || policy::heir(view).is_some()
 }
 
+/// Whether the lobby has a leader, and would lose its majority if this player stopped now.
+pub(super) fn is_needed(view: &View) -> bool {
+    // The others may lack the change that has removed their leader, and then wait for its handover.
+    if view.leader == Some(view.me.id) && view.own_row().is_none() {
+        return true;
+    }
+
+    let stays =
+        |voter: &&Member| voter.peer != view.me && voter.responds && !view.is_leaving(voter);
+    view.leader.is_some()
+        && view.own_row().is_some_and(Member::votes)
+        && 2 * view.voters().filter(stays).count() <= view.voters().count()
+}
+
 /// Returns how this player can leave now, or why the leader would refuse it.
 pub(super) fn way_out(view: &View, phase: Phase, is_alone: bool) -> Result<Exit, AdminRefusal> {
     let remains_voter = view.own_row().is_some_and(|member| member.role == Role::Voter);

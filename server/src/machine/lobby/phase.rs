@@ -90,6 +90,11 @@ impl Phase {
             (Self::Leaving(_), _) => LobbyPhase::Leaving,
             (_, Some(refusal)) => LobbyPhase::Refused(refusal),
             _ if problem == Some(ProblemKind::MajorityLost) => stranded,
+            _ if problem == Some(ProblemKind::SecondGroup)
+                && stranded == LobbyPhase::Superseded =>
+            {
+                stranded
+            }
             _ if status.ready => LobbyPhase::Playing,
             (Self::Playing, None) => LobbyPhase::Reconnecting,
             (Self::Joining | Self::Refused { .. }, None) => LobbyPhase::Joining,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hamok::{JoinRefusal, Membership, Problem, RequestId, Status, Ticks};
 
-use super::calls::{Call, Progress, Situation, Wait};
+use super::calls::{Call, Check, Progress, Situation, Wait};
 use super::connectivity::Connectivity;
 use super::io::{Action, CallFailure, Event, Request, RequestNumber};
 use super::phase::{Ending, Exit, Phase, Step};
@@ -142,11 +142,23 @@ impl Player {
         Some(self.deadline.map_or(stops_at, |deadline| deadline.min(stops_at)))
     }
 
+    /// Returns when the server stops although the player has not left. It waits while the others need its vote.
+    pub(crate) fn gives_up_at(&self, view: &View) -> Option<Duration> {
+        let is_leaving = matches!(self.phase, Phase::Leaving(_));
+        self.deadline.filter(|_| !(is_leaving && leaving::is_needed(view)))
+    }
+
     fn on_call(&mut self, view: &View, id: RequestId, kind: LobbyCall) {
         let deadline = view.uptime.get().saturating_add(self.timeouts.request.get());
         let has_announced = kind == LobbyCall::Leave && self.phase.exit().is_some();
-        let announces = leaving::must_announce(view) && !has_announced;
-        let call = Call::new(id, kind, Ticks::new(deadline), announces);
+        let check = if leaving::must_announce(view) && !has_announced {
+            Check::Announce
+        } else if self.deadline.is_none() {
+            Check::Confirm
+        } else {
+            Check::Skip
+        };
+        let call = Call::new(id, kind, Ticks::new(deadline), check);
 
         let begins_to_leave = match self.phase {
             Phase::Joining | Phase::Playing => call.leaves(),

@@ -118,6 +118,12 @@ impl Observer {
             self.lead = None;
             let problem = successor.map(second_group).or_else(|| self.slow_network(status, survey));
             let problem = problem.or_else(|| diagnosis::delay(me, status, survey));
+            if successor.is_some_and(|successor| is_left_behind(me, successor, status, survey)) {
+                self.stranded = LobbyPhase::Superseded;
+                return Assessment { problem, verdict: Verdict::Recover(Recovery::Join) };
+            }
+
+            self.stranded = LobbyPhase::Stranded { can_recover: false };
             return Assessment { problem, verdict: Verdict::Refuse(RecoverError::HasMajority) };
         }
 
@@ -279,14 +285,22 @@ impl Observer {
 }
 
 /// Refuses a recovery for the reasons that need no survey.
-pub(crate) fn check_recovery(status: &Status) -> Result<(), RecoverError> {
+pub(crate) fn check_recovery(status: &Status, phase: LobbyPhase) -> Result<(), RecoverError> {
     if status.group.is_none() {
         Err(RecoverError::NoData)
-    } else if status.leader.is_some() {
+    } else if status.leader.is_some() && phase != LobbyPhase::Superseded {
         Err(RecoverError::HasMajority)
     } else {
         Ok(())
     }
+}
+
+/// Whether a member has continued the lobby without its only voter, and nobody has stayed with that voter.
+fn is_left_behind(me: &Card, successor: &Card, status: &Status, survey: &Survey) -> bool {
+    status.configuration.voters().eq([status.identity.peer])
+        && me.has_member(successor.id)
+        && !successor.has_member(me.id)
+        && !survey.cards().any(|card| card.is_in_group_of(me))
 }
 
 /// Returns the replies of a member. A voter that has recovered keeps its incarnation, but votes in the new group.
@@ -428,16 +442,19 @@ mod tests {
 
     #[test]
     fn a_recovery_needs_data_and_no_leader() {
-        assert_eq!(check_recovery(&status(Some('b'))), Err(RecoverError::HasMajority));
+        assert_eq!(
+            check_recovery(&status(Some('b')), LobbyPhase::Playing),
+            Err(RecoverError::HasMajority)
+        );
         let mut status = status(None);
-        assert_eq!(check_recovery(&status), Ok(()));
+        assert_eq!(check_recovery(&status, LobbyPhase::Playing), Ok(()));
 
         status.last.index = hamok::Index::ZERO;
         let found = observer().on_survey(&card(ME), &status, &survey("", ""), ms(1_000));
         assert_eq!(found.verdict, Verdict::Refuse(RecoverError::NoData));
 
         status.group = None;
-        assert_eq!(check_recovery(&status), Err(RecoverError::NoData));
+        assert_eq!(check_recovery(&status, LobbyPhase::Playing), Err(RecoverError::NoData));
     }
 
     #[test]

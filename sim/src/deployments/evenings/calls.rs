@@ -23,6 +23,8 @@ impl Evening<'_> {
             may_lose_majority: self.players.iter().any(|other| other.call().is_some())
                 && self.reaches_majority(&player, Bound::Possible),
             could_leave: self.can_leave(&player),
+            was_needed: player.has_voter(&player)
+                && player.status.configuration.voters().count() <= 2,
             rules: None,
             result: Rc::default(),
         };
@@ -155,12 +157,17 @@ impl Evening<'_> {
         let is_cut_off = pending.may_lose_majority
             && self.world.has_node(pid)
             && self.world.status(pid).leader.is_none();
-        if pending.call != Call::Leave || is_disturbed || is_cut_off {
+        if is_disturbed || is_cut_off {
             return;
         }
 
+        let must_leave =
+            pending.call == Call::Leave || pending.call == Call::QuitNow && pending.was_needed;
         let text = format!("player {n} has a majority, but cannot leave: {error}");
-        self.world.require(!pending.could_leave, DEPARTURES, text);
+        self.world.require(!(must_leave && pending.could_leave), DEPARTURES, text);
+        if pending.call != Call::Leave {
+            return;
+        }
 
         let has_lost = !self.world.has_node(pid) || pending.had_entered && !self.has_entered(pid);
         let text = format!("player {n} has lost its entry or its lock, but not left: {error}");

@@ -144,6 +144,8 @@ pub(super) struct PendingCall {
     pub(super) may_lose_majority: bool,
     /// Whether nothing could have prevented a `leave` then.
     pub(super) could_leave: bool,
+    /// Whether it was one of at most two voters then.
+    pub(super) was_needed: bool,
     /// The rules before a call that changes them.
     pub(super) rules: Option<Rules>,
     pub(super) result: Rc<RefCell<Option<Result<(), String>>>>,
