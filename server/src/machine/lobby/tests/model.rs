@@ -144,6 +144,15 @@ impl World {
         world
     }
 
+    /// Returns a world in which these members have stopped for good before any call. That excuses nothing.
+    pub(super) fn without(bounds: Bounds, stopped: &[usize]) -> Self {
+        let mut world = Self::new(bounds);
+        for n in stopped {
+            world.log.end_process(*n, Process::Stopped);
+        }
+        world
+    }
+
     /// Returns the moves that games and faults may make. Calls begin in the first second.
     pub(super) fn choices(&self) -> Vec<Move> {
         let Self { bounds, log, .. } = self;
@@ -391,6 +400,13 @@ impl World {
             Err(_) => Game::Failed,
         };
         if result.is_ok() || !self.log.has_majority() {
+            return Ok(());
+        }
+
+        // A silent learner may return, so a voter still waits for a slow one that has announced before it.
+        let is_slow = |seat: &Seat| seat.game == Game::WindingDown(DELAY);
+        let has_silent_learner = self.log.with_role(LEARNER).any(|it| !self.log.runs(it));
+        if game == Game::Preparing && has_silent_learner && self.seats.iter().any(is_slow) {
             return Ok(());
         }
 

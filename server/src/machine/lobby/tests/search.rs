@@ -30,7 +30,10 @@ struct Race {
 }
 
 fn explore(bounds: Bounds) -> Result<Findings, Race> {
-    let first = World::new(bounds);
+    explore_from(World::new(bounds))
+}
+
+fn explore_from(first: World) -> Result<Findings, Race> {
     let mut seen = BTreeSet::from([fingerprint(&first)]);
     let mut queue = VecDeque::from([(first, Vec::new())]);
     let mut rests = Vec::new();
@@ -102,6 +105,21 @@ fn no_player_that_joins_keeps_another_one_from_leaving() {
 #[test]
 fn no_slow_player_keeps_another_one_from_leaving() {
     assert!(states(Bounds { delays: 1, ..lobby("VVG") }) > 1_000);
+}
+
+/// Only a removal among five voters can demote a silent one, and still leave two that respond.
+#[test]
+fn voters_that_are_demoted_for_their_silence_cost_nobody_its_entries() {
+    let world = World::without(Bounds { delays: 1, ..lobby("VVVVV") }, &[3, 4]);
+    let Findings { rests, .. } = explore_from(world).unwrap();
+    assert!(rests.iter().any(|world| world.log.roles[3] == Some(LEARNER)));
+}
+
+#[test]
+fn the_last_player_beside_a_silent_one_admits_nobody_while_it_winds_down() {
+    let world = World::without(lobby("VGg"), &[1]);
+    let Findings { rests, .. } = explore_from(world).unwrap();
+    assert!(rests.iter().any(|world| world.seats[0].game == Game::Succeeded));
 }
 
 #[test]
