@@ -112,6 +112,13 @@ impl Evening<'_> {
             Action::NewAddress => self.world.change_address(pid),
         }
 
+        if matches!(action, Action::Kill | Action::PowerCut) {
+            let runs = self.players.iter_mut().filter_map(|player| player.run.as_mut());
+            for pending in runs.filter_map(|run| run.call.as_mut()) {
+                pending.precedes_crash = true;
+            }
+        }
+
         let lasts = matches!(action, Action::Stall | Action::Pause | Action::SlowLink);
         if lasts || matches!(action, Action::Reset | Action::NewAddress) {
             self.has_stalled = true;

@@ -25,6 +25,7 @@ impl Evening<'_> {
             could_leave: self.can_leave(&player),
             was_needed: player.has_voter(&player)
                 && player.status.configuration.voters().count() <= 2,
+            precedes_crash: false,
             rules: None,
             result: Rc::default(),
         };
@@ -152,7 +153,10 @@ impl Evening<'_> {
 
     /// A fault or another action during a `leave` can take the majority away after the player has wound down.
     fn on_failure(&mut self, n: usize, pending: &PendingCall, error: &str) {
-        let is_disturbed = self.has_stalled || self.acted_at > pending.begun || self.game.may_end;
+        let is_disturbed = self.has_stalled
+            || self.acted_at > pending.begun
+            || pending.precedes_crash
+            || self.game.may_end;
         let pid = self.run_of(n).pid;
         let is_cut_off = pending.may_lose_majority
             && self.world.has_node(pid)

@@ -47,6 +47,8 @@ pub(super) struct Match {
     pub(super) invitation: Option<Invitation>,
     /// The rules that a group must have. `None` while a change has an unknown outcome.
     pub(super) rules: Option<Rules>,
+    /// The calls whose player has ended before their result. They may still be on their way.
+    pub(super) late_calls: Vec<Call>,
     /// Whether a player has tried to close the lobby, and to limit it.
     pub(super) may_be_closed: bool,
     pub(super) may_be_full: bool,
@@ -146,6 +148,8 @@ pub(super) struct PendingCall {
     pub(super) could_leave: bool,
     /// Whether it was one of at most two voters then.
     pub(super) was_needed: bool,
+    /// Whether a player has crashed after that, even at the same time.
+    pub(super) precedes_crash: bool,
     /// The rules before a call that changes them.
     pub(super) rules: Option<Rules>,
     pub(super) result: Rc<RefCell<Option<Result<(), String>>>>,

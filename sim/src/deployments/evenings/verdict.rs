@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hamok::NodeId;
 
-use super::evening::{Contents, Evening, Present, Seat};
+use super::evening::{Call, Contents, Evening, Present, Rules, Seat};
 use super::reach::Bound;
 use super::rules::{ADMISSION, INVITATIONS, SUCCESSORS, VOTES, WAY_OUT};
 use super::watch::LOOK;
@@ -233,10 +233,21 @@ impl Evening<'_> {
         Ok(())
     }
 
+    /// Returns the expected rules, with each change that a player has found and a late call explains.
+    fn after_late_calls(&self, mut expected: Rules, found: Rules) -> Rules {
+        if self.game.late_calls.contains(&Call::SetClosed(found.is_closed)) {
+            expected.is_closed = found.is_closed;
+        }
+        if self.game.late_calls.contains(&Call::SetMaxPlayers(found.max_players)) {
+            expected.max_players = found.max_players;
+        }
+        expected
+    }
+
     fn check_seats(&self, player: &Present) -> Result<(), String> {
         if let Some(rules) = self.game.rules
             && rules.group == player.rules.group
-            && rules != player.rules
+            && self.after_late_calls(rules, player.rules) != player.rules
         {
             return Err(format!("has {:?}, and not {rules:?}", player.rules));
         }

@@ -68,6 +68,7 @@ impl Evening<'_> {
         let call = player.call();
         self.poll_call(n);
         if self.world.processes[pid.0].has_ended() {
+            self.game.late_calls.extend(self.players[n].call());
             self.on_ended(n, call);
         }
         if !self.world.has_node(pid) {
