@@ -68,7 +68,8 @@ fn run() -> Result<()> {
 
 fn play(settings: Settings, transport: &mut Transport) -> Result<()> {
     let (mut game, mut server) = Game::with_settings(settings)?;
-    let (mut inputs, mut outputs) = (Vec::new(), Vec::new());
+    let mut inputs = Vec::new();
+    let mut outputs = Vec::new();
     loop {
         transport.receive(&mut inputs);
         server.step(&mut inputs, &mut outputs);

@@ -60,7 +60,8 @@ impl Transport {
             dialed
         });
 
-        let (dialed, report) = (dialed.clone(), self.report.clone());
+        let dialed = dialed.clone();
+        let report = self.report.clone();
         tokio::spawn(async move {
             let _ = report.send(Event::Opened(connection, open_stream(dialed).await));
         });

@@ -53,8 +53,8 @@ use crate::types::Ticks;
 ///   [`ResultsFull`](crate::Refusal::ResultsFull). Before format version 6, results count as part of the state instead.
 /// - **The limit of a user.** Each queue keeps 4 MiB of results for a limited user, and 64 MiB for a trusted one. Beyond that,
 ///   a request has no room. The result of an asked job removes the oldest ones of its user, and counts 1 KiB more than its size.
-/// - **Privacy.** A limited client can only read what the jobs of its own user have returned, or why they have failed. The
-///   events of a job contain its value.
+/// - **Privacy.** A limited client can read the result of a job, or the reason of its failure, only if its own user has
+///   pushed that job. The events of a job contain its value.
 ///   They omit the reason of a failure.
 ///
 /// ```
