@@ -57,7 +57,7 @@ impl Rule for Answers {
             self.members.update(cluster, step);
         }
         self.sessions.update(cluster, step)?;
-        self.queues.update(step, &node.config);
+        self.queues.update(step, node);
         self.remote_queues.update(cluster, step);
         if let Some(request) = self.ignored.find(cluster, step, &self.sessions) {
             return Err(format!("the leader ignores {request}"));
@@ -121,8 +121,9 @@ impl Process {
             let called = (step.moment.step, committed, step.before.applied);
             calls.commands += u64::from(demand.is_command);
             let (number, refused_busy) = (calls.commands, step.before.counters.refused_busy);
-            let asked =
-                Asked { request: request.clone(), demand, deadline, called, number, refused_busy };
+            let (request, position) = (request.clone(), calls.calls);
+            let asked = Asked { request, demand, deadline, called, number, position, refused_busy };
+            calls.calls += 1;
             calls.pending.insert(id, asked);
             self.deadlines.extend((deadline.1 < u64::MAX).then_some((deadline.1, id)));
         }
@@ -131,6 +132,8 @@ impl Process {
 
 #[cfg(test)]
 mod tests {
+    use hamok::Config;
+
     use super::*;
     use crate::checkers::testing::{RecordedEvent, Recording, assert_reports};
 
@@ -145,5 +148,30 @@ mod tests {
             }
         }
         assert_reports::<Answers>(&recording, "refused");
+    }
+
+    /// A node whose counters leak reports a load that would explain its refusals.
+    #[test]
+    fn a_call_is_only_busy_if_the_waiting_calls_or_entries_reach_a_limit() {
+        let limits: [fn(&mut Config, u64); 3] = [
+            |config, factor| config.max_pending_requests = 4 * factor,
+            |config, factor| config.max_pending_bytes = 3_000 * factor,
+            |config, factor| config.max_uncommitted_bytes = 3_000 * factor,
+        ];
+        for set_limit in limits {
+            let mut recording = Recording::of_burst(|config| set_limit(config, 1));
+            assert_eq!(recording.replay(&mut Answers::default()), Ok(()));
+
+            for event in &mut recording.events {
+                if let RecordedEvent::Step(step) = event {
+                    set_limit(&mut step.node_state().config, 2);
+                    let load = &mut step.before.load;
+                    load.pending_requests *= 2;
+                    load.pending_bytes *= 2;
+                    load.uncommitted_bytes *= 2;
+                }
+            }
+            assert_reports::<Answers>(&recording, "busy");
+        }
     }
 }

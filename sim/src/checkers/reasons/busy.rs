@@ -3,7 +3,7 @@
 use hamok::WaitsFor;
 
 use super::calls::Replied;
-use crate::checkers::steps::requests;
+use super::queues::{ENTRY_BYTES, is_busy};
 
 impl Replied<'_> {
     pub(super) fn was_busy(&self) -> bool {
@@ -25,58 +25,84 @@ impl Replied<'_> {
 
     fn has_full_node(&self) -> bool {
         let (load, config, demand) = (&self.step.before.load, self.config, self.asked.demand);
-        let of_requests = (config.max_pending_requests, config.max_pending_bytes);
-        let (mut count, mut bytes, limits) = match demand.waits_for {
-            Some(WaitsFor::Group) => (load.pending_requests, load.pending_bytes, of_requests),
-            Some(WaitsFor::ExternalStore) => {
-                let calls = if demand.is_command { 0 } else { load.remote_calls };
-                (load.pending_remote_requests.max(calls), load.pending_remote_bytes, of_requests)
+        let (mut count, mut bytes) = self.waiting_before();
+        let (max_count, max_bytes) = match demand.waits_for {
+            Some(WaitsFor::Group | WaitsFor::ExternalStore) => {
+                (config.max_pending_requests, config.max_pending_bytes)
             }
             Some(WaitsFor::Subscribers) => {
-                let limits = (config.max_pending_events, config.max_pending_event_bytes);
-                (load.pending_events + load.offered_events, load.pending_event_bytes, limits)
+                // An event counts until it is acknowledged, which may be after its reply.
+                count += load.pending_events + load.offered_events;
+                bytes += load.pending_event_bytes;
+                (config.max_pending_events, config.max_pending_event_bytes)
             }
             None => return false,
         };
-        let earlier = requests(self.step).take_while(|(id, _)| *id != self.id);
-        for other in
-            earlier.map(|(_, it)| it.demand()).filter(|it| it.waits_for == demand.waits_for)
-        {
-            (count, bytes) = (count + 1, bytes + other.bytes + OVERHEAD);
+        if self.waits_for(WaitsFor::ExternalStore) && !demand.is_command {
+            count = count.max(load.remote_calls);
         }
-        count >= limits.0 || bytes > 0 && bytes + demand.bytes + OVERHEAD > limits.1
+
+        count >= max_count || bytes > 0 && bytes + demand.bytes + OVERHEAD > max_bytes
+    }
+
+    /// Adds up the number and the size of the earlier calls that wait for the same party.
+    fn waiting_before(&self) -> (u64, u64) {
+        let (mut count, mut bytes) = (0, 0);
+        for other in self.process.pending.values() {
+            let is_in_status =
+                self.waits_for(WaitsFor::Subscribers) && other.called.0 < self.step.moment.step;
+            if other.position >= self.asked.position
+                || other.demand.waits_for != self.asked.demand.waits_for
+                || is_in_status
+            {
+                continue;
+            }
+
+            count += 1;
+            bytes += other.demand.bytes + OVERHEAD;
+            // A split call also keeps the results of its parts.
+            if other.demand.is_command && self.splits_calls() {
+                bytes += RESULT_BYTES;
+            }
+        }
+        (count, bytes)
+    }
+
+    pub(super) fn splits_calls(&self) -> bool {
+        self.config.max_keys + self.config.max_values > 0
     }
 
     /// Returns whether a command of the node has waited for a whole window of later ones.
     fn has_full_window(&self) -> bool {
-        let is_split = self.config.max_keys + self.config.max_values > 0;
-        let window = if is_split { 0 } else { self.config.sessions.window };
+        let window = if self.splits_calls() { 0 } else { self.config.sessions.window };
         let others = self.process.pending.values().filter(|it| it.demand.is_command);
         self.asked.demand.is_command
             && others.into_iter().any(|it| it.number + window <= self.process.commands)
     }
 
     fn has_full_leader(&self) -> bool {
-        let (demand, steps) = (self.asked.demand, &self.queues.0);
+        let demand = self.asked.demand;
         let is_full = |step: u64| {
-            let found = steps.binary_search_by_key(&step, |it| it.0).map(|it| steps[it]);
-            found.is_ok_and(|(_, bytes, reads)| match demand.is_command {
-                true => {
-                    let needed = bytes.saturating_add(2 * demand.bytes + 2 * OVERHEAD);
-                    bytes > 0 && needed > self.config.max_uncommitted_bytes
-                }
-                false => reads > self.config.max_pending_reads,
-            })
+            let Some(waiting) = self.queues.at(step) else { return false };
+            if !demand.is_command {
+                return waiting.reads > self.config.max_pending_reads;
+            }
+            // In the log, each key and value also has its length.
+            let needed = waiting.bytes.saturating_add(2 * demand.bytes + COMMAND_OVERHEAD);
+            waiting.bytes > 0 && needed > self.config.max_uncommitted_bytes
         };
+
         let kind = if demand.is_command { "ProposeReply" } else { "ReadIndexReply" };
         is_full(self.step.moment.step)
-            || self.step.received_with_origin().any(|(it, sent)| {
-                it.kind() == kind && it.to_string().ends_with("busy") && sent.is_none_or(is_full)
+            || self.step.received_with_origin().any(|(envelope, sent)| {
+                envelope.kind() == kind && is_busy(envelope) && sent.is_none_or(is_full)
             })
     }
 }
 
-/// What a command may have in addition to its names, keys and values.
-const OVERHEAD: u64 = 256;
+/// What a node may add to the size of a request, such as the name of the event of a subscription.
+const OVERHEAD: u64 = 32;
+/// What a command needs in the log besides its request: two entries, since the time may precede it, its id and its types.
+const COMMAND_OVERHEAD: u64 = 2 * ENTRY_BYTES + 128;
 /// The largest result of one command of a split call.
 const RESULT_BYTES: u64 = 32 << 10;

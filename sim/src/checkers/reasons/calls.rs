@@ -20,6 +20,7 @@ use crate::setup::FastMap;
 #[derive(Debug, Default)]
 pub(crate) struct Process {
     pub(crate) pending: FastMap<RequestId, Asked>,
+    pub(crate) calls: u64,
     pub(crate) commands: u64,
     /// The last step in which it has led or proposed.
     proposed: u64,
@@ -43,6 +44,8 @@ pub(crate) struct Asked {
     pub(crate) called: (u64, Index, Index),
     /// The number of commands of its process up to this call.
     pub(crate) number: u64,
+    /// The number of calls of its process before this one.
+    pub(crate) position: u64,
     pub(crate) refused_busy: u64,
 }
 
@@ -181,8 +184,7 @@ impl Replied<'_> {
             }),
             Unknown::ResultUnavailable => {
                 let forgets = self.config.sessions.max_reply_bytes < LARGEST_RESULTS;
-                let is_split = self.config.max_keys + self.config.max_values > 0;
-                is_remote && (has_loaded || is_split || self.concerns(PLAIN))
+                is_remote && (has_loaded || self.splits_calls() || self.concerns(PLAIN))
                     || has_loaded && (forgets || id_of(request).is_some())
                     || applied.any(|it| {
                         has(Fate::Outdated, it.command)
@@ -272,7 +274,7 @@ impl Replied<'_> {
         self.asked.called.0 == self.step.moment.step
     }
 
-    fn waits_for(&self, party: WaitsFor) -> bool {
+    pub(super) fn waits_for(&self, party: WaitsFor) -> bool {
         self.asked.demand.waits_for == Some(party)
     }
 

@@ -1,6 +1,8 @@
 //! What happens in the recorded groups.
 
-use hamok::{MemberChange, NodeId, RemoteMap, change_members, join, leave, transfer_leadership};
+use hamok::{
+    Config, Map, MemberChange, NodeId, RemoteMap, change_members, join, leave, transfer_leadership,
+};
 
 use super::group::Group;
 use super::recording::Recording;
@@ -97,6 +99,22 @@ impl Recording {
         for key in 0..3 {
             let call = RemoteMap::<u8, String>::new("far").set(key, "x".repeat(100));
             group.request(group.leader(), call);
+        }
+        group.recording
+    }
+
+    /// Returns the recording of a leader that is cut off, and gets more writes than its limits admit.
+    pub(crate) fn of_burst(set_limit: impl Fn(&mut Config)) -> Self {
+        let mut group = Group::founded(3, |config| {
+            config.max_entry_bytes = 1_000;
+            set_limit(config);
+        });
+        let leader = group.leader();
+        group.set(leader, "a", "opens the session");
+
+        group.isolated.insert(leader);
+        for key in 0..12 {
+            group.request(leader, Map::<u8, String>::new("burst").set(key, "x".repeat(400)));
         }
         group.recording
     }
