@@ -1,4 +1,4 @@
-//! What an application has tried, and whether that has ever succeeded.
+//! What an application has tried, and how often that has succeeded.
 
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
@@ -20,15 +20,19 @@ impl Efforts {
         *count += 1;
     }
 
-    /// Describes each kind that has always failed, with its most frequent error.
+    /// Describes each kind that has failed more often than not, with its most frequent error.
     pub(crate) fn futile(&self) -> Vec<String> {
         let mut texts = Vec::new();
         for (kind, errors) in &self.errors {
-            if !self.successes.contains_key(kind)
-                && let Some((error, _)) = errors.iter().max_by_key(|(_, count)| **count)
-            {
-                let count: u64 = errors.values().sum();
-                texts.push(format!("all {kind} have failed ({count}): {error}"));
+            let Some((error, _)) = errors.iter().max_by_key(|(_, count)| **count) else { continue };
+            let failures: u64 = errors.values().sum();
+            let successes = self.successes.get(kind).copied().unwrap_or(0);
+
+            if successes == 0 {
+                texts.push(format!("all {kind} have failed ({failures}): {error}"));
+            } else if failures > successes {
+                let all = failures + successes;
+                texts.push(format!("most {kind} have failed ({failures} of {all}): {error}"));
             }
         }
         texts
@@ -47,5 +51,22 @@ impl AddAssign<&Self> for Efforts {
 pub(super) fn add_counts(sums: &mut BTreeMap<String, u64>, counts: &BTreeMap<String, u64>) {
     for (name, count) in counts {
         *sums.entry(name.clone()).or_default() += count;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// After an upgrade that changes a type, only the writes of the first release have succeeded.
+    #[test]
+    fn a_kind_that_mostly_fails_is_named() {
+        let mut efforts = Efforts::default();
+        efforts.add("writes".to_owned(), None);
+        efforts.add("writes".to_owned(), Some("another type".to_owned()));
+        assert_eq!(efforts.futile(), [""; 0]);
+
+        efforts.add("writes".to_owned(), Some("another type".to_owned()));
+        assert_eq!(efforts.futile(), ["most writes have failed (2 of 3): another type"]);
     }
 }

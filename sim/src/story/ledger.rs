@@ -48,7 +48,7 @@ impl Ledger {
             }
             Activity::Lock(name, _) => format!("requests of {owners} for the lock {name}"),
             Activity::Job(name) => format!("attempts of {owners} at jobs of {name}"),
-            Activity::Return(_) => format!("tasks {:?} of {owners}", entry.task),
+            Activity::Return(_) => format!("ended tasks {:?} of {owners}", entry.task),
             _ => return,
         };
         if let Some(error) = result {

@@ -116,8 +116,10 @@ fn a_pass_names_what_has_always_failed() {
         "{output}"
     );
     assert!(after(&output, "all writes of clients to points have failed (2)").contains("denied"));
-    assert!(after(&output, r#"all tasks "mailer" of servers"#).ends_with("no mail server"));
-    assert!(after(&output, r#"all tasks "parser""#).contains("ParseIntError> that nobody reads"));
+    assert!(after(&output, r#"all ended tasks "mailer" of servers"#).ends_with("no mail server"));
+    assert!(
+        after(&output, r#"all ended tasks "parser""#).contains("ParseIntError> that nobody reads")
+    );
     assert_eq!(output.matches("warning").count(), 3, "{output}");
 }
 

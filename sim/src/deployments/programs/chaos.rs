@@ -13,7 +13,7 @@ use hamok::clients::GatewaySettings;
 
 use super::absence::Absence;
 use super::machine::Machine;
-use super::race::Trap;
+use super::race::{Prey, Traps};
 use super::stage::{Stage, TICK};
 use crate::recording::PeriodKind;
 use crate::setup::{APPLICATION_FAULTS, Fault, Plan, Rng};
@@ -24,7 +24,7 @@ pub(super) struct Chaos<'a> {
     next_tick: u64,
     pending: Vec<Strike>,
     absences: Vec<Absence>,
-    traps: Vec<Trap>,
+    traps: Traps,
     /// When all faults so far have ended.
     pub(super) calm_at: Duration,
 }
@@ -47,7 +47,7 @@ impl<'a> Chaos<'a> {
             next_tick: 0,
             pending: Vec::new(),
             absences: Vec::new(),
-            traps: Vec::new(),
+            traps: Traps::default(),
             calm_at: Duration::ZERO,
         }
     }
@@ -63,7 +63,7 @@ impl<'a> Chaos<'a> {
         stage.step(due.map_or(end, |due| due.min(end)));
 
         let now = stage.now();
-        self.traps.retain_mut(|trap| now < trap.expires && !trap.spring(stage));
+        self.traps.spring(stage);
         self.calm_at = self.calm_at.max(stage.race.until);
 
         for strike in &mut self.pending {
@@ -111,9 +111,11 @@ impl<'a> Chaos<'a> {
         let draws = &stage.world.draws;
         // A hold is a further form of a pause.
         let holds = self.plan.rate(Fault::Pause) / 5;
-        if draws.chance(holds, Fault::Pause.stream(), 1, self.next_tick) {
-            let rng = draws.rng(Fault::Pause.stream(), 1, self.next_tick);
-            self.traps.push(Trap::new(rng, stage.now()));
+        for (prey, rate, key) in [(Prey::Round, holds, 1), (Prey::RareTask, holds / 2, 2)] {
+            if draws.chance(rate, Fault::Pause.stream(), key, self.next_tick) {
+                let rng = draws.rng(Fault::Pause.stream(), key, self.next_tick);
+                self.traps.add(prey, rng, stage.now());
+            }
         }
 
         for (fault, _) in APPLICATION_FAULTS {

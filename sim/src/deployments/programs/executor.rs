@@ -165,8 +165,11 @@ impl Executor {
         self.context.clock.set_task(None);
         swap(&mut task.dice, &mut self.context.dice());
         if self.context.run.journal.capture.trail().take_write_after_read() {
-            self.acting =
-                Some(Acting { machine: self.context.machine, choices: task.dice.choices.clone() });
+            self.acting = Some(Acting {
+                machine: self.context.machine,
+                task: task.name.clone(),
+                choices: task.dice.choices.clone(),
+            });
         }
 
         let empty_sleeps = self.context.run.journal.capture.trail().empty_sleeps(task.in_story);

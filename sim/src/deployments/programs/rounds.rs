@@ -30,6 +30,8 @@ pub(super) struct Round {
 /// A task has just begun a write that follows a read.
 pub(super) struct Acting {
     pub(super) machine: Machine,
+    /// The name of the task.
+    pub(super) task: String,
     /// Those of its [round](super::dice), if it is in one.
     pub(super) choices: Option<Vec<Choice>>,
 }

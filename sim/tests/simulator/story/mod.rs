@@ -58,6 +58,12 @@ fn a_rare_check_then_act_is_found_by_holding_a_task() {
 }
 
 #[test]
+fn a_task_that_acts_seldom_is_held_among_frequent_ones() {
+    let others = ["between a read and a write"];
+    assert_explains(bugs::check_then_act_of_a_rare_task, "owners.set(", &others);
+}
+
+#[test]
 fn a_repeated_call_shows_that_the_first_was_executed() {
     let others = [
         ", 1234) → 2468",
