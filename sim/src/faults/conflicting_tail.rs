@@ -2,6 +2,9 @@
 //!
 //! The leader is cut off for an election, and then receives everything except entries. Meanwhile clients, tasks and
 //! the administrator prefer it. In a run with replays, its older messages arrive again.
+//!
+//! In some cases it gets a burst of commands while it is cut off, and its successor compacts the log. The snapshot may then
+//! end within the tail. It arrives late, possibly after further elections.
 
 use hamok::NodeId;
 
@@ -22,7 +25,7 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
     let kept = rng.between(election / 4, election);
     fault.ends = returns.plus(kept);
 
-    let part = |begins, ends, effect| ScheduledFault { begins, ends, fault: None, effect };
+    let part = ScheduledFault::part;
     let mut parts = vec![
         part(world.now, returns, FaultEffect::Cut(world.links_of(victim))),
         part(returns, returns.plus(kept / 2), FaultEffect::Burst),
@@ -43,8 +46,17 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
         }
     }
 
+    if rng.chance(LATE_SNAPSHOTS) {
+        parts.push(part(world.now, returns, FaultEffect::Burst));
+        parts.push(part(returns, returns, FaultEffect::Compaction));
+        world.snapshots_wait_until = returns.plus(rng.between(0, kept));
+    }
+
     for part in parts {
         world.queue.push(part.begins, SimEvent::FaultBegins(Box::new(part)));
     }
     Some(victim)
 }
+
+/// The share of these faults with a late snapshot, in parts per million.
+const LATE_SNAPSHOTS: u32 = 400_000;

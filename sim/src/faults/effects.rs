@@ -2,9 +2,10 @@
 
 use hamok::{NodeId, Role};
 
-use super::conflicting_tail;
 use super::membership::request_change;
-use crate::world::{Clock, FaultEffect, NOMINAL, ScheduledFault, SimEvent, World};
+use super::{conflicting_tail, hung_follower};
+use crate::setup::request_of;
+use crate::world::{Clock, FaultEffect, NOMINAL, Requester, ScheduledFault, SimEvent, World};
 
 /// Begins a fault and schedules its end, unless it is impossible at the moment.
 pub(crate) fn begin(world: &mut World, mut fault: ScheduledFault) {
@@ -18,6 +19,10 @@ pub(crate) fn begin(world: &mut World, mut fault: ScheduledFault) {
     if fault.effect == FaultEffect::KeepTail(None) {
         let Some(victim) = conflicting_tail::stage(world, &mut fault) else { return };
         fault.effect = FaultEffect::KeepTail(Some(victim));
+    }
+    if fault.effect == FaultEffect::HangFollower(None) {
+        let Some(victim) = hung_follower::stage(world, &mut fault) else { return };
+        fault.effect = FaultEffect::HangFollower(Some(victim));
     }
     if let FaultEffect::ClockJump { node, by } = &mut fault.effect
         && let Some(status) = world.nodes[node].status.as_ref().filter(|_| world.plan.locks)
@@ -72,6 +77,15 @@ fn apply(world: &mut World, fault: &ScheduledFault) {
         FaultEffect::Request(..) => {}
         FaultEffect::Pause { node, kind } => world.pause(*node, *kind),
         FaultEffect::SlowDisks(nodes) => set_slow(world, nodes, true),
+        FaultEffect::HangFollower(victim) => {
+            let victim = victim.expect("`begin` selects it");
+            world.machine(victim).disk.hang_until(fault.ends);
+        }
+        FaultEffect::Compaction => {
+            if let Some(leader) = world.leader().map(|leader| leader.identity.peer.id) {
+                world.request(leader, Requester::Admin, request_of(hamok::take_snapshot()));
+            }
+        }
         FaultEffect::DiskBurst(node) => world.machine(*node).disk.set_bursty(true),
         FaultEffect::Drift { node, rate } => set_clock(world, *node, |it| it.set_rate(now, *rate)),
         FaultEffect::ClockStall(node) => set_clock(world, *node, |it| it.set_stalled(now, true)),
@@ -102,6 +116,8 @@ pub(crate) fn end(world: &mut World, fault: &ScheduledFault) {
         | FaultEffect::Upgrade(_)
         | FaultEffect::Rollback(_)
         | FaultEffect::Request(..)
+        | FaultEffect::HangFollower(_)
+        | FaultEffect::Compaction
         | FaultEffect::ClockJump { .. }
         | FaultEffect::IsolateLeader => {}
         FaultEffect::Pause { node, .. } => world.resume(*node),

@@ -3,10 +3,11 @@
 //! [`schedule`] draws them second by second, [`effects`] applies them. Faults of single messages,
 //! writes and steps are drawn where they occur, in the world.
 //!
-//! Three faults need more than one step: `conflicting_tail.rs`, `lock_holder.rs` and `membership.rs`.
+//! Four faults need more than one step: `conflicting_tail.rs`, `hung_follower.rs`, `lock_holder.rs` and `membership.rs`.
 
 mod conflicting_tail;
 mod effects;
+mod hung_follower;
 mod lock_holder;
 mod membership;
 mod schedule;

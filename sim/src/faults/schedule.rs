@@ -89,6 +89,7 @@ impl Generator<'_> {
         let ids: Vec<NodeId> = self.plan.node_ids().collect();
         self.draw(Fault::CrashAll, 0, |_| FaultEffect::Crash(ids.clone()));
         self.draw(Fault::SlowStorage, 0, |_| FaultEffect::SlowDisks(ids.clone()));
+        self.hung_follower();
         for node in ids {
             let key = node.get();
             self.draw(Fault::Crash, key, |_| FaultEffect::Crash(vec![node]));
@@ -114,6 +115,16 @@ impl Generator<'_> {
                 node,
                 by: rng.magnitude(50_000, longest),
             });
+        }
+    }
+
+    /// Lets the disk of a follower hang until the follower has got a snapshot.
+    fn hung_follower(&mut self) {
+        let rate = self.plan.rate(Fault::SlowDisk) / 2;
+        if let Some((begins, ends, _)) = self.times(rate, Stream::HungFollower, 0) {
+            let fault = Some(Fault::SlowDisk);
+            let effect = FaultEffect::HangFollower(None);
+            self.faults.push(ScheduledFault { begins, ends, fault, effect });
         }
     }
 

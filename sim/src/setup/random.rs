@@ -161,6 +161,8 @@ pub enum Stream {
     Operator = 203,
     OperatorDrill = 204,
     PlainStore = 210,
+    Progress = 211,
+    HungFollower = 212,
 }
 
 impl Draws {

@@ -90,19 +90,18 @@ impl Run<'_> {
         self.enter(Stage::Liveness, Phase::Liveness);
     }
 
-    /// Lets the workers of a group that has recovered in time finish their jobs. The nodes cannot agree
+    /// Lets the tasks and workers of a group that has recovered in time finish. The nodes cannot agree
     /// while they write, so they must do so again afterwards. If the workers leave no moment to agree, a
-    /// group counts as recovered once all nodes have applied 100 entries that were written after the faults.
+    /// group counts as recovered once all members have applied 100 entries that were written after the faults.
     fn awaits_application(&mut self) -> bool {
         let (now, Some(liveness)) = (self.world.now, &mut self.phases.liveness) else {
             return false;
         };
         let (plan, busy) = (&self.world.plan, Index::new(self.phases.earlier_entries.get() + 100));
-        let applied = |id| self.world.nodes[id].status.as_ref().map(|it| it.applied);
         let keeps_up = now.plus(CHECK_INTERVAL) >= liveness.deadline
-            && liveness.healthy.iter().all(|id| applied(id) >= Some(busy));
+            && have_members_applied(&self.world, &liveness.healthy, busy);
         let is_working = match self.phases.settled {
-            true => (plan.application || plan.options.model) && !self.workload.is_idle(),
+            true => (plan.application || self.world.has_own_clients) && !self.workload.is_idle(),
             false => plan.application && keeps_up,
         };
         let waits = is_working && now <= liveness.deadline.min(liveness.began.plus(3 * PATIENCE));
@@ -246,6 +245,13 @@ impl Run<'_> {
     }
 }
 
+/// Returns whether there is a leader, and its members among these nodes have applied an entry.
+fn have_members_applied(world: &World, nodes: &BTreeSet<NodeId>, index: Index) -> bool {
+    let Some(leader) = world.leader() else { return false };
+    let mut members = leader.configuration.peers().filter(|peer| nodes.contains(&peer.id));
+    members.all(|peer| world.nodes[&peer.id].status.as_ref().is_some_and(|it| it.applied >= index))
+}
+
 /// Crashes the nodes that must restart: those with a failed disk, those that were not upgraded, and
 /// all that run in lockstep.
 fn crash_outdated(world: &mut World) {
@@ -384,7 +390,22 @@ const MINORITY_STAYS_DOWN: u32 = 300_000;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checkers::testing::Recording;
     use crate::setup::{Plan, Settings};
+    use crate::world::testing::world_of;
+
+    #[test]
+    fn a_removed_node_need_not_keep_up() {
+        let mut world = world_of(Recording::of_removal(4).nodes());
+        let all = BTreeSet::from_iter(world.plan.node_ids());
+        let leader = world.leader().expect("the group has one").clone();
+        let is_removed = |id: &&NodeId| leader.configuration.incarnations(**id).next().is_none();
+        let removed = *all.iter().find(is_removed).expect("one was removed");
+        world.node_mut(removed).status.as_mut().expect("it runs").applied = Index::ZERO;
+
+        assert!(have_members_applied(&world, &all, leader.applied));
+        assert!(!have_members_applied(&world, &all, leader.applied.next()));
+    }
 
     #[test]
     fn with_a_window_of_one_byte_each_entry_takes_a_round_trip() {

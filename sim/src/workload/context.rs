@@ -9,7 +9,7 @@ use crate::faults;
 use crate::history::Tally;
 use crate::observation::Invariant;
 use crate::recording::Place;
-use crate::setup::{Fault, Moment, PastRuns, Plan, Rates, Rng, SimTime, Stream, request_of};
+use crate::setup::{Fault, Knobs, Moment, PastRuns, Plan, Rates, Rng, SimTime, Stream, request_of};
 use crate::world::{AppliedEntry, Requester, SimEvent, World};
 
 /// The access of a workload to the simulated nodes.
@@ -170,6 +170,27 @@ impl<'a> Context<'a> {
         let is_member =
             matches!(self.status(id)?.membership, Membership::Voter | Membership::Learner);
         self.node(id).filter(|_| is_member)
+    }
+
+    /// Returns whether a node runs, and the leader counts it as a member.
+    pub(crate) fn is_in_latest_configuration(&self, id: NodeId) -> bool {
+        let (Some(leader), Some(status)) = (self.world.leader(), self.status(id)) else {
+            return false;
+        };
+        leader.configuration.contains(status.identity.peer)
+    }
+
+    /// Returns whether the run has had no fault, and its nodes have the default limits.
+    pub(crate) fn is_calm(&self) -> bool {
+        let plan = self.plan();
+        self.world.counts.faults.is_empty()
+            && !plan.upgrades
+            && plan.knobs == Knobs::new(plan.nodes)
+    }
+
+    /// Lets all further messages arrive in order, as on connections.
+    pub(crate) fn keep_messages_in_order(&mut self) {
+        self.world.network.keep_order();
     }
 
     /// Returns the status of a running node after its last step.

@@ -7,7 +7,7 @@
 //! - `api.rs` and `context.rs` are the interface, and `clients.rs` and `client.rs` the simulator's own workload.
 //! - `tasks.rs` lists the tasks, which use `rounds.rs`, `pending_call.rs` and `instant.rs`. They are `locks.rs`,
 //!   `order.rs`, `exports.rs`, `mistakes.rs`, `emitter_tasks.rs`, `event_copies.rs`, `consistency/`, `large/`,
-//!   `plain_store.rs`, `model/` and `scripts/`.
+//!   `plain_store.rs`, `progress/`, `model/` and `scripts/`.
 //! - `application/` uses the application layer, and `servers/` runs the async functions of a user.
 
 mod api;
@@ -27,6 +27,7 @@ mod model;
 mod order;
 mod pending_call;
 mod plain_store;
+mod progress;
 mod rounds;
 mod scripts;
 mod servers;
@@ -40,7 +41,7 @@ pub use context::Context;
 pub use servers::{Servers, SimulatedNode};
 
 /// The invariants that the simulator's own clients check.
-pub(crate) const INVARIANTS: [Invariant; 18] = [
+pub(crate) const INVARIANTS: [Invariant; 19] = [
     application::RELIABLE,
     clients::VALID_REPLIES,
     consistency::matches::CONSISTENT,
@@ -58,5 +59,6 @@ pub(crate) const INVARIANTS: [Invariant; 18] = [
     model::LOCK_ORDERED,
     model::PREDICTED,
     order::IN_ORDER,
+    progress::ARRIVES,
     scripts::EXPECTED,
 ];

@@ -14,6 +14,7 @@ use super::mistakes::{self, Mistakes};
 use super::model::{self, Model};
 use super::order::{self, Order};
 use super::plain_store::{self, PlainCalls};
+use super::progress::{self, Progress};
 use super::rounds::{PAUSE_ENDS, Rounds, Task};
 use super::scripts::{self, Scripts};
 use crate::history::Tally;
@@ -37,6 +38,8 @@ fn list(plan: &Plan) -> Vec<Option<Entry>> {
         entry::<Scripts>(scripts::ROUNDS, plan.options.scripts),
         entry::<Order>(order::ROUNDS, plan.options.order),
         entry::<PlainCalls>(plain_store::ROUNDS, plan.options.plain_store && !plan.options.model),
+        // The model must know all owners and deadlines.
+        entry::<Progress>(progress::ROUNDS, !plan.options.model),
         entry::<Mistakes>(
             mistakes::ROUNDS,
             !plan.options.model && plan.options != Default::default(),

@@ -92,6 +92,11 @@ impl Disk {
         self.written - 1
     }
 
+    /// Lets no further write become durable before this time.
+    pub(crate) fn hang_until(&mut self, end: SimTime) {
+        self.last_due = self.last_due.max(end);
+    }
+
     /// Fails all writes from now on.
     pub(crate) fn fail(&mut self) {
         self.failed = true;
@@ -279,6 +284,9 @@ impl Disk {
         self.healed = true;
         self.slow = 0;
         self.bursty = 0;
+        if self.pending.is_empty() {
+            self.last_due = SimTime::ZERO;
+        }
     }
 }
 

@@ -92,7 +92,7 @@ pub(crate) enum SimEvent {
 }
 
 /// A message in transit.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Message {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,

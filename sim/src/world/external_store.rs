@@ -56,8 +56,8 @@ impl ExternalStore {
         let number = self.calls;
         let mut rng = draws.rng(Stream::RemoteLatency, number, 0);
         let mut delivery = CallDelivery {
-            arrives: rng.between(100, 20_000),
-            returns: rng.between(100, 20_000),
+            arrives: rng.between(100, LONGEST_STORE_CALL / 2),
+            returns: rng.between(100, LONGEST_STORE_CALL / 2),
             fault: None,
             oddity: (plan.options.odd_store && !healed && rng.chance(250_000)).then(|| rng.raw()),
         };
@@ -333,3 +333,6 @@ impl Table {
         (page, next)
     }
 }
+
+/// The most microseconds for a call without a fault.
+pub(crate) const LONGEST_STORE_CALL: u64 = 40_000;

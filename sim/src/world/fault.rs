@@ -15,6 +15,13 @@ pub(crate) struct ScheduledFault {
     pub(crate) effect: FaultEffect,
 }
 
+impl ScheduledFault {
+    /// Returns a part of another fault, which is not counted itself.
+    pub(crate) fn part(begins: SimTime, ends: SimTime, effect: FaultEffect) -> Self {
+        Self { begins, ends, fault: None, effect }
+    }
+}
+
 /// The effect of a fault.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum FaultEffect {
@@ -43,6 +50,10 @@ pub(crate) enum FaultEffect {
         kind: PauseKind,
     },
     SlowDisks(Vec<NodeId>),
+    /// The disk of a follower completes no write. The node is selected when the fault begins.
+    HangFollower(Option<NodeId>),
+    /// The leader at that time takes a snapshot.
+    Compaction,
     DiskBurst(NodeId),
     Drift {
         node: NodeId,
@@ -76,11 +87,12 @@ impl FaultEffect {
                 [node] => Some(node),
                 _ => None,
             },
-            Self::Replay(node) | Self::KeepTail(node) => *node,
+            Self::Replay(node) | Self::KeepTail(node) | Self::HangFollower(node) => *node,
             Self::Cut(_)
             | Self::IsolateLeader
             | Self::Clog(_)
             | Self::Request(..)
+            | Self::Compaction
             | Self::Quiet
             | Self::Burst => None,
         }

@@ -86,6 +86,8 @@ pub(crate) struct World {
     pub(crate) isolates_departing_leader: bool,
     /// The node that receives no entries, so that it keeps a conflicting tail.
     pub(crate) keeps_tail: Option<NodeId>,
+    /// The time before which no snapshot reaches that node.
+    pub(crate) snapshots_wait_until: SimTime,
     /// All faults have ended.
     pub(crate) healed: bool,
     /// Events of nodes that the workload has not seen yet.
@@ -178,6 +180,7 @@ impl World {
             sent: None,
             isolates_departing_leader: false,
             keeps_tail: None,
+            snapshots_wait_until: SimTime::ZERO,
             healed: false,
             emitted: Vec::new(),
             spare_inputs: Collected::default(),
@@ -333,6 +336,9 @@ impl World {
             // Late messages of the time with faults must not disturb the recovery.
             Ok(Ok(envelope)) if sent_during_faults && self.healed && moves_leader(&envelope) => {}
             Ok(Ok(envelope)) if self.protects_tail(&envelope) => {}
+            Ok(Ok(envelope)) if self.delays_snapshot(&envelope) => {
+                self.queue.push(self.snapshots_wait_until, SimEvent::Deliver(message.clone()));
+            }
             Ok(Ok(envelope)) => {
                 self.counts.delivered += 1;
                 self.late_messages += u64::from(sent_during_faults && self.healed);

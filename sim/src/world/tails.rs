@@ -16,4 +16,11 @@ impl World {
     pub(super) fn protects_tail(&self, envelope: &Envelope) -> bool {
         self.tail_victim() == Some(envelope.to()) && envelope.kind() == "AppendEntries"
     }
+
+    /// Returns whether a part of a snapshot for the node with the tail must still wait.
+    pub(super) fn delays_snapshot(&self, envelope: &Envelope) -> bool {
+        self.now < self.snapshots_wait_until
+            && self.tail_victim() == Some(envelope.to())
+            && envelope.kind() == "InstallSnapshot"
+    }
 }

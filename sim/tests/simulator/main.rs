@@ -16,6 +16,7 @@ mod machine_replacement;
 mod matchmaking;
 mod mistakes;
 mod page;
+mod progress;
 mod random_programs;
 mod reasons;
 mod regressions;

@@ -191,6 +191,40 @@ fn the_last_stage_waits_for_delayed_writes() {
 }
 
 #[test]
+fn a_follower_gets_entries_and_then_a_snapshot_while_its_disk_hangs() {
+    let change = |plan: &mut Plan| {
+        with_short_log(plan);
+        plan.knobs.snapshot_chunk_bytes = 64_000;
+    };
+    assert_reaches(&[(Fault::SlowDisk, OFTEN)], change, |it| {
+        let before = it.step.before;
+        // No slow write takes so long that a follower is cut off and returns meanwhile.
+        let has_missed_entries = it.step.after.last.index.since(before.last.index) > 10;
+        before.last.index > before.durable
+            && has_missed_entries
+            && it.events().any(|event| matches!(event, Event::SnapshotLoaded { .. }))
+    });
+}
+
+#[test]
+fn a_late_snapshot_ends_within_a_conflicting_tail() {
+    let change = |plan: &mut Plan| {
+        with_short_log(plan);
+        plan.knobs.snapshot_chunk_bytes = 64_000;
+        (plan.clients, plan.load.timeout) = (8, 200_000);
+    };
+    assert_reaches(&[(Fault::IsolateLeader, OFTEN)], change, |it| {
+        let Step { before, after, moment, .. } = it.step;
+        let is_late = it.step.received_with_origin().any(|(envelope, sent)| {
+            envelope.kind() == "InstallSnapshot"
+                && sent.is_some_and(|sent| moment.step > sent + 100)
+        });
+        let is_truncated = after.last.index < before.last.index && after.snapshot == after.last;
+        is_late && is_truncated
+    });
+}
+
+#[test]
 fn one_command_and_its_time_entry_may_exceed_the_limit_of_uncommitted_bytes() {
     let change =
         |plan: &mut Plan| (plan.application, plan.knobs.max_uncommitted_bytes) = (true, 150);

@@ -1,0 +1,95 @@
+//! The rule that each kind of call and event arrives. Each test hides one kind from the simulator's clients.
+
+use hamok::{CollectionKind, Event, NodeId, Reply};
+use hamok_sim::{
+    Clients, Context, Fault, Phase, Profile, RunVerdict, SimTime, Simulation, Violation, Workload,
+};
+
+/// The simulator's clients, which miss some events or replies after the recovery.
+struct Deaf {
+    clients: Clients,
+    misses: Missed,
+    is_settled: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Missed {
+    Nothing,
+    Changes(CollectionKind),
+    Emissions,
+    Replies,
+}
+
+impl Workload for Deaf {
+    fn on_start(&mut self, context: &mut Context<'_>) {
+        self.clients.on_start(context);
+    }
+
+    fn on_reply(&mut self, context: &mut Context<'_>, client: u64, token: u64, reply: Reply) {
+        if !self.is_settled || self.misses != Missed::Replies {
+            self.clients.on_reply(context, client, token, reply);
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_>, client: u64, token: u64) {
+        self.clients.on_timer(context, client, token);
+    }
+
+    fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
+        let is_missed = match (event, self.misses) {
+            (Event::Changed(change), Missed::Changes(kind)) => {
+                change.kind() == kind && change.collection().starts_with("progress")
+            }
+            (Event::Emitted(emission), Missed::Emissions) => {
+                emission.emitter().starts_with("progress")
+            }
+            _ => false,
+        };
+        if !is_missed {
+            self.clients.on_event(context, node, event);
+        }
+    }
+
+    fn on_phase(&mut self, context: &mut Context<'_>, phase: Phase) {
+        self.is_settled |= phase == Phase::Settled;
+        self.clients.on_phase(context, phase);
+    }
+
+    fn is_idle(&self) -> bool {
+        self.clients.is_idle()
+    }
+}
+
+fn violation(misses: Missed, crashes: u32) -> Option<Violation> {
+    let simulation = Simulation::new(1).profile(Profile::Calm).time(SimTime::from_secs(5));
+    let mut workload = Deaf { clients: Clients::new(), misses, is_settled: false };
+    let report = simulation.fault(Fault::Crash, crashes).run(&mut workload);
+
+    assert_eq!(report.counts.faults.is_empty(), crashes == 0, "{report}");
+    let RunVerdict::Violated(violation) = report.verdict else { return None };
+    Some(violation)
+}
+
+#[test]
+fn a_calm_run_needs_each_kind_of_event_at_the_first_attempt() {
+    use CollectionKind::{Jobs, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule};
+
+    assert_eq!(violation(Missed::Nothing, 0), None);
+
+    let changes =
+        [Map, Queue, Record, RemoteMap, Schedule, Lock, Jobs, Leases].map(Missed::Changes);
+    for misses in changes.into_iter().chain([Missed::Emissions, Missed::Replies]) {
+        let violation =
+            violation(misses, 0).unwrap_or_else(|| panic!("it passes without {misses:?}"));
+        assert_eq!(violation.invariant.code, "PG", "{violation}");
+        assert!(violation.to_string().contains("in a calm run"), "{violation}");
+    }
+}
+
+#[test]
+fn after_faults_an_event_must_arrive_within_a_minute() {
+    assert_eq!(violation(Missed::Nothing, 300_000), None);
+
+    let violation = violation(Missed::Emissions, 300_000).expect("the events never arrive");
+    assert!(violation.to_string().contains("a minute after the recovery"), "{violation}");
+}
