@@ -241,6 +241,9 @@ pub(super) struct PowerArguments {
     /// Keep the copy in this folder, so that later calls are faster [default: a temporary folder]
     #[arg(long, value_name = "DIR")]
     pub(super) dir: Option<PathBuf>,
+    /// Only make the copy in --dir, and run nothing
+    #[arg(long, requires = "dir", conflicts_with_all = ["write", "results"])]
+    pub(super) copy_only: bool,
     /// The folder with the planted bugs [default: sim/mutants]
     #[arg(long, value_name = "DIR")]
     pub(super) mutants: Option<PathBuf>,

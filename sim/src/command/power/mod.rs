@@ -61,6 +61,9 @@ pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
     let copied = arguments.dir.as_deref().unwrap_or(temporary.path());
     // This profile has debug assertions, with which servers and clients check their counters.
     let planted = Planted::create(&root, copied, &sources, "checked")?;
+    if arguments.copy_only {
+        return Ok(Exit::Pass);
+    }
 
     let writing = Mutex::new(());
     let done = |mutant: &Mutant, measurement: &Measurement| {

@@ -145,11 +145,18 @@ pub(super) const SWITCH: &str = r#"
 extern crate self as hamok;
 extern crate std as planting;
 
-/// Whether a planted bug is selected. The simulator selects one for the whole process.
-pub fn planted(bug: &str) -> bool {
-    static SELECTED: planting::sync::OnceLock<planting::string::String> =
-        planting::sync::OnceLock::new();
-    SELECTED.get_or_init(|| planting::env::var("HAMOK_PLANTED").unwrap_or_default()) == bug
+/// Whether a planted bug is selected. `HAMOK_PLANTED` selects one for the whole process. With the value `reached`,
+/// the process instead prints the bugs whose code it runs.
+pub fn planted(bug: &'static str) -> bool {
+    use planting::{collections::BTreeSet, string::String, sync::Mutex, sync::OnceLock};
+    static SELECTED: OnceLock<String> = OnceLock::new();
+    static REACHED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+
+    let selected = SELECTED.get_or_init(|| planting::env::var("HAMOK_PLANTED").unwrap_or_default());
+    if selected == "reached" && REACHED.lock().unwrap().insert(bug) {
+        planting::eprintln!("reached {bug}");
+    }
+    selected == bug
 }
 "#;
 
