@@ -12,6 +12,8 @@ targets=$(cargo fuzz list)
 for target in $targets; do
     cp "fuzz/target/$(uname -m)-unknown-linux-gnu/release/$target" "$OUT/"
     cp fuzz/numbers.dict "$OUT/$target.dict"
+    # `fuzz/campaign.py` explains these options.
+    printf '[libfuzzer]\nentropic = 0\nlen_control = 0\n' >"$OUT/$target.options"
 
     # A target that builds its own samples has no seeds.
     seeds=(fuzz/corpus/"$target"/seed-*)

@@ -27,6 +27,14 @@ INPUT_TIMEOUT = 120
 GRACE_PERIOD = 5
 PROGRESS_INTERVAL = 60
 
+FUZZER_FLAGS = [
+    # By default, libFuzzer spends half of its time on statistics about rare edges, since each input reaches thousands.
+    "-entropic=0",
+    # By default, it tries no input that is longer than the longest seed while it still finds new code.
+    "-len_control=0",
+    "-dict=fuzz/numbers.dict",
+    "-print_funcs=0",
+]
 ARTIFACTS = Path("fuzz/artifacts")
 COLUMNS = ["target", "runs", "processor time", "coverage", "corpus", "largest input", "result"]
 
@@ -37,9 +45,6 @@ class Options(argparse.Namespace):
     jobs: int
     seed: int
     sanitizer: str
-
-    def build_flags(self) -> list[str]:
-        return ["--sanitizer", self.sanitizer, "--codegen-units", "16"]
 
 
 class SetupError(Exception):
@@ -52,7 +57,7 @@ def main() -> int:
 
     try:
         check_tools()
-        programs = build(options)
+        programs = build(options.targets, options.sanitizer)
     except SetupError as error:
         print(error, file=sys.stderr)
         return CANNOT_START
@@ -128,16 +133,21 @@ def succeeds(command: list[str]) -> bool:
     return subprocess.run(command, env=environment, capture_output=True, check=False).returncode == 0
 
 
-def build(options: Options) -> list[Path]:
+def build_flags(sanitizer: str) -> list[str]:
+    # Tracing comparisons takes a third of the time. It finds magic numbers, which the seeds and the dictionary have.
+    return ["--sanitizer", sanitizer, "--codegen-units", "16", "--no-trace-compares"]
+
+
+def build(targets: list[str], sanitizer: str) -> list[Path]:
     """Builds the selected targets, and returns their programs."""
     known = execute("cargo", "fuzz", "list").split()
-    named = list(dict.fromkeys(options.targets))
+    named = list(dict.fromkeys(targets))
     for target in named:
         if target not in known:
             raise SetupError(f"unknown target '{target}'; the targets are {', '.join(known)}")
 
     host = execute("rustc", "+nightly", "--print", "host-tuple").strip()
-    command = ["cargo", "+nightly", "fuzz", "build", "--target", host, *options.build_flags()]
+    command = ["cargo", "+nightly", "fuzz", "build", "--target", host, *build_flags(sanitizer)]
     if named:
         for target in named:
             execute(*command, target)
@@ -269,9 +279,8 @@ class Fuzzer:
             f"-seed={self.options.seed}",
             f"-timeout={INPUT_TIMEOUT}",
             f"-artifact_prefix={artifacts}/",
-            "-dict=fuzz/numbers.dict",
             "-print_final_stats=1",
-            "-print_funcs=0",
+            *FUZZER_FLAGS,
             str(self.corpus),
         ]
         # `cargo fuzz run` sets the same option, since that check has false alarms with Rust.
@@ -316,7 +325,7 @@ class Fuzzer:
             cause = f"ended with exit code {code}" if code >= 0 else f"ended with signal {-code}"
 
         if saved:
-            flags = shlex.join(self.options.build_flags())
+            flags = shlex.join(build_flags(self.options.sanitizer))
             command = f"cargo +nightly fuzz run {flags} {self.target} {saved[1]}"
             if "/timeout-" in saved[1]:
                 command += f" -- -timeout={INPUT_TIMEOUT}"

@@ -4,3 +4,6 @@
 use hamok_fuzz::frames::{Frame, run};
 
 libfuzzer_sys::fuzz_target!(|frame: Frame| run(&frame));
+
+#[global_allocator]
+static ALLOCATOR: hamok_fuzz::Counting = hamok_fuzz::Counting;

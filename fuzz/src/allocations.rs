@@ -4,10 +4,9 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
 /// The allocator of the system, which also counts the bytes that this thread has allocated.
-struct Counting;
-
-#[global_allocator]
-static ALLOCATOR: Counting = Counting;
+///
+/// That takes time, so only the targets that limit memory install it.
+pub struct Counting;
 
 thread_local! {
     static USED: Cell<isize> = const { Cell::new(0) };
@@ -16,6 +15,7 @@ thread_local! {
 
 /// Calls `function`. Returns its result, and the most memory that it used at one time, in bytes.
 pub fn peak<R>(function: impl FnOnce() -> R) -> (R, usize) {
+    assert!(PEAK.get() > 0, "the target must install `Counting` as its allocator");
     let before = USED.get();
     PEAK.set(before);
     let result = function();

@@ -12,8 +12,8 @@ use hamok::clients::{
     GatewaySettings, Rights,
 };
 use hamok::{
-    Bootstrap, Bytes, Call, Collection, Config, Emitter, Incarnation, Input, Jobs, Leases, Lock,
-    Map, Node, NodeId, Output, Queue, Request, RequestId, Ticks, Transaction,
+    Bootstrap, Bytes, Call, Collection, Config, Emitter, Event, Incarnation, Index, Input, Jobs,
+    Leases, Lock, Map, Node, NodeId, Output, Queue, Request, RequestId, Ticks, Transaction,
 };
 
 /// What happens to the client and its member.
@@ -123,7 +123,7 @@ pub(crate) fn sample_frames() -> Vec<Vec<u8>> {
         pair.act(&Action::Request(kind, 1));
         pair.pass(1);
     }
-    pair.delivered
+    pair.delivered.iter().map(|frame| frame.to_vec()).collect()
 }
 
 pub(crate) fn config() -> Config {
@@ -147,8 +147,10 @@ struct Pair {
     /// Whether the client is limited, and has not sent the secret itself.
     has_secret: bool,
     /// The last value that the member has written under the prefix `HIDDEN`.
-    secret: Vec<u8>,
-    delivered: Vec<Vec<u8>>,
+    secret: String,
+    /// The last entry whose changes the client has reported. `None` once a frame was altered or invented.
+    last_change: Option<Index>,
+    delivered: Vec<Bytes>,
     now: Duration,
     node: Node,
     gateway: Gateway,
@@ -176,6 +178,7 @@ impl Pair {
             rights,
             has_secret,
             secret,
+            last_change: Some(Index::ZERO),
             delivered,
             now,
             node,
@@ -224,17 +227,21 @@ impl Pair {
                 }
                 if let Some(mut frame) = self.frames[*to as usize].pop_front() {
                     edit.apply(&mut frame);
+                    self.last_change = None;
                     self.deliver(*to, frame);
                 }
             }
-            Action::Invent(to, frame) => self.deliver(*to, frame.clone()),
+            Action::Invent(to, frame) => {
+                self.last_change = None;
+                self.deliver(*to, frame.clone());
+            }
             Action::Disconnect => self.disconnect(),
             Action::Resume => self.step_client(Some(ClientInput::Resumed)),
         }
     }
 
     fn pass(&mut self, ticks: u8) {
-        self.secret = [SECRET, &self.requests.to_be_bytes()].concat();
+        self.secret = format!("{SECRET} {}", self.requests);
         self.call_on_member(MAP.set((HIDDEN, 7), self.secret.clone()));
         for _ in 0..ticks {
             self.now += TICK;
@@ -253,7 +260,7 @@ impl Pair {
     fn deliver(&mut self, to: Side, frame: Vec<u8>) {
         self.has_secret &= !contains_secret(&frame);
         let (number, frame) = (self.connection, Bytes::from(frame));
-        self.delivered.push(frame.to_vec());
+        self.delivered.push(frame.clone());
         if let Side::Client = to {
             self.gateway.accept(self.now, GatewayInput::Sent(number));
             self.step_client(Some(ClientInput::Received(number, frame)));
@@ -270,6 +277,8 @@ impl Pair {
     fn step_client(&mut self, input: Option<ClientInput>) {
         let mut outputs = Vec::new();
         self.client.step(self.now, input, &mut outputs);
+        self.check_changes(&outputs);
+
         for output in outputs {
             if let ClientOutput::Connect { connection, .. } = output {
                 // The last step of a run only ends the requests.
@@ -289,6 +298,19 @@ impl Pair {
                 self.gateway.accept(self.now, GatewayInput::Closed(self.connection));
             } else if let ClientOutput::Reply(reply) = output {
                 assert!(self.unanswered.remove(&reply.id()), "a second reply: {reply}");
+            }
+        }
+    }
+
+    /// Checks that the client reports each entry once, and in order.
+    fn check_changes(&mut self, outputs: &[ClientOutput]) {
+        let Some(last) = &mut self.last_change else { return };
+        let earlier_steps = *last;
+        for output in outputs {
+            if let ClientOutput::Event(Event::Changed(change)) = output {
+                let index = change.index();
+                assert!(index > earlier_steps && index >= *last, "{change} follows entry {last}");
+                *last = index;
             }
         }
     }
@@ -326,7 +348,7 @@ impl Pair {
 }
 
 fn contains_secret(frame: &[u8]) -> bool {
-    frame.windows(SECRET.len()).any(|it| it[0] == SECRET[0] && it == SECRET)
+    memchr::memmem::find(frame, SECRET.as_bytes()).is_some()
 }
 
 fn of<R>(call: Call<R>) -> Request {
@@ -349,9 +371,9 @@ fn request(kind: u8, detail: u8, view: &Node) -> Request {
         5 => of(LEASES.follow()),
         6 => of(JOBS.follow()),
         // It takes several pieces.
-        7 if detail == 3 => of(MAP.set((0, kind), vec![detail; 9_000])),
-        7 => of(MAP.set(key, vec![detail; 40])),
-        8 => of(MAP.owned().set(key, Vec::new())),
+        7 if detail == 3 => of(MAP.set((0, kind), "long".repeat(2_250))),
+        7 => of(MAP.set(key, detail.to_string().repeat(40))),
+        8 => of(MAP.owned().set(key, "")),
         9 => of(MAP.expires_after(ticks).renew((detail, 7))),
         10 => of(MAP.read((detail, 7))),
         11 => of(MAP.build_index()),
@@ -370,14 +392,15 @@ fn request(kind: u8, detail: u8, view: &Node) -> Request {
         _ => {
             let mut both = Transaction::new();
             both.require(MAP.lacks(key));
-            both.add(MAP.set(key, Vec::new()));
+            both.add(MAP.set(key, ""));
             both.add(QUEUE.push(detail));
             of(both.commit())
         }
     }
 }
 
-const MAP: Map<(u8, u8), Vec<u8>> = Map::new("map");
+/// A text is encoded at once, and a `Vec<u8>` byte by byte, which is far slower.
+const MAP: Map<(u8, u8), String> = Map::new("map");
 const QUEUE: Queue<u8> = Queue::new("queue");
 const LOCK: Lock<u8> = Lock::new("lock");
 const JOBS: Jobs<u8> = Jobs::new("jobs");
@@ -388,7 +411,7 @@ pub const LAST_REQUEST: u8 = 24;
 /// The durations of [`Action::Pass`].
 pub const PASSING_TICKS: [u8; 8] = [1, 1, 1, 1, 2, 2, 4, 12];
 const HIDDEN: u8 = 3;
-const SECRET: &[u8] = b"a secret value";
+const SECRET: &str = "a secret value";
 pub(crate) const TICK: Duration = Duration::from_millis(50);
 /// Longer scripts take too much time.
 pub const MAX_ACTIONS: usize = 200;

@@ -183,10 +183,14 @@ impl<'a> Run<'a> {
         match command {
             Command::Execute { node, name, operation } => {
                 let node = self.node(*node);
+                self.cluster.take_events(node);
                 let result = execute(&mut self.cluster, node, name, operation);
+
                 let kind = operation.kind();
                 let model = self.models.entry((kind, name)).or_insert_with(|| Model::new(kind));
+                let before = model.clone();
                 assert_eq!(result, model.execute(operation), "{operation}");
+                crate::events::check(kind, name, before, &self.cluster.take_events(node), model);
             }
             Command::Copy { kind, from, to } => self.copy(*kind, from, to),
             Command::Drop { kind, name } => self.drop_collection(*kind, name),

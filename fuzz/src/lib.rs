@@ -17,7 +17,8 @@ pub mod stored;
 
 mod allocations;
 mod calls;
-mod checked_node;
+mod checked_nodes;
+mod events;
 mod models;
 mod operations;
 mod servers;
@@ -25,3 +26,5 @@ mod servers;
 #[expect(dead_code, reason = "the tests of the main workspace use more of it")]
 mod store;
 mod varint;
+
+pub use allocations::Counting;

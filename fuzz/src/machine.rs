@@ -301,5 +301,5 @@ const TIMES: [Duration; 8] = [
     Duration::MAX,
 ];
 /// Longer scripts take too much time.
-const MAX_ACTIONS: usize = 64;
+const MAX_ACTIONS: usize = 100;
 const MAX_ROUNDS: usize = 400;

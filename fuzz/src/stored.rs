@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use hamok::backup::FileReader;
 use hamok::{
-    Bootstrap, Config, EntryId, Event, Incarnation, Index, Input, Map, Node, Output, RestoreError,
+    Bootstrap, Config, EntryId, Event, Incarnation, Index, Input, Map, Output, RestoreError,
     Stored, Ticks,
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::checked_node::CheckedNode;
+use crate::checked_nodes::CheckedNodes;
+use crate::machine::request_of;
 
 /// Reads the bytes as a file, as they are and with valid checksums. The last eight bytes choose how
 /// the valid file is then damaged.
@@ -119,18 +120,23 @@ fn restore(stored: Option<Stored>) -> BTreeMap<Index, u64> {
     let mut config = Config::latest(peer.id, Incarnation::new(0), Bootstrap::Found);
     config.verbose = true;
     let (last, term) = (stored.last(), stored.term());
-    let Ok(node) = Node::restore(config.clone(), stored) else { return digests };
-    let status = node.status();
+    let (id, mut nodes) = (peer.id, CheckedNodes::new(false));
+    if nodes.start(config, stored).is_err() {
+        return digests;
+    }
+    let status = nodes.status(id);
     // A node without a group founds one.
     assert!(last == EntryId::ZERO || status.last == last, "{status:#?}");
     assert!(status.term >= term, "{status:#?}");
-    let mut node = CheckedNode::new(config, node);
-    let mut outputs = node.request(ENTRIES.read_len());
+
+    let mut outputs = nodes.request(id, request_of(ENTRIES.read_len()));
     for _ in 0..TICKS {
-        outputs.extend(node.step(Input::Tick(Ticks::new(1))));
+        outputs.extend(nodes.step(id, Input::Tick(Ticks::new(1))));
         while let Some(output) = outputs.pop() {
             match output {
-                Output::Persist(write) => outputs.extend(node.step(Input::Persisted(write.id()))),
+                Output::Persist(write) => {
+                    outputs.extend(nodes.step(id, Input::Persisted(write.id())))
+                }
                 Output::Event(Event::Applied { entry, digest, .. }) => {
                     digests.insert(entry.index, digest);
                 }
@@ -138,8 +144,10 @@ fn restore(stored: Option<Stored>) -> BTreeMap<Index, u64> {
             }
         }
     }
-    node.finish();
-    assert!(node.status().committed == Index::ZERO || node.status().last.index >= last.index);
+
+    nodes.finish(id);
+    let status = nodes.status(id);
+    assert!(status.committed == Index::ZERO || status.last.index >= last.index);
     digests
 }
 

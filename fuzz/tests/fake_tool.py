@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 
 HOST = f"{platform.machine()}-unknown-linux-gnu"
+BUGS = ["E1", "L1", "N1", "V1"]
 
 
 def tool(arguments: list[str]) -> None:
@@ -22,6 +23,8 @@ def tool(arguments: list[str]) -> None:
     targets = os.environ["TARGETS"].split()
     if "host-tuple" in arguments:
         print(HOST)
+    elif "power" in arguments:
+        power(arguments)
     elif "list" in arguments:
         print("\n".join(targets))
     elif "metadata" in arguments:
@@ -31,6 +34,35 @@ def tool(arguments: list[str]) -> None:
         folder.mkdir(parents=True, exist_ok=True)
         for target in set(targets) & set(arguments) or targets:
             shutil.copy(__file__, folder / target)
+
+
+def power(arguments: list[str]) -> None:
+    """The simulator detects E1 after two seconds, and no other bug."""
+    if "--copy-only" in arguments:
+        shutil.copytree("fuzz", Path(arguments[arguments.index("--dir") + 1], "fuzz"))
+        return
+
+    found = {"detections": 1, "codes": {"LC": 1}, "effort": {"real": {"median": 2_000_000}}}
+    bugs = [
+        {"id": bug, "prevented": bug == "V1", "measured": found if bug == "E1" else {"detections": 0}}
+        for bug in [argument for argument in arguments if argument in BUGS] or BUGS
+    ]
+    print(json.dumps({"bugs": bugs}))
+
+
+def planted_fuzzer(target: str, bug: str) -> None:
+    """`step` and `machine` reach all bugs but N1, and `step` finds L1. The others use up their time."""
+    prefixes = [flag.partition("=")[2] for flag in sys.argv if flag.startswith("-artifact_prefix=")]
+    if bug == "reached":
+        if target in ("step", "machine"):
+            print("reached E1\nreached L1\nreached V1", file=sys.stderr)
+    elif not prefixes:
+        sys.exit(1 if os.environ.get("FAILS_WITHOUT_BUG") else 0)
+    elif (target, bug) == ("step", "L1"):
+        Path(prefixes[0], "crash-0123").touch()
+    else:
+        while True:
+            pass
 
 
 def fuzzer(target: str) -> None:
@@ -64,5 +96,7 @@ if __name__ == "__main__":
     name = Path(__file__).name
     if name in ("cargo", "rustc", "c++"):
         tool(sys.argv[1:])
+    elif "HAMOK_PLANTED" in os.environ:
+        planted_fuzzer(name, os.environ["HAMOK_PLANTED"])
     else:
         fuzzer(name)

@@ -1,4 +1,4 @@
-"""Tests the campaign and the build for ClusterFuzzLite in a copy, with `fake_tool.py` as their tools."""
+"""Tests the campaign, `power.py` and the build for ClusterFuzzLite in a copy, with `fake_tool.py` as their tools."""
 
 import os
 import re
@@ -17,6 +17,7 @@ ROOT = Path(__file__).resolve().parents[2]
 MANIFEST = tomllib.loads((ROOT / "fuzz/Cargo.toml").read_text())
 TARGETS = sorted(target["name"] for target in MANIFEST["bin"])
 CAMPAIGN = [sys.executable, "fuzz/campaign.py"]
+POWER = [sys.executable, "fuzz/power.py", "--dir", "planted", "--for", "2s"]
 BUILD = ["bash", ".clusterfuzzlite/build.sh"]
 TIMEOUT = 60
 
@@ -24,7 +25,7 @@ TIMEOUT = 60
 class Scripts(unittest.TestCase):
     def setUp(self) -> None:
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for pattern in [".clusterfuzzlite/*", "fuzz/campaign.py", "fuzz/*.dict", "fuzz/corpus/*/seed-*"]:
+        for pattern in [".clusterfuzzlite/*", "fuzz/*.py", "fuzz/*.dict", "fuzz/corpus/*/seed-*"]:
             for file in ROOT.glob(pattern):
                 copy = self.root / file.relative_to(ROOT)
                 copy.parent.mkdir(parents=True, exist_ok=True)
@@ -126,6 +127,21 @@ class Scripts(unittest.TestCase):
         self.assertRegex(self.finish(self.start(CAMPAIGN, BROKEN="build"), 2), "fuzz build .* failed")
         self.assertFalse((self.root / "fuzz/artifacts").exists())
 
+    def test_power_compares_the_harmful_bugs_that_the_targets_reach(self) -> None:
+        output = self.finish(self.start(POWER), 0)
+
+        self.assertIn("reach 2 harmful bugs of 4", output)
+        self.assertRegex(output, r"\nE1 +2 +not found +LC, 2 s\n")
+        self.assertRegex(output, r"\nL1 +2 +step, \d s +not found\n")
+        self.assertRegex(output, r"\nfound +1 of 2 +1 of 2\n")
+
+    def test_power_counts_no_input_that_also_fails_without_the_bug(self) -> None:
+        output = self.finish(self.start([*POWER, "L1"], FAILS_WITHOUT_BUG="1"), 1)
+        self.assertRegex(output, r"step fails without a planted bug: .*crash-0123")
+
+    def test_power_refuses_a_bug_that_no_target_reaches(self) -> None:
+        self.assertIn("reaches a bug 'N1'", self.finish(self.start([*POWER, "N1"]), 2))
+
     def test_the_build_delivers_each_target_with_its_seeds_and_the_dictionary(self) -> None:
         out = self.root / "out"
         out.mkdir()
@@ -135,6 +151,7 @@ class Scripts(unittest.TestCase):
         for target in TARGETS:
             self.assertTrue(os.access(out / target, os.X_OK), target)
             self.assertTrue((out / f"{target}.dict").exists(), target)
+            self.assertIn("len_control = 0", (out / f"{target}.options").read_text())
             seeds = [file.name for file in ROOT.glob(f"fuzz/corpus/{target}/seed-*")]
             if seeds:
                 with zipfile.ZipFile(out / f"{target}_seed_corpus.zip") as archive:

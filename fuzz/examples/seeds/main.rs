@@ -69,8 +69,10 @@ fn write_simulated_scripts() -> Result<(), Box<dyn Error>> {
         let quarters = 1 + seed as usize % 4;
 
         let length = hamok_fuzz::step::MAX_ACTIONS * quarters / 4;
-        let input = step::input(&timeline, length, &mut Unstructured::new(&choices))?;
+        let mut input = step::input(&timeline, length, &mut Unstructured::new(&choices))?;
         write("step", &name, &input)?;
+        input[2] |= hamok_fuzz::step::GENUINE;
+        write("step", &format!("genuine-{seed}"), &input)?;
 
         let length = hamok_fuzz::clients::MAX_ACTIONS * quarters / 4;
         let input = clients::input(&timeline, length, &mut Unstructured::new(&choices))?;

@@ -73,7 +73,12 @@ fn encode(action: &Action) -> Vec<u8> {
         Action::Request(kind, detail) => vec![20, kind, detail],
         Action::Resumed => vec![22, 0],
         Action::RemoteResult { call, result } => vec![23, call as u8, result],
-        Action::Deliver { .. } | Action::WriteFails { .. } | Action::PeerEnded(_) => {
+        Action::Deliver { .. }
+        | Action::WriteFails { .. }
+        | Action::PeerEnded(_)
+        | Action::RequestToOther { .. }
+        | Action::LoseAll
+        | Action::Restart(_) => {
             unreachable!("no event is translated to {action:?}")
         }
     }

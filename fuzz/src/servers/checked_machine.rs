@@ -111,15 +111,18 @@ impl CheckedMachine {
     }
 }
 
-/// Outputs cannot be compared, except through their texts.
+/// Outputs cannot be compared, except through their texts. That is slow, so the frequent ones are taken apart.
 fn assert_same(output: &Output, repeated: &Output) {
-    // These are most of the bytes, and formatting them is slow.
-    if let (Output::Send(connection, bytes), Output::Send(other, other_bytes)) = (output, repeated)
-    {
-        assert_eq!(connection, other);
-        assert_eq!(bytes, other_bytes);
-    } else {
-        assert_eq!(format!("{output:?}"), format!("{repeated:?}"));
+    match (output, repeated) {
+        (Output::Send(connection, bytes), Output::Send(other, other_bytes)) => {
+            assert_eq!((connection, bytes), (other, other_bytes));
+        }
+        (Output::Event(event), Output::Event(other)) => assert_eq!(event, other),
+        (Output::Reply(reply), Output::Reply(other)) => assert_eq!(reply, other),
+        (Output::Notice(level, text), Output::Notice(other, other_text)) => {
+            assert_eq!((level, text), (other, other_text));
+        }
+        _ => assert_eq!(format!("{output:?}"), format!("{repeated:?}")),
     }
 }
 

@@ -12,6 +12,8 @@ pub struct Disk {
     files: BTreeMap<File, Content>,
     failures: Failures,
     is_hung: bool,
+    /// Whether a file has lost or changed bytes that were synced.
+    pub is_damaged: bool,
 }
 
 /// What goes wrong with a disk.
@@ -43,7 +45,13 @@ struct Content {
 impl Disk {
     pub fn new() -> Self {
         let failures = Failures { skip: 0, count: 0, kind: ErrorKind::Other };
-        Self { folder: folder(), files: BTreeMap::new(), failures, is_hung: false }
+        Self {
+            folder: folder(),
+            files: BTreeMap::new(),
+            failures,
+            is_hung: false,
+            is_damaged: false,
+        }
     }
 
     pub fn submit(&mut self, job: DiskJob) {
@@ -68,6 +76,7 @@ impl Disk {
     }
 
     pub fn inject(&mut self, fault: DiskFault) {
+        self.is_damaged |= matches!(fault, DiskFault::BitRot(..) | DiskFault::Lose(_));
         match fault {
             DiskFault::Fail(failures) => self.failures = failures,
             DiskFault::ToggleHang => self.is_hung = !self.is_hung,

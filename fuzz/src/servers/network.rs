@@ -6,7 +6,7 @@ use std::time::Duration;
 use hamok::clients::{Client, ClientInput, ClientOutput, GatewayInput, GatewayOutput, Rights};
 use hamok::{Request, RequestId, Role};
 use hamok_server::machine::{Input, Machine, Output};
-use hamok_server::{Access, Bytes, Cause, Connection, Invitation};
+use hamok_server::{Access, Bytes, Cause, Connection, Error, Invitation};
 
 use super::checked_machine::CheckedMachine;
 use super::disk::Disk;
@@ -217,6 +217,12 @@ impl Network {
                 self.close(server, connection);
             }
             Output::Disk(job) => self.hosts[server].disk.submit(job),
+            Output::Stopped(Err(error @ Error::Damaged { .. })) => {
+                assert!(
+                    self.hosts[server].disk.is_damaged,
+                    "only power cuts precede this: {error}"
+                );
+            }
             Output::Client(output) => self.on_gateway(server, output),
             _ => {}
         }
