@@ -142,7 +142,7 @@ impl CheckedNodes {
         };
         for checker in &mut self.checkers {
             if let Err(violation) = checker.on_step(&Cluster { nodes: &self.states }, &step) {
-                panic!("{violation} after {input:?}");
+                panic!("{violation}\ninput: {input:?}\noutputs: {outputs:?}");
             }
         }
         outputs

@@ -32,7 +32,7 @@ fn no_harness_and_no_document_falls_behind_the_latest_format_version() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files = Vec::new();
     collect(root, &mut files);
-    for expected in ["README.md", "benches/src/nodes.rs", "fuzz/src/step.rs"] {
+    for expected in ["README.md", "benches/src/nodes.rs", "fuzz/src/step/mod.rs"] {
         assert!(files.contains(&root.join(expected)), "{expected} was not found");
     }
 

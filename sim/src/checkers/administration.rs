@@ -192,9 +192,11 @@ impl Administration {
         let has_asked = self.has_asked.entry(step.node).or_default();
         let failed = after.transfers_failed - before.transfers_failed;
         let is_harmless = failed > 1 || failed == 1 && !*has_asked;
-        let is_uncertain = failed > 1 || failed == 1 && *has_asked;
+        // With several ticks, one step can contain a whole transfer.
+        let asks = envelopes(step).any(|it| it.kind() == "TimeoutNow");
+        let is_uncertain = failed > 1 || failed == 1 && (*has_asked || asks);
         *has_asked &= after.transfers_started == before.transfers_started;
-        *has_asked |= failed == 0 && envelopes(step).any(|it| it.kind() == "TimeoutNow");
+        *has_asked |= failed == 0 && asks;
         let is_alone = self.pending.keys().filter(|(node, _)| *node == step.node).count() == 1;
         for ((node, _), asked) in &mut self.pending {
             asked.may_be_declined |= is_harmless;

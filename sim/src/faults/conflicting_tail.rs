@@ -3,13 +3,13 @@
 //! The leader is cut off for an election, and then receives everything except entries. Meanwhile clients, tasks and
 //! the administrator prefer it. In a run with replays, its older messages arrive again.
 //!
-//! In some cases it gets a burst of commands while it is cut off, and its successor compacts the log. The snapshot may then
-//! end within the tail. It arrives late, possibly after further elections.
+//! In some cases it gets many commands while it is cut off. Its successor gets few, and compacts the log. The snapshot
+//! may then end within the tail. It arrives late, possibly after further elections.
 
 use hamok::NodeId;
 
-use crate::setup::{Fault, Stream};
-use crate::world::{FaultEffect, GroupRequest, ScheduledFault, SimEvent, World};
+use crate::setup::{Fault, Stream, request_of};
+use crate::world::{FaultEffect, GroupRequest, Requester, ScheduledFault, SimEvent, World};
 
 /// Selects the victim of a fault that begins, and schedules its parts. Returns `None` if the leader can have no successor.
 pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<NodeId> {
@@ -47,7 +47,8 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
     }
 
     if rng.chance(LATE_SNAPSHOTS) {
-        parts.push(part(world.now, returns, FaultEffect::Burst));
+        lengthen_tail(world, victim, rng.between(5, LONGEST_TAIL));
+        parts.push(part(world.now, returns, FaultEffect::Quiet));
         parts.push(part(returns, returns, FaultEffect::Compaction));
         world.snapshots_wait_until = returns.plus(rng.between(0, kept));
     }
@@ -58,5 +59,15 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
     Some(victim)
 }
 
+/// Gives a leader commands, just after it was cut off.
+fn lengthen_tail(world: &mut World, node: NodeId, commands: u64) {
+    for _ in 0..commands {
+        let request = Box::new(request_of(hamok::submit(Vec::new())));
+        let event = SimEvent::Request { node, requester: Requester::Admin, request };
+        world.queue.push(world.now.plus(1), event);
+    }
+}
+
+const LONGEST_TAIL: u64 = 40;
 /// The share of these faults with a late snapshot, in parts per million.
 const LATE_SNAPSHOTS: u32 = 400_000;

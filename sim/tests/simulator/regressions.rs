@@ -208,19 +208,19 @@ fn a_follower_gets_entries_and_then_a_snapshot_while_its_disk_hangs() {
 
 #[test]
 fn a_late_snapshot_ends_within_a_conflicting_tail() {
-    let change = |plan: &mut Plan| {
-        with_short_log(plan);
-        plan.knobs.snapshot_chunk_bytes = 64_000;
-        (plan.clients, plan.load.timeout) = (8, 200_000);
-    };
-    assert_reaches(&[(Fault::IsolateLeader, OFTEN)], change, |it| {
-        let Step { before, after, moment, .. } = it.step;
-        let is_late = it.step.received_with_origin().any(|(envelope, sent)| {
-            envelope.kind() == "InstallSnapshot"
-                && sent.is_some_and(|sent| moment.step > sent + 100)
-        });
-        let is_truncated = after.last.index < before.last.index && after.snapshot == after.last;
-        is_late && is_truncated
+    let mut receiver = None;
+    assert_reaches(&[(Fault::IsolateLeader, OFTEN)], with_short_log, move |it| {
+        let Step { node, before, after, moment, .. } = *it.step;
+        for (envelope, sent) in it.step.received_with_origin() {
+            if envelope.kind() == "InstallSnapshot" {
+                let is_late = sent.is_some_and(|sent| moment.step > sent + 30);
+                receiver = receiver.or(is_late.then_some(node));
+            }
+        }
+
+        let is_installed = after.snapshot.term > before.last.term;
+        let was_late = receiver.take_if(|it| *it == node && is_installed).is_some();
+        was_late && after.snapshot.index < before.last.index
     });
 }
 

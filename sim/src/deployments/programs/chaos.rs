@@ -111,8 +111,8 @@ impl<'a> Chaos<'a> {
         let draws = &stage.world.draws;
         // A hold is a further form of a pause.
         let holds = self.plan.rate(Fault::Pause) / 5;
-        for (prey, rate, key) in [(Prey::Round, holds, 1), (Prey::RareTask, holds / 2, 2)] {
-            if draws.chance(rate, Fault::Pause.stream(), key, self.next_tick) {
+        for (prey, key) in [(Prey::Round, 1), (Prey::RareTask, 2)] {
+            if draws.chance(holds, Fault::Pause.stream(), key, self.next_tick) {
                 let rng = draws.rng(Fault::Pause.stream(), key, self.next_tick);
                 self.traps.add(prey, rng, stage.now());
             }

@@ -133,7 +133,7 @@ fn expiry(trial: &Trial) -> Vec<Step> {
 
 fn schedule(trial: &Trial) -> Vec<Step> {
     let schedule = Schedule::<u8>::named(trial.name.clone()).expect(SHORT);
-    let map = Map::<u8, u8>::named(format!("{} map", trial.name)).expect(SHORT);
+    let map = Map::<u8, u8>::named(format!("map of {}", trial.name)).expect(SHORT);
     let mut later = Transaction::new();
     later.add(map.set(1, 1));
 

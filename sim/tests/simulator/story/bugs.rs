@@ -263,10 +263,10 @@ pub(super) fn rare_check_then_act() -> Application {
 /// A sweeper acts once, beside a task that reads and writes all the time. Its rival comes shortly afterwards.
 pub(super) fn check_then_act_of_a_rare_task() -> Application {
     const OWNERS: Map<u64, u64> = Map::new("owners");
-    const SWEEP: Duration = Duration::from_secs(40);
+    const SWEEP: Duration = Duration::from_secs(20);
 
     Application::new(async |node| {
-        let (number, now) = (node.number() as u64, node.now());
+        let number = node.number() as u64;
         node.spawn("poller", async move |node| {
             loop {
                 let visits = node.read(|view| view.map(&VISITS).get(number));
@@ -275,9 +275,8 @@ pub(super) fn check_then_act_of_a_rare_task() -> Application {
             }
         });
 
-        let Some(wait) = SWEEP.checked_sub(now) else { return };
         node.spawn("sweeper", async move |node| {
-            node.sleep(wait + Duration::from_millis(400 * number)).await;
+            node.sleep(SWEEP + Duration::from_millis(400 * number)).await;
             if node.retry(OWNERS.read(0)).await == Ok(None)
                 && let Ok(earlier) = node.retry(OWNERS.set(0, number)).await
             {

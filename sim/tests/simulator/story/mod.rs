@@ -6,7 +6,7 @@ mod values;
 use std::time::Duration;
 
 use hamok_sim::reports::Picture;
-use hamok_sim::{Application, Machine, Report, Simulation};
+use hamok_sim::{Application, Fault, Machine, Report, Simulation};
 
 fn transcript(report: &Report) -> String {
     Picture { report, command: "" }.to_string()
@@ -59,8 +59,18 @@ fn a_rare_check_then_act_is_found_by_holding_a_task() {
 
 #[test]
 fn a_task_that_acts_seldom_is_held_among_frequent_ones() {
-    let others = ["between a read and a write"];
-    assert_explains(bugs::check_then_act_of_a_rare_task, "owners.set(", &others);
+    let run = |simulation: Simulation| {
+        simulation.fault(Fault::Pause, 150_000).test(bugs::check_then_act_of_a_rare_task())
+    };
+
+    // Other faults also find this bug, but seldom.
+    let mut held = 0;
+    for seed in (0..20).filter(|seed| !run(Simulation::new(*seed)).passed()) {
+        let text = transcript(&run(Simulation::new(seed).record_steps()));
+        let (screen, _) = text.split_once("WHOLE STORY").expect("it has a story");
+        held += u32::from(screen.contains("between a read and a write"));
+    }
+    assert!(held >= 3, "{held} seeds have held the sweeper");
 }
 
 #[test]
