@@ -60,15 +60,18 @@ fn a_rare_check_then_act_is_found_by_holding_a_task() {
 #[test]
 fn a_task_that_acts_seldom_is_held_among_frequent_ones() {
     let run = |simulation: Simulation| {
-        simulation.fault(Fault::Pause, 150_000).test(bugs::check_then_act_of_a_rare_task())
+        simulation.fault(Fault::Pause, 50_000).test(bugs::check_then_act_of_a_rare_task())
     };
 
     // Other faults also find this bug, but seldom.
     let mut held = 0;
     for seed in (0..20).filter(|seed| !run(Simulation::new(*seed)).passed()) {
         let text = transcript(&run(Simulation::new(seed).record_steps()));
-        let (screen, _) = text.split_once("WHOLE STORY").expect("it has a story");
-        held += u32::from(screen.contains("between a read and a write"));
+        let write = text.lines().find(|line| line.starts_with('*')).expect("it has a cause");
+        for hold in text.lines().filter(|line| line.ends_with("between a read and a write")) {
+            let begins = hold.split_whitespace().next().expect("it has a time");
+            held += u32::from(write.contains(&format!("({begins} to ")));
+        }
     }
     assert!(held >= 3, "{held} seeds have held the sweeper");
 }
