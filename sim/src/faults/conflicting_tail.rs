@@ -46,7 +46,8 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
         }
     }
 
-    if rng.chance(LATE_SNAPSHOTS) {
+    // Another workload would take these commands for its own.
+    if world.has_own_clients && rng.chance(LATE_SNAPSHOTS) {
         lengthen_tail(world, victim, rng.between(5, LONGEST_TAIL));
         parts.push(part(world.now, returns, FaultEffect::Quiet));
         parts.push(part(returns, returns, FaultEffect::Compaction));

@@ -1,6 +1,7 @@
 //! Lets the disk of a follower hang while it gets entries, and then a snapshot that replaces them.
 //!
 //! The follower gets the first entries of a burst, and is cut off for the rest. The leader compacts its log meanwhile.
+//! Only runs of the simulator's own clients have this fault, since another workload may rely on making all calls itself.
 
 use hamok::NodeId;
 
@@ -12,7 +13,7 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
     let leader = world.leader()?;
     let mut followers = Vec::from_iter(leader.configuration.voters().map(|peer| peer.id));
     followers.retain(|id| *id != leader.identity.peer.id);
-    if followers.len() < 2 {
+    if followers.len() < 2 || !world.has_own_clients {
         return None;
     }
 

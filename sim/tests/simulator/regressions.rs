@@ -224,6 +224,28 @@ fn a_late_snapshot_ends_within_a_conflicting_tail() {
     });
 }
 
+/// A workload with its own state machine decodes each submitted command.
+#[test]
+fn faults_make_no_calls_beside_another_workload() {
+    struct Idle;
+    impl Workload for Idle {
+        fn on_start(&mut self, _: &mut Context<'_>) {}
+        fn on_reply(&mut self, _: &mut Context<'_>, _: u64, _: u64, _: Reply) {}
+    }
+
+    let faults = [(Fault::IsolateLeader, ALWAYS), (Fault::SlowDisk, OFTEN)];
+    assert_workload_reaches(
+        || Idle,
+        &faults,
+        with_short_log,
+        |it| {
+            let has_call = it.step.inputs.iter().any(|input| matches!(input, Input::Request(..)));
+            assert!(!has_call || it.phase != Phase::Safety, "{:?}", it.step.inputs);
+            it.phase == Phase::Liveness && it.step.after.term.get() > 3
+        },
+    );
+}
+
 #[test]
 fn one_command_and_its_time_entry_may_exceed_the_limit_of_uncommitted_bytes() {
     let change =
