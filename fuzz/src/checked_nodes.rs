@@ -58,7 +58,8 @@ impl CheckedNodes {
             None => Node::new(config.clone()).expect("the configuration is valid"),
         };
 
-        let (status, issued) = (Some(node.status()), confirmed.clone());
+        let status = Some(node.status());
+        let issued = confirmed.clone();
         let state = NodeState { id, config, up: true, ticks: 0, status, issued, confirmed };
         self.states.insert(id, state);
         let (unconfirmed, unanswered) = Default::default();

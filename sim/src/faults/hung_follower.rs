@@ -20,13 +20,13 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
     let mut rng = world.draws.rng(Stream::HungFollower, 1, world.now.micros());
     let victim = *rng.pick(&followers);
     let election = world.plan.longest_election();
-    let is_cut = world.now.plus(rng.between(election / 16, election / 4));
-    let returns = is_cut.plus(rng.between(election / 4, election));
+    let cut_off = world.now.plus(rng.between(election / 16, election / 4));
+    let returns = cut_off.plus(rng.between(election / 4, election));
     fault.ends = returns.plus(rng.between(election / 8, election));
 
     for part in [
         ScheduledFault::part(world.now, returns, FaultEffect::Burst),
-        ScheduledFault::part(is_cut, returns, FaultEffect::Cut(world.links_of(victim))),
+        ScheduledFault::part(cut_off, returns, FaultEffect::Cut(world.links_of(victim))),
         ScheduledFault::part(returns, returns, FaultEffect::Compaction),
     ] {
         world.queue.push(part.begins, SimEvent::FaultBegins(Box::new(part)));
