@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{NodeId, RequestId, Ticks};
+use hamok::{Membership, NodeId, RequestId, Ticks};
 
 use super::reported_changes::{ReportedChange, ReportedChanges};
 use super::rule::Rule;
@@ -63,11 +63,14 @@ impl ExactlyOnce {
     ) -> Result<(), Violation> {
         for (node, pending) in &self.pending {
             let healthy = liveness.healthy.contains(node) && cluster.node(*node).up;
-            // Without a timeout, a command waits for as long as its node is outside the group.
-            // It also waits for the external store, whose queue LV judges.
+            // Without a timeout, a command waits for as long as its node is outside the group. A removed node
+            // gets no further entries, even if a late message names a leader.
+            // A command also waits for the external store, whose queue LV judges.
             let status = cluster.node(*node).status.as_ref();
             let can_proceed = status.is_some_and(|status| {
-                status.leader.is_some() && status.load.queued_operations == 0
+                let is_in_group =
+                    status.leader.is_some() && status.membership != Membership::Removed;
+                is_in_group && status.load.queued_operations == 0
             });
             for (id, (requested, timeout)) in pending {
                 let waited = end.moment.at.since((*requested).max(liveness.began));
@@ -223,30 +226,48 @@ mod tests {
         assert_reports::<ExactlyOnce>(&recording, "requests have no reply");
     }
 
-    #[test]
-    fn a_request_without_a_reply_is_reported_at_the_end() {
-        let recording = Recording::correct();
-        let last = recording.steps().last().expect("the recording has steps");
+    /// Returns whether the checker reports a request that the node of the step has not answered for these seconds.
+    fn is_overdue(step: &RecordedStep, timeout: Option<Ticks>, seconds: u64) -> bool {
         let liveness = LivenessResult {
             began: SimTime::ZERO,
             deadline: SimTime::from_secs(40),
-            healthy: last.nodes.keys().copied().collect(),
+            healthy: step.nodes.keys().copied().collect(),
             write_served: None,
             read_served: None,
             agreed: None,
             disagreement: String::new(),
         };
         let mut checker = ExactlyOnce::default();
-        let requests = BTreeMap::from([(RequestId::new(7), (SimTime::ZERO, None))]);
-        checker.pending.insert(last.node, requests);
-        for (at, overdue) in [(9, false), (11, true)] {
-            let moment = crate::Moment { at: SimTime::from_secs(at), step: 1 };
-            let end = EndOfRun { moment, ..empty_end() };
-            let cluster = Cluster { nodes: &last.nodes };
-            // The request timeout is 50 ticks of 0.1 s. The checker allows twice this time.
-            let result = checker.check_all_answered(&cluster, &end, &liveness);
-            assert_eq!(result.is_err(), overdue);
-        }
+        let requests = BTreeMap::from([(RequestId::new(7), (SimTime::ZERO, timeout))]);
+        checker.pending.insert(step.node, requests);
+
+        let moment = crate::Moment { at: SimTime::from_secs(seconds), step: 1 };
+        let end = EndOfRun { moment, ..empty_end() };
+        checker.check_all_answered(&Cluster { nodes: &step.nodes }, &end, &liveness).is_err()
+    }
+
+    #[test]
+    fn a_request_without_a_reply_is_reported_at_the_end() {
+        let recording = Recording::correct();
+        let last = recording.steps().last().expect("the recording has steps");
+
+        // The request timeout is 50 ticks of 0.1 s. The checker allows twice this time.
+        assert!(!is_overdue(last, None, 9));
+        assert!(is_overdue(last, None, 11));
+    }
+
+    #[test]
+    fn only_a_command_without_a_timeout_may_wait_on_a_removed_node_that_names_a_leader() {
+        let mut recording = Recording::correct();
+        let step = recording.find_step(replies);
+        assert!(is_overdue(step, Some(Ticks::FOREVER), 11));
+
+        let status = step.node_state().status.as_mut().expect("it runs");
+        assert!(status.leader.is_some());
+        status.membership = Membership::Removed;
+
+        assert!(!is_overdue(step, Some(Ticks::FOREVER), 11));
+        assert!(is_overdue(step, None, 11));
     }
 
     #[test]
