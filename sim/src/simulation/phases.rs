@@ -101,7 +101,7 @@ impl Run<'_> {
         let keeps_up = now.plus(CHECK_INTERVAL) >= liveness.deadline
             && have_members_applied(&self.world, &liveness.healthy, busy);
         let is_working = match self.phases.settled {
-            true => (plan.application || self.world.has_own_clients) && !self.workload.is_idle(),
+            true => self.world.has_pending_trials || plan.application && !self.workload.is_idle(),
             false => plan.application && keeps_up,
         };
         let waits = is_working && now <= liveness.deadline.min(liveness.began.plus(3 * PATIENCE));

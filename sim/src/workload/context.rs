@@ -229,6 +229,11 @@ impl<'a> Context<'a> {
         self.world.rates = Rates::new(&self.world.plan);
     }
 
+    /// While this is set, a group that has recovered need not agree again, since the trials of PG write.
+    pub(crate) fn set_pending_trials(&mut self, are_pending: bool) {
+        self.world.has_pending_trials = are_pending;
+    }
+
     /// Takes the next entry of the committed log, once a node has applied it.
     pub(crate) fn next_applied(&mut self) -> Option<AppliedEntry> {
         self.world.applied.entries.pop_front()

@@ -36,6 +36,8 @@ pub(crate) struct World {
     pub(crate) options: Options,
     /// Whether the workload is that of the simulator. Others may use any call, and need not clean up.
     pub(crate) has_own_clients: bool,
+    /// Whether the rule PG still has calls to try after the recovery.
+    pub(crate) has_pending_trials: bool,
     /// The remote maps that such a workload has dropped and written again, and not adopted yet.
     pub(crate) unadopted_maps: BTreeSet<String>,
     /// Whether such a workload has asked to change the members.
@@ -146,6 +148,7 @@ impl World {
             plan,
             options,
             has_own_clients: false,
+            has_pending_trials: false,
             workload_changes_members: false,
             unadopted_maps: BTreeSet::new(),
             usage: Usage::default(),

@@ -66,6 +66,7 @@ struct Arrivals {
 
 impl Task for Progress {
     fn on_start(&mut self, context: &mut Context<'_>) {
+        context.set_pending_trials(true);
         context.timer(client(), PAUSE_ENDS, PAUSE);
     }
 
@@ -195,6 +196,8 @@ impl Progress {
         self.passed += 1;
         if self.passed < TRIALS.len() {
             self.begin_attempt(context);
+        } else {
+            context.set_pending_trials(false);
         }
     }
 
@@ -215,6 +218,7 @@ impl Progress {
         };
 
         self.passed = TRIALS.len();
+        context.set_pending_trials(false);
         context.judge(ARRIVES, None, Err(text));
     }
 }
