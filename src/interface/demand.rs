@@ -43,7 +43,9 @@ impl Request {
             RequestKind::Command { operation, .. } => {
                 (Some(if operation.is_remote() { ExternalStore } else { Group }), operation.size())
             }
-            RequestKind::Subscription { emitter, .. } => (Some(Group), emitter.len_u64()),
+            RequestKind::Subscription { emitter, change, .. } => {
+                (Some(Group), emitter.len_u64() + change.size())
+            }
             RequestKind::Read(query) | RequestKind::Ready(query) => (Some(Group), query.size()),
             RequestKind::AdminRequest(request) => (Some(Group), request.size()),
             RequestKind::RemoteRead(read) => (Some(ExternalStore), read.size()),

@@ -1,8 +1,8 @@
 //! The calls of a client run at most once, and in their order.
 
 use hamok::{
-    Ascending, Collection, Failure, Map, NotExecuted, Queue, Refusal, Schedule, Sequence, Ticks,
-    Transaction, Unknown, leave, open_session, set_state_limit, sync, take_snapshot,
+    Ascending, Collection, Emitter, Failure, Map, NotExecuted, Queue, Refusal, Schedule, Sequence,
+    Ticks, Transaction, Unknown, leave, open_session, set_state_limit, sync, take_snapshot,
 };
 
 use super::{World, patient};
@@ -160,6 +160,23 @@ fn wrong_calls_fail_and_change_nothing() {
         Err(Failure::NotExecuted(NotExecuted::TooLarge { .. }))
     ));
     assert_eq!(world.call(client, SCORES.read("ada")), Ok(Some(1)));
+}
+
+#[test]
+fn a_subscription_with_too_much_metadata_fails_and_ends_no_connection() {
+    let mut world = World::new();
+    let client = world.client(1);
+    let chat = Emitter::<String, String>::new("chat");
+    let call = chat.subscribe("said", "x".repeat(hamok::clients::MAX_FRAME_BYTES + 1));
+
+    let result = world.call(client, call);
+
+    assert!(
+        matches!(result, Err(Failure::NotExecuted(NotExecuted::TooLarge { .. }))),
+        "{result:?}"
+    );
+    assert_eq!(world.goodbyes, []);
+    assert_eq!(world.call(client, chat.subscribe("said", "x")), Ok(true));
 }
 
 #[test]

@@ -100,7 +100,7 @@ impl Replied<'_> {
     }
 }
 
-/// What a node may add to the size of a request, such as the name of the event of a subscription.
+/// What a node may add to the size of a request.
 const OVERHEAD: u64 = 32;
 /// What a command needs in the log besides its request: two entries, since the time may precede it, its id and its types.
 const COMMAND_OVERHEAD: u64 = 2 * ENTRY_BYTES + 128;
