@@ -9,7 +9,6 @@ use hamok_server::{Command, Input, LobbyKey, Platform as _, Server};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::unconstrained;
-use tokio_util::task::AbortOnDropHandle;
 
 use crate::builder::{Builder, LobbyStart, Place};
 use crate::driver::{Driver, Ending, MAX_OPERATORS, Start, Started, Work};
@@ -19,7 +18,7 @@ use crate::node::Node;
 use crate::platform::{Platform, is_paused};
 use crate::sockets::Sockets;
 use crate::stores::AnyStore;
-use crate::threads::NodeThread;
+use crate::threads::{NodeThread, run_on};
 use crate::transport::Transport;
 use crate::{listen, measure};
 
@@ -55,8 +54,8 @@ impl Builder {
             self.start_here(folder, None, caller).await?
         } else {
             let thread = NodeThread::start("hamok-node").await.map_err(StartError::Thread)?;
-            let task = thread.runtime.clone().spawn(self.start_here(folder, Some(thread), caller));
-            let starting = AbortOnDropHandle::new(task).await;
+            let runtime = thread.runtime.clone();
+            let starting = run_on(&runtime, self.start_here(folder, Some(thread), caller)).await;
             starting.unwrap_or_else(|error| resume_unwind(error.into_panic()))?
         };
         starting.complete().await

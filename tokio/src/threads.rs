@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tokio::runtime::{self, Handle, RuntimeFlavor};
 use tokio::sync::oneshot;
+use tokio::task::{JoinError, JoinSet};
 use tokio::time::sleep;
 use tracing::subscriber::NoSubscriber;
 
@@ -80,4 +81,14 @@ impl NodeThread {
             }
         });
     }
+}
+
+/// Runs a task in another runtime, and returns its result. If this future is dropped, the task is aborted.
+pub(crate) async fn run_on<T: Send + 'static>(
+    runtime: &Handle,
+    task: impl Future<Output = T> + Send + 'static,
+) -> Result<T, JoinError> {
+    let mut tasks = JoinSet::new();
+    tasks.spawn_on(task, runtime);
+    tasks.join_next().await.expect("the set has a task")
 }

@@ -12,6 +12,9 @@ use crate::error::StartError;
 use crate::tls::key::{KeyTls, explain_refusal};
 use crate::tls::{Access, Tls, explain};
 
+#[cfg(target_os = "linux")]
+const LOSS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
+
 #[derive(Clone)]
 pub(crate) struct Transport {
     encryption: Encryption,
@@ -73,10 +76,10 @@ impl Transport {
     pub(crate) async fn connect(self, address: String, target: String) -> Result<Opened, Cause> {
         let stream = TcpStream::connect(target).await?;
         stream.set_nodelay(true)?;
-        // The system then closes the connection if its packets are lost for five seconds. Only this detects
+        // The system then closes the connection if its packets are lost for that long. Only this detects
         // the outage of a connection without a stream. Some sandboxes lack the option.
         #[cfg(target_os = "linux")]
-        let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, 5000);
+        let _ = socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(LOSS_TIMEOUT));
 
         let failed = |error| self.cause_in_tls(&error);
         let stream: Box<dyn Duplex> = match &self.encryption {

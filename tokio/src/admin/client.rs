@@ -12,7 +12,6 @@ use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval, timeout};
-use tokio_util::task::AbortOnDropHandle;
 
 use super::archive::Origin;
 use super::backup::{Backup, Source};
@@ -21,7 +20,7 @@ use super::error::{AdminError, Rejection};
 use super::local::MemberAction;
 use super::protocol::{Request, Task, WANTS_SIGNS, decode, decode_padded, encode};
 use crate::health::group::{CollectionSize, GroupStatus};
-use crate::threads::NodeThread;
+use crate::threads::{NodeThread, run_on};
 use crate::tls::{Tls, explain};
 
 /// Administers a group through the address of any of its servers.
@@ -222,8 +221,8 @@ impl Client {
         limit: Duration,
         task: impl Future<Output = io::Result<T>> + Send + 'static,
     ) -> io::Result<T> {
-        let task = AbortOnDropHandle::new(self.thread.runtime.spawn(within(limit, task)));
-        task.await.unwrap_or_else(|it| Err(it.into()))
+        let result = run_on(&self.thread.runtime, within(limit, task)).await;
+        result.unwrap_or_else(|it| Err(it.into()))
     }
 
     /// After a connection was closed: whether its server has stopped or restarted. Another program, or a
