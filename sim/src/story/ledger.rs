@@ -1,6 +1,6 @@
 //! Counts what the tasks of an application have achieved. Each run has these counts, also if it is not recorded.
 
-use hamok::Failure;
+use hamok::{Failure, NotExecuted, Unknown};
 use hamok_app::observation::{Activity, Progress};
 
 use crate::collections::CallResult;
@@ -29,6 +29,7 @@ impl Ledger {
     pub(super) fn add(&mut self, entry: &Entry<'_>) {
         let result = match (entry.activity, entry.last) {
             (Activity::Return(error), _) => Some(error.clone()),
+            (_, Some(Progress::Failed(failure))) if is_shutdown(failure) => None,
             (_, Some(Progress::Failed(failure))) => Some(Some(failure.to_string())),
             (_, Some(Progress::Attempted(result))) => Some(result.clone().err()),
             (_, Some(Progress::Replied(_) | Progress::Locked(_))) => Some(None),
@@ -76,4 +77,12 @@ impl Ledger {
         let is_done = matches!(outcome, CallOutcome::Done { .. });
         self.calls.push(TimedCall { begun: entry.begun, ended: entry.ended, is_write, is_done });
     }
+}
+
+/// A shutdown ends everything that waits, such as an idle worker. That says nothing about the application.
+fn is_shutdown(failure: &Failure) -> bool {
+    matches!(
+        failure,
+        Failure::NotExecuted(NotExecuted::Stopped) | Failure::Unknown(Unknown::Stopped)
+    )
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::focus::{Focus, READ};
 use super::line::{Kind, Suspicion};
 use super::suspects::Lines;
-use super::trail::Mention;
+use super::trail::{Mention, SECOND_RELEASE};
 
 pub(super) struct Selection<'a> {
     lines: &'a Lines,
@@ -33,6 +33,11 @@ impl<'a> Selection<'a> {
             for fault in faults {
                 selection.show(fault);
             }
+        }
+
+        // No search omits an upgrade, but it may be the cause.
+        if let Some(upgrade) = lines.all.iter().position(|line| line.text == SECOND_RELEASE) {
+            selection.show(upgrade);
         }
 
         selection.show_relevant(focus);

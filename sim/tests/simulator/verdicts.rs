@@ -15,9 +15,10 @@ use std::time::Duration;
 use std::{env, fs, thread};
 
 use hamok::clients::Rights;
-use hamok::{Index, Map};
+use hamok::{Index, Jobs, Map};
 use hamok_sim::{
-    AppNode, Application, Fault, Process, Profile, Servers, SimTime, Simulation, check_with,
+    AppNode, Application, Fault, Machine, Process, Profile, Servers, SimTime, Simulation,
+    check_with,
 };
 
 const POINTS: Map<u64, i64> = Map::new("points");
@@ -121,6 +122,29 @@ fn a_pass_names_what_has_always_failed() {
         after(&output, r#"all ended tasks "parser""#).contains("ParseIntError> that nobody reads")
     );
     assert_eq!(output.matches("warning").count(), 3, "{output}");
+}
+
+#[test]
+fn an_idle_worker_that_a_shutdown_ends_is_not_reported() {
+    const MAILS: Jobs<u64> = Jobs::new("mails");
+    if env::var(CHILD).is_ok() {
+        return check_with(0..1, calm, || {
+            let server = async |node: Process| {
+                _ = node.retry(POINTS.set(0, 1)).await;
+                let ended = node.work(&MAILS, async |_| Ok::<(), String>(())).await;
+                assert_eq!(ended, Ok(()));
+                node.reached("a shutdown ends a worker");
+            };
+            Application::new(server).sometimes("a shutdown ends a worker").script(|script| {
+                script.run_for(Duration::from_secs(3));
+                script.restart(Machine::Server(0));
+                script.run_for(Duration::from_secs(3));
+            })
+        });
+    }
+
+    let output = output_of_child("passes", "");
+    assert!(!output.contains("warning"), "{output}");
 }
 
 #[test]

@@ -165,6 +165,25 @@ pub(super) fn new_form_too_early() -> Application {
     first.upgrade(async |node| _ = node.retry(NEW_PAYMENTS.set(0, NewPayment::Card)).await)
 }
 
+pub(super) fn job_in_old_form() -> Application {
+    const LABELS: Jobs<u64, Cbor> = Jobs::new("labels").with_max_attempts(2);
+    const NEW_LABELS: Jobs<String, Cbor> = Jobs::new("labels");
+
+    let first = Application::new(async |node| {
+        beat(&node);
+        _ = node.retry(LABELS.push(7)).await;
+        serve(&node, &order).await;
+    });
+    let second = async |node: Process| {
+        beat(&node);
+        _ = node.work(&NEW_LABELS, async |_| Ok::<(), String>(())).await;
+    };
+    first.upgrade(second).finally(async |node| {
+        ensure!(node.read(|view| view.jobs(&NEW_LABELS).iter().count()) == 0, "labels are open");
+        Ok(())
+    })
+}
+
 pub(super) fn presence_set_once() -> Application {
     const ONLINE: Map<u64, bool> = Map::new("online").owned();
     Application::new(async |node| {

@@ -150,6 +150,12 @@ fn an_unreadable_value_shows_which_release_has_written_it() {
 }
 
 #[test]
+fn a_job_that_the_second_release_cannot_decode_shows_the_upgrade() {
+    let others = ["has no attempt left", "starts with the second release"];
+    assert_explains(bugs::job_in_old_form, "not the encoding of a value", &others);
+}
+
+#[test]
 fn an_owned_entry_that_stays_away_shows_its_owner_and_the_fault() {
     assert_explains(bugs::presence_set_once, "expires", &["does not set it again", "FAULT"]);
 }
