@@ -24,12 +24,14 @@ struct Running {
     node: Node,
     unconfirmed: VecDeque<Write>,
     unanswered: BTreeSet<RequestId>,
+    /// The tick in which it has started its last transfer of leadership.
+    transfer_start: u64,
 }
 
 /// The codes of the simulator's checkers that need neither its phases nor its clients.
-const FOR_GENUINE_INPUTS: [&str; 22] = [
-    "AD", "AK", "AN", "BM", "CF", "CI", "CQ", "CT", "CU", "EO", "ES", "FO", "GT", "LA", "LC", "LM",
-    "MO", "SE", "SM", "TM", "VD", "VU",
+const FOR_GENUINE_INPUTS: [&str; 23] = [
+    "AD", "AK", "AN", "BM", "CF", "CI", "CQ", "CT", "CU", "EC", "EO", "ES", "FO", "GT", "LA", "LC",
+    "LM", "MO", "SE", "SM", "TM", "VD", "VU",
 ];
 
 impl CheckedNodes {
@@ -63,7 +65,7 @@ impl CheckedNodes {
         let state = NodeState { id, config, up: true, ticks: 0, status, issued, confirmed };
         self.states.insert(id, state);
         let (unconfirmed, unanswered) = Default::default();
-        self.running.insert(id, Running { node, unconfirmed, unanswered });
+        self.running.insert(id, Running { node, unconfirmed, unanswered, transfer_start: 0 });
 
         for checker in &mut self.checkers {
             if let Err(violation) = checker.on_start(&Cluster { nodes: &self.states }, id) {
@@ -125,6 +127,7 @@ impl CheckedNodes {
         }
 
         let before = state.status.replace(running.node.status()).expect("it has started");
+        running.check_transfer(&before, state);
         let after = self.states[&id].status.as_ref().expect("it was just set");
         check_positions(&before, after);
 
@@ -182,6 +185,20 @@ impl Running {
         for write in self.unconfirmed.drain(..=last) {
             disk.apply(&write).expect("a write fits the previous ones");
         }
+    }
+
+    /// Checks that a transfer ends within an election timeout. Until then the leader refuses commands.
+    fn check_transfer(&mut self, before: &Status, state: &NodeState) {
+        let after = state.status.as_ref().expect("it has made a step");
+        if after.counters.transfers_started > before.counters.transfers_started {
+            self.transfer_start = state.ticks;
+        }
+
+        let is_overdue = state.ticks - self.transfer_start > state.config.election_timeout.get();
+        assert!(
+            after.transferring_to.is_none() || !is_overdue,
+            "a transfer does not end: {after:#?}"
+        );
     }
 }
 

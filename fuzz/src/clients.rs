@@ -1,15 +1,15 @@
 //! Any frames for a client and for a gateway.
 //!
 //! A real client uses a group of one member. The input decides which calls it makes, when the frames arrive, and
-//! which of them are altered or invented. It also decides whether the client is limited.
+//! which of them are altered or invented. It also decides which rights the client has.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use arbitrary::{Arbitrary, Result, Unstructured};
 use hamok::clients::{
     AtMost, Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput,
-    GatewaySettings, Rights,
+    GatewaySettings, Goodbye, Rights,
 };
 use hamok::{
     Bootstrap, Bytes, Call, Collection, Config, Emitter, Event, Incarnation, Index, Input, Jobs,
@@ -19,9 +19,17 @@ use hamok::{
 /// What happens to the client and its member.
 #[derive(Debug)]
 pub struct Script {
-    is_limited: bool,
+    user: User,
     /// The actions, in their order.
     pub actions: Vec<Action>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum User {
+    Trusted,
+    Limited,
+    /// It may also read the prefix `HIDDEN`, and becomes `Limited` with the first [`Action::Disconnect`].
+    Privileged,
 }
 
 /// One step of a script.
@@ -57,11 +65,12 @@ pub enum Side {
 
 impl<'a> Arbitrary<'a> for Script {
     fn arbitrary(u: &mut Unstructured<'a>) -> Result<Self> {
-        let (is_limited, mut actions) = (u.ratio(2, 3)?, Vec::new());
+        let user = *u.choose(&[User::Limited, User::Privileged, User::Trusted])?;
+        let mut actions = Vec::new();
         while !u.is_empty() && actions.len() < MAX_ACTIONS {
             actions.push(action(u)?);
         }
-        Ok(Self { is_limited, actions })
+        Ok(Self { user, actions })
     }
 }
 
@@ -102,10 +111,10 @@ fn action(u: &mut Unstructured<'_>) -> Result<Action> {
 /// # Panics
 /// If one of the two violates a rule.
 pub fn run(script: &Script) {
-    let mut pair = Pair::new(script.is_limited);
+    let mut pair = Pair::new(script.user);
     script.actions.iter().for_each(|action| pair.act(action));
     pair.pass(2);
-    if script.is_limited {
+    if script.user != User::Trusted {
         pair.check_state();
     }
     pair.disconnect();
@@ -118,7 +127,7 @@ pub fn run(script: &Script) {
 
 /// Returns the frames of a trusted client that makes each request, and those of its gateway.
 pub(crate) fn sample_frames() -> Vec<Vec<u8>> {
-    let mut pair = Pair::new(false);
+    let mut pair = Pair::new(User::Trusted);
     for kind in (0..=LAST_REQUEST).chain(0..=6) {
         pair.act(&Action::Request(kind, 1));
         pair.pass(1);
@@ -134,16 +143,28 @@ pub(crate) fn config() -> Config {
     config
 }
 
+impl User {
+    fn rights(self) -> Rights {
+        match self {
+            Self::Trusted => Rights::trusted(""),
+            Self::Limited => limited_rights(),
+            Self::Privileged => limited_rights().read(&MAP.prefix(HIDDEN).expect("it is a number")),
+        }
+    }
+}
+
 /// Permits no access to the prefix `HIDDEN`, and no write outside the prefix 0.
 fn limited_rights() -> Rights {
     let ([own, other], few) = ([0, 1].map(|it| MAP.prefix(it).expect("it is a number")), AtMost(3));
     let rights = Rights::user("ada").write(&own, few).read(&other).push(&QUEUE, few).pop(&QUEUE);
     let rights = rights.lock(&LOCK, few).push(&JOBS, few).work(&JOBS, few).publish(&NEWS);
-    rights.valid_for(30 * TICK)
+    rights.valid_for(VALIDITY)
 }
 
 struct Pair {
-    rights: Rights,
+    user: User,
+    /// Until when the rights of each connection hold.
+    rights_ends: BTreeMap<u64, Duration>,
     /// Whether the client is limited, and has not sent the secret itself.
     has_secret: bool,
     /// The last value that the member has written under the prefix `HIDDEN`.
@@ -163,7 +184,7 @@ struct Pair {
 }
 
 impl Pair {
-    fn new(is_limited: bool) -> Self {
+    fn new(user: User) -> Self {
         let (config, mut settings) = (config(), GatewaySettings::default());
         settings.lease_time = 20 * TICK;
         settings.max_waiting_bytes = 20_000;
@@ -172,11 +193,10 @@ impl Pair {
         node.keep_history(2_000);
         let (now, connection, frames, requests, unanswered, secret, delivered) = Default::default();
         let client = Client::new(1, 0);
-        let (rights, has_secret) =
-            (if is_limited { limited_rights() } else { Rights::trusted("") }, is_limited);
         let mut pair = Self {
-            rights,
-            has_secret,
+            user,
+            rights_ends: BTreeMap::new(),
+            has_secret: user != User::Trusted,
             secret,
             last_change: Some(Index::ZERO),
             delivered,
@@ -235,13 +255,19 @@ impl Pair {
                 self.last_change = None;
                 self.deliver(*to, frame.clone());
             }
+            Action::Disconnect if self.user == User::Privileged => {
+                self.gateway.accept(self.now, GatewayInput::Closed(self.connection));
+                self.user = User::Limited;
+                self.disconnect();
+            }
             Action::Disconnect => self.disconnect(),
             Action::Resume => self.step_client(Some(ClientInput::Resumed)),
         }
     }
 
     fn pass(&mut self, ticks: u8) {
-        self.secret = format!("{SECRET} {}", self.requests);
+        let text = if self.user == User::Privileged { "a permitted value" } else { SECRET };
+        self.secret = format!("{text} {}", self.requests);
         self.call_on_member(MAP.set((HIDDEN, 7), self.secret.clone()));
         for _ in 0..ticks {
             self.now += TICK;
@@ -336,14 +362,26 @@ impl Pair {
                     assert!(!is_leaked, "a limited client gets {}", frame.escape_ascii());
                     self.frames[Side::Client as usize].push_back(frame.to_vec());
                 } else if let GatewayOutput::Authenticate(id, _) = output {
-                    self.gateway.accept(
-                        self.now,
-                        GatewayInput::Authenticated(id, Some(self.rights.clone())),
-                    );
+                    self.authenticate(id);
+                } else if let GatewayOutput::Close(id, Goodbye::Expired) = output {
+                    let is_early = self.rights_ends.get(&id).is_some_and(|end| self.now < *end);
+                    let is_genuine = self.last_change.is_some();
+                    assert!(!(is_early && is_genuine), "valid rights count as expired");
                 }
             }
         }
         panic!("the steps of the member do not end");
+    }
+
+    /// Accepts a token. It extends the rights of its connection, unless they have expired.
+    fn authenticate(&mut self, connection: u64) {
+        let end = self.rights_ends.entry(connection).or_insert(Duration::MAX);
+        if self.now < *end {
+            *end = self.now + VALIDITY;
+        }
+
+        let rights = self.user.rights();
+        self.gateway.accept(self.now, GatewayInput::Authenticated(connection, Some(rights)));
     }
 }
 
@@ -413,6 +451,8 @@ pub const PASSING_TICKS: [u8; 8] = [1, 1, 1, 1, 2, 2, 4, 12];
 const HIDDEN: u8 = 3;
 const SECRET: &str = "a secret value";
 pub(crate) const TICK: Duration = Duration::from_millis(50);
+/// How long the rights of a limited client hold.
+const VALIDITY: Duration = TICK.saturating_mul(30);
 /// Longer scripts take too much time.
 pub const MAX_ACTIONS: usize = 200;
 const MAX_ROUNDS: usize = 2_000;

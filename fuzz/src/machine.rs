@@ -66,13 +66,17 @@ pub fn run(script: &Script) {
     let mut network = Network::new(script.setup);
     if script.has_group {
         network.form_group();
+        network.run_round();
+        network.is_calm = true;
     }
 
     for (server, action) in &script.actions {
+        network.is_calm &= action.is_calm();
         act(&mut network, *server, action);
     }
     network.run_round();
 
+    network.is_calm = false;
     for server in 0..script.setup.servers {
         read(network.hosts[server].checked.machine());
         network.hosts[server].is_paused = false;
@@ -133,6 +137,19 @@ pub(crate) fn read(machine: &Machine) {
 
 pub(crate) fn request_of<R>(call: Call<R>) -> Request {
     call.into_parts().expect("the arguments can be encoded").0
+}
+
+impl Action {
+    /// Returns whether it is neither a fault nor a change of the group.
+    fn is_calm(&self) -> bool {
+        match self {
+            Self::Run(_) | Self::Step => true,
+            Self::Request(request) | Self::RequestOfClient(request) => {
+                request.administration().is_none()
+            }
+            _ => false,
+        }
+    }
 }
 
 impl Event {

@@ -12,7 +12,7 @@ pub fn input(
     length: usize,
     choices: &mut Unstructured<'_>,
 ) -> Result<Vec<u8>> {
-    // The first byte decides whether the client is limited.
+    // The first byte decides which rights the client has.
     let mut bytes = vec![choices.arbitrary()?];
 
     let mut actions = Vec::new();

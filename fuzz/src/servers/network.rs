@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use hamok::clients::{Client, ClientInput, ClientOutput, GatewayInput, GatewayOutput, Rights};
-use hamok::{Request, RequestId, Role};
+use hamok::{Event, Request, RequestId, Role};
 use hamok_server::machine::{Input, Machine, Output};
 use hamok_server::{Access, Bytes, Cause, Connection, Error, Invitation};
 
@@ -19,6 +19,8 @@ pub struct Network {
     pub traps: Vec<Trap>,
     /// All that the servers have sent, before a trap has changed it.
     pub sent: Vec<(Place, Bytes)>,
+    /// Whether the group has formed, and nothing has failed or changed its members since.
+    pub is_calm: bool,
     setup: Setup,
     invitation: Option<Invitation>,
     /// Where the bytes of each server and connection go.
@@ -62,6 +64,7 @@ impl Network {
             hosts: Vec::new(),
             traps: Vec::new(),
             sent: Vec::new(),
+            is_calm: false,
             setup,
             invitation: None,
             routes: BTreeMap::new(),
@@ -222,6 +225,9 @@ impl Network {
                     self.hosts[server].disk.is_damaged,
                     "only power cuts precede this: {error}"
                 );
+            }
+            Output::Event(event @ Event::AppendRefused { .. }) => {
+                assert!(!self.is_calm, "entries have overtaken others: {event:?}");
             }
             Output::Client(output) => self.on_gateway(server, output),
             _ => {}
