@@ -1,5 +1,7 @@
 //! The rule that each kind of call and event arrives. Each test hides one kind from the simulator's clients.
 
+use std::collections::VecDeque;
+
 use hamok::{CollectionKind, Event, NodeId, Reply};
 use hamok_sim::{
     Clients, Context, Fault, Phase, Profile, RunVerdict, SimTime, Simulation, Violation, Workload,
@@ -60,6 +62,63 @@ impl Workload for Deaf {
     }
 }
 
+/// The simulator's clients, which get each reply late after the recovery.
+#[derive(Default)]
+struct Slow {
+    clients: Clients,
+    is_settled: bool,
+    held: VecDeque<(u64, u64, Reply)>,
+    /// Whether the trial of leases has begun. It is the last one with a collection.
+    has_seen_leases: bool,
+}
+
+impl Slow {
+    const CLIENT: u64 = u64::MAX;
+    /// More than the longest election timeout of a calm run.
+    const DELAY: u64 = 3_000_000;
+}
+
+impl Workload for Slow {
+    fn on_start(&mut self, context: &mut Context<'_>) {
+        self.clients.on_start(context);
+    }
+
+    fn on_reply(&mut self, context: &mut Context<'_>, client: u64, token: u64, reply: Reply) {
+        if self.is_settled {
+            self.held.push_back((client, token, reply));
+            context.timer(Self::CLIENT, 0, Self::DELAY);
+        } else {
+            self.clients.on_reply(context, client, token, reply);
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_>, client: u64, token: u64) {
+        if client == Self::CLIENT {
+            let (client, token, reply) = self.held.pop_front().expect("each timer has a reply");
+            self.clients.on_reply(context, client, token, reply);
+        } else {
+            self.clients.on_timer(context, client, token);
+        }
+    }
+
+    fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
+        if let Event::Changed(change) = event {
+            self.has_seen_leases |= change.kind() == CollectionKind::Leases
+                && change.collection().starts_with("progress");
+        }
+        self.clients.on_event(context, node, event);
+    }
+
+    fn on_phase(&mut self, context: &mut Context<'_>, phase: Phase) {
+        self.is_settled |= phase == Phase::Settled;
+        self.clients.on_phase(context, phase);
+    }
+
+    fn is_idle(&self) -> bool {
+        self.clients.is_idle()
+    }
+}
+
 fn violation(misses: Missed, crashes: u32) -> Option<Violation> {
     let simulation = Simulation::new(1).profile(Profile::Calm).time(SimTime::from_secs(5));
     let mut workload = Deaf { clients: Clients::new(), misses, is_settled: false };
@@ -91,5 +150,18 @@ fn after_faults_an_event_must_arrive_within_a_minute() {
     assert_eq!(violation(Missed::Nothing, 300_000), None);
 
     let violation = violation(Missed::Emissions, 300_000).expect("the events never arrive");
-    assert!(violation.to_string().contains("a minute after the recovery"), "{violation}");
+    assert!(violation.to_string().contains("after a minute of attempts"), "{violation}");
+}
+
+/// On a network that reorders messages, a group under full load may need several election timeouts for each call.
+#[test]
+fn after_faults_each_call_may_take_longer_than_an_election() {
+    let simulation = Simulation::new(1).profile(Profile::Calm).time(SimTime::from_secs(5));
+    let mut workload = Slow::default();
+    let report = simulation.fault(Fault::Crash, 300_000).run(&mut workload);
+
+    assert!(report.passed(), "{report}");
+    assert!(!report.counts.faults.is_empty(), "{report}");
+    assert!(2 * report.plan.knobs.election_timeout * report.plan.tick < Slow::DELAY);
+    assert!(workload.has_seen_leases, "the trials have not reached their end");
 }

@@ -2,7 +2,8 @@
 //!
 //! The other checkers mostly require that nothing wrong happens, and a node that does nothing satisfies them.
 //! This task makes the [`trials`] one after the other. After faults it repeats a trial that fails, since requests of that time
-//! may still fill a queue. In a calm run, each step has one attempt and a few round trips.
+//! may still fill a queue. Each attempt that is late doubles its patience, because a group under full load is slow.
+//! In a calm run, each step has one attempt and a few round trips.
 
 mod trials;
 
@@ -31,7 +32,10 @@ pub(super) struct Progress {
     settled: Option<SimTime>,
     /// The number of trials that have passed.
     passed: usize,
+    /// When the last one has passed.
+    passed_at: Option<SimTime>,
     attempts: u64,
+    late_attempts: u32,
     attempt: Option<Attempt>,
     /// The token of the current step's request and timer.
     token: u64,
@@ -119,6 +123,7 @@ impl Task for Progress {
 
     fn on_timer(&mut self, context: &mut Context<'_>, (_, token): (NodeId, u64), _: &mut Tally) {
         if token == self.token && self.attempt.is_some() {
+            self.late_attempts += 1;
             self.fail(context, "is late");
         }
     }
@@ -169,7 +174,7 @@ impl Progress {
         let plan = context.plan();
         let patience = match context.is_calm() {
             true => longest_calm_step(plan, &step),
-            false => plan.longest_election(),
+            false => plan.longest_election() << self.late_attempts.min(MOST_DOUBLINGS),
         };
         context.timer(client(), self.token, patience);
 
@@ -194,6 +199,7 @@ impl Progress {
     fn pass(&mut self, context: &mut Context<'_>) {
         self.attempt = None;
         self.passed += 1;
+        self.passed_at = Some(context.now());
         if self.passed < TRIALS.len() {
             self.begin_attempt(context);
         } else {
@@ -208,11 +214,11 @@ impl Progress {
 
     /// Reports a violation instead, if no further attempt is allowed.
     fn repeat_later(&mut self, context: &mut Context<'_>, reason: &str) {
-        let settled = self.settled.expect("trials follow the recovery");
+        let begun = self.passed_at.or(self.settled).expect("trials follow the recovery");
         let text = if context.is_calm() {
             format!("in a calm run, {reason}")
-        } else if context.now().since(settled) > ALL_TRIALS_WITHIN {
-            format!("a minute after the recovery, {reason}")
+        } else if context.now().since(begun) > TRIAL_WITHIN {
+            format!("after a minute of attempts in the recovered group, {reason}")
         } else {
             return context.timer(client(), PAUSE_ENDS, PAUSE);
         };
@@ -274,5 +280,6 @@ fn client() -> u64 {
 
 /// A follower's write takes two round trips, and its first one also opens a session.
 const ROUND_TRIPS: u64 = 4;
-const ALL_TRIALS_WITHIN: u64 = 60_000_000;
+const TRIAL_WITHIN: u64 = 60_000_000;
+const MOST_DOUBLINGS: u32 = 3;
 const PAUSE: u64 = 200_000;
