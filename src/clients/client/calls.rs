@@ -22,7 +22,7 @@ use super::comparison::Comparison;
 use super::outbox::Outbox;
 use super::pending::Pending;
 use super::replaceable::Replaceable;
-use super::request::{Class, Shapes, needs_lease};
+use super::request::{Class, Shapes, needs_lease, sent_bytes};
 use crate::clients::ids::CallId;
 use crate::clients::limits::MAX_PENDING_CALLS;
 use crate::commands::{Answer, AnswerData, RESULT_LIMITS_FROM_VERSION};
@@ -157,7 +157,7 @@ impl Calls {
             return;
         }
 
-        let bytes = request.demand().bytes;
+        let bytes = sent_bytes(&request);
         let has_default_timeout = request.timeout().is_none();
         let needs_lease = needs_lease(&request);
         let is_marked = request.is_replaceable;

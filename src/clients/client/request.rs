@@ -136,6 +136,14 @@ pub(super) fn command(operation: Operation) -> Option<Method> {
     }
 }
 
+/// Returns the size that counts against the limits of the gateway. A client sends no metadata of a subscription.
+pub(super) fn sent_bytes(request: &Request) -> u64 {
+    if let RequestKind::Subscription { emitter, .. } = &*request.kind {
+        return emitter.len_u64();
+    }
+    request.demand().bytes
+}
+
 /// A client has no subscriptions in the group. It follows the events that its member receives.
 fn subscription(name: Name, change: SubscriptionChange) -> Option<Method> {
     let (prefix, is_wanted) = match change {

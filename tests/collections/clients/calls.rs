@@ -163,20 +163,16 @@ fn wrong_calls_fail_and_change_nothing() {
 }
 
 #[test]
-fn a_subscription_with_too_much_metadata_fails_and_ends_no_connection() {
+fn the_metadata_of_a_subscription_counts_on_a_node_but_not_on_a_client() {
+    let chat = Emitter::<String, String>::new("chat");
+    let subscribe = || chat.subscribe("said", "x".repeat(hamok::clients::MAX_FRAME_BYTES));
+    let (request, _) = subscribe().into_parts().unwrap();
+    assert!(request.demand().bytes > hamok::clients::MAX_FRAME_BYTES as u64);
+
     let mut world = World::new();
     let client = world.client(1);
-    let chat = Emitter::<String, String>::new("chat");
-    let call = chat.subscribe("said", "x".repeat(hamok::clients::MAX_FRAME_BYTES + 1));
-
-    let result = world.call(client, call);
-
-    assert!(
-        matches!(result, Err(Failure::NotExecuted(NotExecuted::TooLarge { .. }))),
-        "{result:?}"
-    );
+    assert_eq!(world.call(client, subscribe()), Ok(true));
     assert_eq!(world.goodbyes, []);
-    assert_eq!(world.call(client, chat.subscribe("said", "x")), Ok(true));
 }
 
 #[test]
