@@ -35,7 +35,7 @@ impl<'a> Selection<'a> {
             }
         }
 
-        // No search omits an upgrade, but it may be the cause.
+        // An upgrade may be the cause, although no data leads to it.
         if let Some(upgrade) = lines.all.iter().position(|line| line.text == SECOND_RELEASE) {
             selection.show(upgrade);
         }
