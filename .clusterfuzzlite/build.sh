@@ -5,6 +5,10 @@ set -euo pipefail
 shopt -s nullglob
 : "${OUT:?set it to the folder that receives the targets}"
 
+# These targets run for long, so they are optimized fully.
+export CARGO_PROFILE_RELEASE_OPT_LEVEL=${CARGO_PROFILE_RELEASE_OPT_LEVEL:-3}
+export CARGO_PROFILE_RELEASE_LTO=${CARGO_PROFILE_RELEASE_LTO:-false}
+
 # `--release` alone would remove the checks of the invariants and of overflows.
 cargo fuzz build --release --debug-assertions "$@"
 
