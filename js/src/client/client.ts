@@ -50,7 +50,10 @@ export interface HamokClientConfig {
   urls: readonly string[];
   /** Accepts `ws:` beyond loopback. Everyone who can read the traffic then gets the token. */
   allowUnencrypted?: boolean | undefined;
-  /** What the servers check. A function is called for each connection, and before the rights expire. */
+  /**
+   * What the servers check. A function is called for each connection, and before the rights expire.
+   * If it throws, the client calls it again later.
+   */
   token: string | (() => string | Promise<string>);
   /** By default the global `WebSocket`. Before Node.js 22, pass that of the package `ws`. */
   WebSocket?: (new (url: string) => ClientSocket) | undefined;

@@ -93,5 +93,7 @@ const ADVICE = new Map<unknown, string>([
   ['TooMany', 'use fewer connections or follows, or let the server raise the limits of the user'],
   ['GroupTooOld', 'upgrade all servers'],
   ['TokenTooLong', `use one of at most ${MAX_TOKEN_BYTES} bytes`],
+  ['Unauthorized', 'the server does not accept the token'],
+  ['WrongGroup', 'the servers now form another group, so reload the page or create a new client'],
   ['ClientRefused', 'check the token, or create a new client after a restore'],
 ]);

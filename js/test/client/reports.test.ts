@@ -28,6 +28,24 @@ function reportsOf(client: HamokClient): string[] {
   return reports;
 }
 
+for (const [code, advice] of [
+  ['Unauthorized', /does not accept the token/],
+  ['WrongGroup', /reload the page/],
+] as const) {
+  test(`the message of ${code} explains it`, async (t) => {
+    const gateway = new Gateway(t);
+    const reasons: HamokError[] = [];
+    gateway.client.on('disconnected', (reason) => reasons.push(reason));
+
+    await gateway.runTimer(2000);
+    await gateway.open();
+    await gateway.send(['Bye', [code]]);
+
+    assert.equal(reasons.at(-1)?.code, code);
+    assert.match(reasons.at(-1)!.message, advice);
+  });
+}
+
 for (const requestTimeoutInMs of [60_000, Infinity]) {
   test(`10 s of refusals, with a timeout of ${requestTimeoutInMs}`, async (t) => {
     const gateway = new Gateway(t, { requestTimeoutInMs });
