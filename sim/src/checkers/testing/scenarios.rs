@@ -71,6 +71,38 @@ impl Recording {
         group.recording
     }
 
+    /// Returns the recording of a deposed leader, and its id. It replaces its last entry and takes a snapshot, and
+    /// its disk confirms neither.
+    pub(crate) fn of_conflict_on_a_slow_disk() -> (Self, NodeId) {
+        let deposed = NodeId::new(1);
+        let mut group = Group::founded(3, |config| {
+            if config.id == deposed {
+                config.max_log_entries = 20;
+            }
+        });
+        group.change_group(deposed, transfer_leadership(Some(deposed)));
+        group.set(deposed, "a", "kept");
+
+        group.isolated.insert(deposed);
+        let _unanswered = group.begin_set(deposed, "a", "lost");
+        group.pass_time(60);
+        let next = group.leader_but(deposed);
+        for value in 0..30_u32 {
+            group.set(next, "b", &value.to_string());
+        }
+
+        // The disk still confirms the new term, without which the node would not respond.
+        group.holds = Some("AppendEntries");
+        group.isolated.remove(&deposed);
+        group.pass_time(2);
+
+        group.slow_disks.insert(deposed);
+        group.holds = None;
+        group.release();
+        group.pass_time(20);
+        (group.recording, deposed)
+    }
+
     /// Returns a shorter recording in which the given node is the second leader.
     pub(crate) fn led_next_by(next: NodeId) -> Self {
         let mut group = Group::founded(3, |_| {});

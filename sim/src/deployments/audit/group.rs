@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::{
-    Identity, Input, NodeId, Output, Peer, RemoteCall, RemoteResult, Stored, Ticks, Write,
+    EntryId, Identity, Input, NodeId, Output, Peer, RemoteCall, RemoteResult, Stored, Ticks, Write,
 };
 use hamok_server::machine::{NodeStart, NodeStep};
 
+use super::durability::{contains, last_required};
 use crate::checkers::{LINEARIZABLE, ServerGroup, for_servers};
 use crate::deployments::checks::DURABLE;
 use crate::history::History;
@@ -24,6 +25,8 @@ pub(super) struct Group {
     /// What was certainly durable when a node started, until its disk confirms a write. A start may read more
     /// than that, from the cache of the system, and the first write makes it durable.
     certain: BTreeMap<NodeId, Stored>,
+    /// The last entry that each node must have at its next start.
+    required: BTreeMap<NodeId, EntryId>,
     checkers: Vec<Box<dyn Checker>>,
     selection: Selection,
     searches_linearization: bool,
@@ -53,6 +56,7 @@ impl Group {
             nodes: BTreeMap::new(),
             unconfirmed: BTreeMap::new(),
             certain: BTreeMap::new(),
+            required: BTreeMap::new(),
             selection: Selection::new(&checkers),
             checkers,
             searches_linearization: !unchecked.contains(LINEARIZABLE.code),
@@ -71,7 +75,12 @@ impl Group {
         if let Some(before) = self.nodes.remove(&id)
             && before.confirmed.peer() == stored.peer()
         {
-            check_confirmed_entries(&before, &stored)?;
+            let last = self.required.remove(&id).expect("a node ends before it starts again");
+            if !contains(&stored, last) {
+                let text =
+                    format!("its folder has confirmed {last}, but ends with {}", stored.last());
+                return Err(DURABLE.violated(Some(id), text));
+            }
             certain = before.confirmed;
         }
 
@@ -182,7 +191,12 @@ impl Group {
 
     /// A node has ended, by a crash or by itself.
     pub(super) fn on_end(&mut self, id: NodeId) {
-        if let Some(certain) = self.certain.remove(&id) {
+        let certain = self.certain.remove(&id);
+        let log = &self.nodes[&id].confirmed;
+        let last = last_required(certain.as_ref().unwrap_or(log), log, &self.unconfirmed[&id]);
+        self.required.insert(id, last);
+
+        if let Some(certain) = certain {
             self.state(id).confirmed = certain;
         }
 
@@ -219,19 +233,4 @@ impl Group {
     fn state(&mut self, id: NodeId) -> &mut NodeState {
         self.nodes.get_mut(&id).expect("the node has started")
     }
-}
-
-/// Checks that a node starts with the last entry that its folder has confirmed, unless a later write has removed it.
-fn check_confirmed_entries(before: &NodeState, stored: &Stored) -> Result<(), Violation> {
-    let last = before.confirmed.last();
-    let contains = |log: &Stored| {
-        last.index <= log.start().index
-            || log.entry(last.index).is_some_and(|entry| entry.id() == last)
-    };
-
-    if contains(&before.issued) && !contains(stored) {
-        let text = format!("its folder has confirmed {last}, but ends with {}", stored.last());
-        return Err(DURABLE.violated(Some(before.id), text));
-    }
-    Ok(())
 }

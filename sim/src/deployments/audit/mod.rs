@@ -8,8 +8,10 @@
 //! node that still runs. Its steps are not checked, and it changes nothing for the checkers of the original. Only if
 //! it exchanges a message with the group do their checks end.
 //!
-//! `group.rs` has the nodes of one group, as the checkers see them.
+//! `group.rs` has the nodes of one group, as the checkers see them. `durability.rs` finds the entries that a node must
+//! have after a restart.
 
+mod durability;
 mod group;
 #[cfg(test)]
 mod tests;
