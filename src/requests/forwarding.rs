@@ -18,6 +18,7 @@ impl Requests {
     pub(crate) fn forward(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {
         if !self.due.is_empty()
             || self.order.holds_commands()
+            || self.order.behind_gap.is_some()
             || !self.deferred_publishes.is_empty()
             || self.send_windows.has_due()
         {
@@ -28,7 +29,9 @@ impl Requests {
     /// Whether a request has become ready since [`forward`](Self::forward).
     #[inline]
     pub(crate) fn has_due(&self, raft: &Raft) -> bool {
-        !self.due.is_empty() || self.can_send_deferred_publishes(raft)
+        !self.due.is_empty()
+            || self.order.behind_gap.is_some()
+            || self.can_send_deferred_publishes(raft)
     }
 
     #[inline]
@@ -40,6 +43,8 @@ impl Requests {
         if self.can_send_deferred_publishes(raft) {
             self.due.extend(core::mem::take(&mut self.deferred_publishes).into_keys());
         }
+        self.close_gap(raft);
+
         // Forwarding one request may make others due.
         loop {
             let mut due = core::mem::take(&mut self.due);
@@ -49,6 +54,7 @@ impl Requests {
             if self.order.holds_commands() {
                 self.forward_held(raft, state, now);
             }
+            self.close_gap(raft);
             due.clear();
             if self.due.is_empty() {
                 self.due = due;
@@ -104,16 +110,24 @@ impl Requests {
         let (ended, retried) = self.take_due(now);
         ended.into_iter().for_each(|key| self.time_out(key, raft));
         for key in retried {
-            let is_delayed = self.proposals_mut(key).is_some_and(|proposals| {
-                matches!(proposals.last, Some(Proposed::Sent { .. }))
-                    && raft.is_delayed_to_leader(proposals.sent_at)
-            });
-            if is_delayed { self.retry_later(key, now) } else { self.due.push(key) }
+            if self.waits_for_link(key, raft) {
+                self.retry_later(key, now)
+            } else {
+                self.due.push(key)
+            }
         }
         self.send_windows.postpone(now, |to, sent_at| raft.is_delayed(to.id, sent_at));
         for key in self.send_windows.on_tick(now) {
             self.answer_publish(key);
         }
+    }
+
+    /// Returns whether the last proposal of a request may still wait for a slow link.
+    pub(super) fn waits_for_link(&mut self, key: RequestKey, raft: &Raft) -> bool {
+        self.proposals_mut(key).is_some_and(|proposals| {
+            matches!(proposals.last, Some(Proposed::Sent { .. }))
+                && raft.is_delayed_to_leader(proposals.sent_at)
+        })
     }
 
     fn forward_command(

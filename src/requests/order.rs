@@ -49,17 +49,26 @@ impl Requests {
         }
     }
 
-    /// Proposes the first command again if the numbers just below it have ended without running.
-    ///
-    /// The leader may keep its proposal until one arrives whose `answered_below` closes that gap. Without this, each gap
-    /// would cost an election timeout.
+    /// Records that the numbers just below the first command have ended, perhaps without running.
     #[cold]
-    pub(super) fn close_gap(&mut self) {
+    pub(super) fn on_gap(&mut self) {
         let OwnSession::Open { unanswered, .. } = &self.session else { return };
         let Some(&key) = unanswered.first_key().and_then(|first| unanswered.get(&first)) else {
             return;
         };
         if self.proposals_mut(key).is_some_and(|it| matches!(it.last, Some(Proposed::Sent { .. })))
+        {
+            self.order.behind_gap = Some(key);
+        }
+    }
+
+    /// Proposes the command behind a gap again, unless its proposal still waits for a slow link.
+    ///
+    /// The leader may keep its proposal until one arrives whose `answered_below` closes that gap. Without this, each gap
+    /// would cost an election timeout.
+    pub(super) fn close_gap(&mut self, raft: &Raft) {
+        if let Some(key) = self.order.behind_gap.take()
+            && !self.waits_for_link(key, raft)
         {
             self.due.push(key);
         }

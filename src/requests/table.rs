@@ -109,6 +109,8 @@ pub(super) struct Order {
     pub(super) has_expired: bool,
     /// The commands that wait for a number. Only the first one can get it.
     pub(super) unnumbered: SortedSet<RequestKey>,
+    /// The first command, if it was sent before the numbers just below it ended.
+    pub(super) behind_gap: Option<RequestKey>,
     /// The reads whose index is applied.
     pub(super) reads: SortedSet<RequestKey>,
 }
@@ -291,7 +293,7 @@ impl Requests {
             if let OwnSession::Open { unanswered, .. } = &mut self.session {
                 unanswered.remove(&command.sequence);
                 if unanswered.first_key().is_some_and(|first| first > command.sequence.next()) {
-                    self.close_gap();
+                    self.on_gap();
                 }
             }
             return;

@@ -26,6 +26,25 @@ fn a_value_crosses_each_link_once() {
 }
 
 #[test]
+fn a_value_behind_a_call_that_has_timed_out_crosses_its_link_once() {
+    let mut group = Group::new(|_| {});
+    let (leader, follower) = group.roles();
+    group.call(follower, VALUES.set(1, "opens the session"));
+
+    // When the first call ends, the second one has left a gap, and the third one is still on its way.
+    group.request(follower, VALUES.set(1, value()));
+    let impatient = group.request(follower, VALUES.set(2, "small").with_timeout(Ticks::new(5)));
+    group.must_fail = Some(impatient);
+    group.request(follower, VALUES.set(3, value().repeat(2)));
+    group.run(75);
+    assert_eq!(group.pending, 1);
+    assert!(!group.links[&(follower, leader)].is_empty());
+
+    group.run(200);
+    assert_eq!((group.pending, group.copies("Propose")), (0, 1 + 2));
+}
+
+#[test]
 fn an_event_crosses_its_link_once() {
     let mut group = Group::new(|_| {});
     group.call(1, NEWS.subscribe("large", 1));
@@ -87,7 +106,10 @@ struct Group {
     cut_off: Option<usize>,
     /// The bytes that were sent, by the kind of their message.
     bytes: BTreeMap<&'static str, usize>,
+    requests: u64,
     pending: usize,
+    /// All other requests must succeed.
+    must_fail: Option<RequestId>,
 }
 
 struct Waiting {
@@ -120,10 +142,14 @@ impl Group {
         self.bytes[kind] / VALUE_BYTES
     }
 
-    fn request<R>(&mut self, node: usize, call: Call<R>) {
+    fn request<R>(&mut self, node: usize, call: Call<R>) -> RequestId {
         let (request, _) = call.into_parts().expect("it can be encoded");
+        self.requests += 1;
         self.pending += 1;
-        self.step(node, Input::Request(RequestId::new(1), request));
+
+        let id = RequestId::new(self.requests);
+        self.step(node, Input::Request(id, request));
+        id
     }
 
     fn call<R>(&mut self, node: usize, call: Call<R>) {
@@ -160,7 +186,8 @@ impl Group {
                 Output::Persist(write) => self.inputs.push_back((at, Input::Persisted(write.id()))),
                 Output::Send(envelope) => self.send(at, envelope, since),
                 Output::Reply(reply) => {
-                    assert!(matches!(reply.outcome(), Outcome::Done { .. }), "{reply:?}");
+                    let is_done = matches!(reply.outcome(), Outcome::Done { .. });
+                    assert_eq!(is_done, self.must_fail != Some(reply.id()), "{reply:?}");
                     self.pending -= 1;
                 }
                 Output::Event(_) | Output::Remote(_) => {}
