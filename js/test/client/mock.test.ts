@@ -285,6 +285,27 @@ test('a token that was requested before reconnect() is not presented', async (t)
   assert.deepEqual([providers.length, gateway.take('Hello')], [2, []]);
 });
 
+test('a token function that throws is called again, and causes no refusal', async (t) => {
+  let isLoginDown = true;
+  const token = () => {
+    if (isLoginDown) throw new Error('no token');
+    return 'fresh';
+  };
+  const gateway = new Gateway(t, { token });
+  gateway.client.on('refused', () => gateway.reasons.push('refused'));
+
+  await gateway.runTimer(0);
+  for (let attempt = 0; attempt < 4; attempt += 1) {
+    await gateway.open();
+    await gateway.runTimer(6000);
+  }
+  assert.deepEqual([gateway.reasons, gateway.take('Hello')], [Array(4).fill('Transport'), []]);
+
+  isLoginDown = false;
+  await gateway.open();
+  assert.deepEqual(gateway.take('Hello'), [['Hello', [1, 2], 'fresh']]);
+});
+
 test('a slow token is used by the next attempt, and a token needs TLS or loopback', async (t) => {
   let provide: (token: string) => void;
   const gateway = new Gateway(t, { token: () => new Promise((resolve) => (provide = resolve)) });
