@@ -35,10 +35,10 @@ pub use crate::collections::{
     LockHolder, LockRequest, LockView, Map, MapEvent, MapPrefix, MapRange, MapView, Page, Part,
     Postcard, PrefixPage, Queue, QueueEvent, QueueView, RangePage, RangeView, Record, RecordEvent,
     RecordView, RemoteMap, RemoteMapEvent, RemoteMapView, RequestState, Results, Schedule,
-    ScheduleEvent, ScheduleView, Service, ServiceLimits, SortedCodec, SortedKey, SortedNumber,
-    StoredValue, Ticket, Transaction, TupleCodec, Unreadable, ValueError, ViewError, cancel,
-    change_members, clear_collection, drop_collection, end_process, join, leave, open_session,
-    ready, remove_owned_entries, set_state_limit, stop, submit, sync, take_snapshot,
+    ScheduleEvent, ScheduleView, SentResult, Service, ServiceLimits, SortedCodec, SortedKey,
+    SortedNumber, StoredValue, Ticket, Transaction, TupleCodec, Unreadable, ValueError, ViewError,
+    cancel, change_members, clear_collection, drop_collection, end_process, join, leave,
+    open_session, ready, remove_owned_entries, set_state_limit, stop, submit, sync, take_snapshot,
     transfer_leadership,
 };
 pub use crate::commands::{
@@ -76,6 +76,8 @@ pub use crate::wire::{
 // for the simulator and for diagnostic events. They are released, so they must keep compiling.
 #[doc(hidden)]
 pub use crate::collections::UncheckedRecord;
+#[doc(hidden)]
+pub use crate::commands::RoomFor;
 #[doc(hidden)]
 pub use crate::interface::{
     AdminRequest, DropReason, EntryContent, ProtocolViolation, VoteRefusal,

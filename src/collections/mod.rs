@@ -79,7 +79,7 @@ pub use self::group_calls::{
     remove_owned_entries, stop, submit, sync, transfer_leadership,
 };
 pub use self::jobs::handle::{Jobs, JobsEvent};
-pub use self::jobs::service::{JobResult, RequestState, Service, ServiceLimits};
+pub use self::jobs::service::{JobResult, RequestState, SentResult, Service, ServiceLimits};
 pub use self::jobs::view::{ClaimedJob, JobStatus, JobsView};
 pub use self::lease::handle::{LeaseEvent, Leases};
 pub use self::lease::view::LeasesView;
@@ -118,7 +118,9 @@ pub(crate) fn query(
     query: &Query,
 ) -> Answer {
     match query {
-        Query::Nothing | Query::Usable { .. } => Answer(AnswerData::Nothing),
+        Query::Nothing | Query::Usable { .. } | Query::JobRoom { .. } => {
+            Answer(AnswerData::Nothing)
+        }
         Query::Map { query, .. } => map::state::query(collection, time, query),
         Query::Queue { query, .. } => queue::state::query(collection, *query),
         Query::Record { query, .. } => record::state::query(collection, query),

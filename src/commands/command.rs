@@ -12,6 +12,7 @@ use super::map::MapCommand;
 use super::queue::{PopBound, QueueCommand};
 use super::remote_operation::RemoteOutcome;
 use super::transaction::TransactionCommand;
+use super::versions::SHARED_TIME_FROM_VERSION;
 use crate::types::{
     Bytes, Identity, Index, Malformed, Name, OLDEST_VERSION, Owner, Peer, Reader, Sequence,
     SessionId, Shape, Writer,
@@ -193,6 +194,38 @@ impl Command {
         let name = reader.skip(COLLECTION).then(|| reader.place())?.ok()?;
         let key = reader.skip_all(SET_ONE).then(|| reader.place())?.ok()?;
         Some((&rest[name], &rest[key]))
+    }
+
+    /// Returns whether an encoded command shares the entry with time of its tick; see `raft/clock.rs`. Those on job queues do.
+    #[inline]
+    pub(crate) fn shares_time(bytes: &[u8]) -> bool {
+        let [version, EXECUTE | EXECUTE_WITH_SHAPES | EXECUTE_WITH_BOUND, rest @ ..] = bytes else {
+            return false;
+        };
+        *version >= SHARED_TIME_FROM_VERSION
+            && Self::changes_jobs(Reader::copying(rest)).unwrap_or(false)
+    }
+
+    #[inline]
+    fn changes_jobs(mut reader: Reader<'_>) -> Result<bool, Malformed> {
+        // The session, the sequence number and `answered_below`.
+        for _ in 0..3 {
+            reader.number()?;
+        }
+
+        if reader.skip(COLLECTION) {
+            reader.place()?;
+            return Ok(reader.skip(JOBS));
+        }
+        if !reader.skip(TRANSACTION) {
+            return Ok(false);
+        }
+
+        let transaction: TransactionCommand = reader.data()?;
+        Ok(transaction
+            .commands
+            .iter()
+            .any(|(_, command)| matches!(command, CollectionCommand::Jobs(_))))
     }
 
     /// Decodes a command of any format version up to `newest`.
@@ -428,9 +461,11 @@ const EXECUTE: u8 = 1;
 const EXECUTE_WITH_SHAPES: u8 = 4;
 const EXECUTE_WITH_BOUND: u8 = 6;
 const COLLECTION: u8 = 2;
+const TRANSACTION: u8 = 3;
 const MAP: u8 = 0;
 const QUEUE: u8 = 1;
 const EXPIRING_MAP: u8 = 8;
+const JOBS: u8 = 10;
 
 /// `MapCommand::Set` with a list of one entry.
 const SET_ONE: [u8; 3] = [MAP, 0, 1];
@@ -861,6 +896,17 @@ mod tests {
                 Command::encode_execution(id, &operation, &shapes, bound, 1, &mut Vec::new());
             assert_eq!(Command::id_of(bytes), Some(id));
             assert_eq!(&*encoded, bytes, "{operation:?}");
+        }
+    }
+
+    #[test]
+    fn only_commands_on_jobs_share_their_time_and_only_from_version_7_on() {
+        for (command, _) in golden_of_jobs() {
+            assert!(Command::shares_time(&command.encode(7)), "{command:?}");
+            assert!(!Command::shares_time(&command.encode(6)), "{command:?}");
+        }
+        for (command, _) in golden().into_iter().chain(golden_of_other_kinds()) {
+            assert!(!Command::shares_time(&command.encode(7)), "{command:?}");
         }
     }
 

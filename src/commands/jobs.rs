@@ -174,6 +174,10 @@ pub(crate) struct JobTotals {
     pub(crate) requests: u64,
     /// The size of the slots that keep results.
     pub(crate) result_bytes: u64,
+    /// How many attempts have a result that waits for room.
+    pub(crate) waiting_results: u64,
+    /// How many of the ready jobs are set aside.
+    pub(crate) set_aside: u64,
 }
 
 /// Why an attempt at a job has failed.
@@ -321,3 +325,7 @@ impl fmt::Display for JobsChange {
 /// The most jobs of one claim. It is part of the meaning of a command, so changing it requires a new
 /// format version.
 pub(crate) const MAX_CLAIMED: u64 = 256;
+
+/// The limit in the claim of `work`, `answer` and `serve`. Such a claim gets one job in every format version, so a worker
+/// need not know the version. From version 7 on, it skips the jobs of users whose results wait for room.
+pub(crate) const WORKER_LIMIT: u64 = 0;

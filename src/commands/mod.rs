@@ -42,7 +42,9 @@ pub(crate) use self::change::ChangeKind;
 pub(crate) use self::collection_command::{CollectionCommand, Contents};
 pub(crate) use self::command::{Command, CommandError, Operation, ProcessCommand};
 pub(crate) use self::emitter::{EmitterChange, EmitterQuery, SubscriptionChange};
-pub(crate) use self::jobs::{JobOptions, JobTotals, JobsChange, JobsCommand, MAX_CLAIMED};
+pub(crate) use self::jobs::{
+    JobOptions, JobTotals, JobsChange, JobsCommand, MAX_CLAIMED, WORKER_LIMIT,
+};
 pub(crate) use self::lease::{CLIENT_LEASES, LeaseChange, LeaseCommand};
 pub(crate) use self::lock::{LockChange, LockCommand};
 pub(crate) use self::map::{EntryChange, Expiry, MapCommand, MapQuery, PrefixCommand};
@@ -60,6 +62,7 @@ pub(crate) use self::transaction::{
 pub(crate) use self::versions::{
     BATCHES_FROM_VERSION, CLIENTS_FROM_VERSION, LIMIT_FROM_VERSION, ORIGINS_FROM_VERSION,
     RANGE_FOLLOWS_FROM_VERSION, REQUESTS_FROM_VERSION, RESULT_LIMITS_FROM_VERSION,
+    WAITING_RESULTS_FROM_VERSION,
 };
 
 pub use self::answer::Answer;
@@ -67,6 +70,7 @@ pub use self::change::Change;
 pub use self::jobs::{JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState, JobTicket};
 pub use self::kind::CollectionKind;
 pub use self::origin::Pusher;
+pub use self::query::RoomFor;
 pub use self::refusal::Refusal;
 pub use self::remote_batch::RemoteBatch;
 pub use self::remote_call::{

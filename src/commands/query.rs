@@ -3,9 +3,10 @@
 use alloc::boxed::Box;
 
 use super::emitter::EmitterQuery;
-use super::jobs::JobTicket;
+use super::jobs::{JobReceipt, JobTicket};
 use super::kind::CollectionKind;
 use super::map::MapQuery;
+use super::origin::Pusher;
 use super::queue::QueueQuery;
 use super::record::RecordQuery;
 use super::size::size_of_values;
@@ -45,6 +46,32 @@ pub(crate) enum Query {
         name: Name,
         query: Box<ResultQuery>,
     },
+    /// Is refused while there is no room. A gateway adds the pusher.
+    JobRoom {
+        name: Name,
+        subject: RoomFor,
+        pusher: Option<Box<Pusher>>,
+    },
+}
+
+/// What needs room in a job queue. Only for `hamok-app` and the npm package.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RoomFor {
+    /// A further asked job of the reader's user.
+    Ask,
+    /// A further request of that user.
+    Request,
+    /// The results of that user that workers have computed.
+    OwnResults,
+    /// The result of an attempt.
+    Result {
+        /// The attempt.
+        receipt: JobReceipt,
+        /// The size of the result.
+        bytes: u64,
+    },
+    /// A wait without a time limit, for the result of this attempt. Only an asked job gets one.
+    LongWait(JobReceipt),
 }
 
 /// A read of the result of a job.
@@ -71,6 +98,7 @@ impl Query {
             | Self::Queue { .. }
             | Self::Lease { .. }
             | Self::JobResult { .. }
+            | Self::JobRoom { .. }
             | Self::Usable { .. } => 0,
         };
         keys + self.collection().map_or(0, Name::len_u64)
@@ -86,6 +114,7 @@ impl Query {
             | Self::Emitter { name, .. }
             | Self::Lease { name, .. }
             | Self::JobResult { name, .. }
+            | Self::JobRoom { name, .. }
             | Self::Usable { name, .. } => Some(name),
         }
     }
@@ -102,6 +131,7 @@ impl Query {
             | Self::Queue { query: QueueQuery::Len, .. }
             | Self::Emitter { query: EmitterQuery::HasSubscribers(_), .. }
             | Self::Lease { .. }
+            | Self::JobRoom { .. }
             | Self::Usable { .. } => false,
         }
     }
@@ -120,7 +150,7 @@ impl Query {
             Self::Record { .. } => Some(CollectionKind::Record),
             Self::Emitter { .. } => Some(CollectionKind::Emitter),
             Self::Lease { .. } => Some(CollectionKind::Leases),
-            Self::JobResult { .. } => Some(CollectionKind::Jobs),
+            Self::JobResult { .. } | Self::JobRoom { .. } => Some(CollectionKind::Jobs),
             Self::Usable { kind, .. } => Some(*kind),
         }
     }

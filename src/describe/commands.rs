@@ -316,6 +316,7 @@ impl Printer<'_> {
                 format!("complete({}, {result})", self.job(receipt.job))
             }
             JobsCommand::Claim { limit, ticks, waits, .. } => {
+                let limit = (*limit).max(1);
                 format!("{}({limit}, {ticks} ticks)", if *waits { "claim" } else { "try_claim" })
             }
             JobsCommand::Release(claim) => format!("release(request {})", claim.0),

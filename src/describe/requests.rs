@@ -183,6 +183,7 @@ impl Printer<'_> {
             Query::JobResult { query, .. } => {
                 format!("read_result({})", self.job(query.ticket.job))
             }
+            Query::JobRoom { .. } => "read_room()".into(),
             Query::Usable { .. } => "ready()".into(),
             Query::Map { query: MapQuery::Get(keys), .. }
             | Query::Record { query: RecordQuery::Get(keys), .. } => self.with_keys("read", keys),

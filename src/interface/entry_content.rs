@@ -30,7 +30,26 @@ pub enum EntryContent {
     },
 }
 
+impl Payload {
+    /// Returns whether the log contains the leader's time up to this entry; see `raft/clock.rs`.
+    #[inline]
+    pub(crate) fn restarts_clock(&self) -> bool {
+        match self {
+            Self::Time(_) => true,
+            Self::Command(bytes) => Command::shares_time(bytes),
+            Self::Noop | Self::Founding(_) | Self::Members(_) => false,
+        }
+    }
+}
+
 impl Entry {
+    /// Returns whether the log contains the leader's time up to this entry. Only for the simulator.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn restarts_clock(&self) -> bool {
+        self.payload.restarts_clock()
+    }
+
     /// Decodes the entry. Returns `None` for other contents, such as a [configuration](Entry::configuration).
     #[must_use]
     pub fn content(&self) -> Option<EntryContent> {

@@ -43,7 +43,8 @@ macro_rules! kinds {
         /// to it, and `DiskSlow` if its writes are not confirmed. A server detects the rest. A node stops reporting a problem when it has passed.
         ///
         /// [`Status::problem`](crate::Status::problem) only has the kinds up to `MessageTooLarge`, `DiskSlow`, and
-        /// in a lobby those from `WrongVersion` to `LobbyEnded`.
+        /// in a lobby those from `WrongVersion` to `LobbyEnded`. The handle of a server or a client adds `ResultsFull` while
+        /// its own calls or workers wait for room.
         ///
         /// A server logs and exports its own problems and those of its group. It repeats each line about once a
         /// minute, and logs a notice once. Problems that elections and restarts also cause are only logged when
@@ -176,6 +177,10 @@ kinds! {
     LobbyEnded: "lobby_ended", Error;
     /// The servers of `hamok serve` accept different tokens of clients.
     TokensDiffer: "tokens_differ", Warning;
+    /// The unread results of a user leave no [room](crate::Service#results), so its jobs or results wait.
+    ResultsFull: "results_full", Warning;
+    /// Within the last minute, [requests](crate::Service#requests) have expired before a worker got them.
+    RequestsExpired: "requests_expired", Warning;
 }
 
 impl ProblemKind {

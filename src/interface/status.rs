@@ -303,6 +303,9 @@ pub struct Counters {
     pub events_acknowledged: u64,
     /// Emitter events refused because too many were pending.
     pub events_refused: u64,
+    /// [Requests](crate::Service#requests) that no worker has got before their deadline. Each member counts all of them,
+    /// except for those in a snapshot that it has received.
+    pub requests_expired: u64,
 }
 
 impl DropCounts {

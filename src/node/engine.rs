@@ -37,9 +37,12 @@ pub(super) struct Engine {
 
 impl Engine {
     pub(super) fn new(config: &Config, raft: Raft) -> Self {
+        let mut machine = StateMachine::new(config);
+        machine.replayed_until = raft.last().index;
+
         Self {
             requests: Requests::new(config, raft.identity()),
-            machine: StateMachine::new(config),
+            machine,
             applied: Applied::default(),
             execution: RemoteExecutor::new(config),
             announcer: StoreAnnouncer::new(config),

@@ -2,9 +2,29 @@
 
 use alloc::sync::Arc;
 
+use super::Node;
 use super::engine::Engine;
+use super::source::Source;
 use crate::interface::{Counters, Load, Status, WaitsFor};
-use crate::types::Ticks;
+use crate::types::{Name, Ticks};
+
+impl Node {
+    /// Returns a job queue with a result that waits for room. Only for `hamok-server`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn queue_without_room(&self) -> Option<&str> {
+        let Source::Engine(engine) = &self.0 else { return None };
+        engine.machine.state().queue_without_room().map(Name::as_str)
+    }
+
+    /// Returns the queue of the last request in [`Counters::requests_expired`]. Only for `hamok-server`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn queue_of_expired_request(&self) -> Option<&str> {
+        let Source::Engine(engine) = &self.0 else { return None };
+        engine.machine.expired_requests.last_queue.as_ref().map(Name::as_str)
+    }
+}
 
 impl Engine {
     pub(super) fn current_status(&self) -> Status {
@@ -82,6 +102,7 @@ impl Engine {
     fn counters(&self) -> Counters {
         let mut counters = *self.raft.counters();
         counters.duplicates_suppressed = self.machine.duplicates();
+        counters.requests_expired = self.machine.expired_requests.count;
         counters.refused_busy = self.requests.refused_busy();
         counters.remote_calls_made = self.calls.made();
         counters.remote_calls_retried =

@@ -18,8 +18,8 @@ use crate::commands::{
     KeyRange, KeySpan, LeaseChange, LeaseCommand, LockChange, LockCommand, MapCommand, MapQuery,
     NamedCondition, Origin, PrefixCommand, ProcessCommand, Pusher, Query, QueueChange,
     QueueCommand, QueueQuery, RangeQuery, RecordCommand, RecordQuery, Refusal, RemoteAnswer,
-    RemoteCommand, RemoteOperation, RemoteOutcome, RemoteQuery, ResultQuery, ScheduleChange,
-    ScheduleCommand, ScheduleFailure, StoreError, TransactionCommand, Window,
+    RemoteCommand, RemoteOperation, RemoteOutcome, RemoteQuery, ResultQuery, RoomFor,
+    ScheduleChange, ScheduleCommand, ScheduleFailure, StoreError, TransactionCommand, Window,
 };
 use crate::interface::{
     CommandId, Denial, Emission, Follow, NotExecuted, Outcome, Publish, RemoteRead, Unknown,
@@ -124,8 +124,9 @@ enums! {
 enums! {
     Query {
         Nothing, Map { name, query }, Queue { name, query }, Record { name, query }, Emitter { name, query },
-        Lease { name, lease }, Usable { name, kind }, JobResult { name, query }
+        Lease { name, lease }, Usable { name, kind }, JobResult { name, query }, JobRoom { name, subject; pusher }
     }
+    RoomFor { Ask, Request, OwnResults, Result { receipt, bytes }, LongWait(receipt) }
     MapQuery { Get(keys), Len, Range(query), TimeLeft(key) }
     Boundary { Before(prefix), After(prefix) }
     Window { From { rank, limit }, After { key, limit }, Around { key, distance } }

@@ -13,6 +13,9 @@
 //! have passed since, of which the first may have been in progress. This holds because the leader
 //! appends the time before each command that depends on it. Losing an entry only loses time.
 //!
+//! **Commands on jobs share the time of their tick**, from format version 7 on. Such a command itself restarts the count
+//! of each node whose log it enters, like an entry with no ticks. So the leader omits that entry.
+//!
 //! **No tick is carried past a command.** The entry before a command covers all ticks that have passed,
 //! processed or not. The count then restarts, also if the entry has left out some of them. So a command
 //! after a long quiet time gets its deadline after that time was added, and never expires early.
@@ -75,9 +78,12 @@ impl Leader {
     /// of the same step share one.
     ///
     /// This holds even if no tick has passed here: the ticks of this node may be slow, or it has just
-    /// started. The entry makes all other nodes restart their count.
-    pub(super) fn needs_time_entry(&self) -> bool {
-        !self.has_appended_time
+    /// started. The entry makes all other nodes restart their count, unless the command does that itself.
+    pub(super) fn needs_time_entry(&self, core: &Core, command: &Payload) -> bool {
+        if self.has_appended_time {
+            return false;
+        }
+        core.clock.counted_from < core.clock.elapsed || !command.restarts_clock()
     }
 
     /// Appends the ticks that have passed until then.

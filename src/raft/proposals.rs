@@ -146,7 +146,7 @@ impl Leader {
             return Err(ProposeRefusal::Busy);
         }
         let payload = Payload::Command(proposal.command);
-        let needs_time = proposal.needs_time && self.needs_time_entry();
+        let needs_time = proposal.needs_time && self.needs_time_entry(core, &payload);
         let time = if needs_time { Payload::Time(0).size() } else { 0 };
         if !self.has_room_for(core, payload.size() + time) {
             return Err(ProposeRefusal::Busy);

@@ -225,7 +225,7 @@ impl Core {
         let Some(Added { previous, count, bytes }) = spliced.added else { return };
         self.counters.entries_appended += count;
         let added = || run.entries().iter().skip_while(|entry| entry.id.index <= previous);
-        if added().any(|entry| matches!(entry.payload, Payload::Time(_))) {
+        if added().any(|entry| entry.payload.restarts_clock()) {
             self.restart_clock();
         }
         let rolled_back = spliced.kept.is_some_and(|kept| self.configurations.on_truncate(kept));

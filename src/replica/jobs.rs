@@ -1,11 +1,60 @@
 //! What the rest of the state contributes to a command on a job queue.
 
 use super::apply::Executor;
-use crate::collections::jobs::{results, state as jobs};
+use super::state::ReplicatedState;
+use crate::collections::jobs::{ready, results, state as jobs};
 use crate::commands::{
     Answer, CollectionCommand, CollectionKind, JobsCommand, ORIGINS_FROM_VERSION, Pusher, Refusal,
+    RoomFor, WAITING_RESULTS_FROM_VERSION,
 };
 use crate::types::Name;
+
+/// Requests that no worker has got before their deadline. They are not part of the replicated state.
+#[derive(Debug, Default)]
+pub(crate) struct ExpiredRequests {
+    pub(crate) count: u64,
+    pub(crate) last_queue: Option<Name>,
+}
+
+impl ExpiredRequests {
+    pub(super) fn add(&mut self, count: u64, queue: &Name) {
+        if count > 0 {
+            self.count += count;
+            self.last_queue = Some(queue.clone());
+        }
+    }
+}
+
+impl ReplicatedState {
+    /// Answers `Query::JobRoom`. Only the read of a member has no pusher.
+    pub(super) fn read_room(
+        &self,
+        name: &Name,
+        subject: RoomFor,
+        pusher: Option<&Pusher>,
+    ) -> Result<(), Refusal> {
+        let Some(budget) = self.result_budget() else {
+            let is_result = matches!(subject, RoomFor::Result { .. } | RoomFor::LongWait(_));
+            return if is_result { self.check_reserve() } else { Ok(()) };
+        };
+        // Without pauses, the results of one user would take the memory of the worker for good.
+        if matches!(subject, RoomFor::LongWait(_)) && !self.records_waiting_results() {
+            return Err(Refusal::ResultsFull { limit: budget.limit });
+        }
+
+        let caller = pusher.cloned().unwrap_or(Pusher::Trusted { user: None });
+        results::check_room(self.collection(name.as_str()), subject, caller, budget)
+    }
+
+    /// Returns a job queue with a result that waits for room.
+    pub(crate) fn queue_without_room(&self) -> Option<&Name> {
+        self.collections.queue_without_room()
+    }
+
+    fn records_waiting_results(&self) -> bool {
+        self.members.version() >= WAITING_RESULTS_FROM_VERSION
+    }
+}
 
 impl Executor<'_> {
     /// Refuses a command that leads to a result without room. A scheduled one passes, since nobody could repeat it.
@@ -17,6 +66,7 @@ impl Executor<'_> {
         let (CollectionCommand::Jobs(command), Some(_)) = (command, self.session) else {
             return Ok(());
         };
+        let Some((subject, pusher)) = needed_room(command) else { return Ok(()) };
         let Some(budget) = self.state.result_budget() else { return Ok(()) };
 
         let jobs = self.state.collection(name.as_str());
@@ -25,9 +75,18 @@ impl Executor<'_> {
         }
         let unnamed =
             if self.is_trusted() { Pusher::Trusted { user: None } } else { Pusher::Unknown };
-        let checked = results::check_room(jobs, command, unnamed, budget);
-        if checked.is_err() && matches!(command, JobsCommand::Answer { .. }) {
-            self.state.on_refused(self.index);
+        let checked =
+            results::check_room(jobs, subject, pusher.cloned().unwrap_or(unnamed), budget);
+
+        if let (Err(_), RoomFor::Result { receipt, .. }) = (checked, subject) {
+            if self.state.records_waiting_results() {
+                let changes = &mut self.applied.changes;
+                self.state.edit(self.index, name, changes, |jobs| {
+                    ready::on_result_refused(jobs, receipt)
+                });
+            } else {
+                self.state.on_refused(self.index);
+            }
         }
         checked
     }
@@ -42,10 +101,11 @@ impl Executor<'_> {
             JobsCommand::Retry { receipt, .. } if self.state.has_refused_since(*receipt)
         );
         let is_trusted = self.is_trusted();
+        let has_worker_claims = self.state.records_waiting_results();
         let first_id = self.state.first_job_id(self.index);
         self.edit(name, CollectionKind::Jobs, |jobs| {
             jobs.skip_to(first_id);
-            jobs::apply(jobs, command, jobs::Context { is_excused, is_trusted })
+            jobs::apply(jobs, command, jobs::Context { is_excused, is_trusted, has_worker_claims })
         })
     }
 
@@ -54,5 +114,18 @@ impl Executor<'_> {
         // A gateway that has not applied the new version yet adds no pusher, even for a limited client.
         self.state.members.version() >= ORIGINS_FROM_VERSION
             && !self.session.is_some_and(|session| self.state.is_client_session(session))
+    }
+}
+
+/// Returns the room that a command needs, and the pusher that it names.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other commands lead to no result")]
+fn needed_room(command: &JobsCommand) -> Option<(RoomFor, Option<&Pusher>)> {
+    match command {
+        JobsCommand::Ask { pusher, .. } => Some((RoomFor::Ask, pusher.as_deref())),
+        JobsCommand::Request { pusher, .. } => Some((RoomFor::Request, pusher.as_deref())),
+        JobsCommand::Answer { receipt, result } => {
+            Some((RoomFor::Result { receipt: *receipt, bytes: result.len_u64() }, None))
+        }
+        _ => None,
     }
 }

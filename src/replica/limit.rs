@@ -99,6 +99,14 @@ impl ReplicatedState {
         Err(Refusal::StateFull { limit })
     }
 
+    /// Refuses a call that may use the reserve, if that is used up.
+    pub(super) fn check_reserve(&self) -> Result<(), Refusal> {
+        match self.limit() {
+            Some(limit) if self.exceeds(Allowance::Reserve) => Err(Refusal::StateFull { limit }),
+            Some(_) | None => Ok(()),
+        }
+    }
+
     /// Returns the collections that an operation may create. Even a removal creates an empty one.
     pub(super) fn missing_collections(&self, operation: &Operation) -> Vec<Name> {
         let names = match operation {

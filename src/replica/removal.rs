@@ -41,7 +41,10 @@ impl ReplicatedState {
                     self.remove_lease(index, &name, lease, left, &mut changes)
                 }
                 CollectionKind::Jobs => {
-                    self.edit(index, &name, &mut changes, |jobs| jobs::expire(jobs, left))
+                    let expired =
+                        self.edit(index, &name, &mut changes, |jobs| jobs::expire(jobs, left));
+                    self.expired_requests.add(expired.requests, &name);
+                    expired.slots
                 }
                 CollectionKind::Map
                 | CollectionKind::Queue

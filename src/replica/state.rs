@@ -6,6 +6,7 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use super::jobs::ExpiredRequests;
 use super::marks::Marks;
 use super::sessions::Sessions;
 use super::snapshot_chunks::SnapshotWriter;
@@ -47,6 +48,8 @@ pub(crate) struct ReplicatedState {
     /// The progress of the snapshot, while one is written.
     writer: Option<SnapshotWriter>,
     pub(crate) marks: Marks,
+    /// Those of the last entry with time.
+    pub(super) expired_requests: ExpiredRequests,
     discarded: Discarded,
 }
 
@@ -68,6 +71,7 @@ impl ReplicatedState {
             batch_members: Vec::new(),
             writer: None,
             marks: Marks::default(),
+            expired_requests: ExpiredRequests::default(),
             discarded: Discarded::default(),
         }
     }
@@ -154,6 +158,9 @@ impl ReplicatedState {
             && collection.is_some_and(|map| !map.has_complete_index())
         {
             return Err(Refusal::NoIndex);
+        }
+        if let Query::JobRoom { name, subject, pusher } = query {
+            self.read_room(name, *subject, pusher.as_deref())?;
         }
         Ok(collections::query(collection, &self.members, self.time, query))
     }

@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 use super::backup::SKIPPED_ENTRIES;
 use super::difference::{Comparison, Difference};
 use super::effects::{Applied, Effect};
+use super::jobs::ExpiredRequests;
 use super::snapshot_loader::Loader;
 use super::state::ReplicatedState;
 use crate::commands::{Command, CommandError};
@@ -51,6 +52,9 @@ pub(crate) struct StateMachine {
     /// [`take_completed_operations`](Self::take_completed_operations).
     completed: Vec<Index>,
     duplicates: u64,
+    pub(crate) expired_requests: ExpiredRequests,
+    /// The end of the log at the start. An earlier process has counted the requests that expire up to there.
+    pub(crate) replayed_until: Index,
     /// The last command, whose memory is reused.
     command: Command,
 }
@@ -120,6 +124,8 @@ impl StateMachine {
             has_discarded: false,
             completed: Vec::new(),
             duplicates: 0,
+            expired_requests: ExpiredRequests::default(),
+            replayed_until: Index::ZERO,
             command: Command::NOTHING,
         }
     }
@@ -302,7 +308,10 @@ impl StateMachine {
         applied.clear();
         match &entry.payload {
             Payload::Noop => applied.expired = self.state.advance(index),
-            Payload::Time(ticks) => applied.changes = self.state.pass_time(index, *ticks),
+            Payload::Time(ticks) => {
+                applied.changes = self.state.pass_time(index, *ticks);
+                self.count_expired_requests(index);
+            }
             Payload::Members(configuration) => {
                 self.halt_unless_supported(configuration.versions())?;
                 applied.changes = self.state.set_members(index, (**configuration).clone());
@@ -339,6 +348,16 @@ impl StateMachine {
         }
         self.begin_snapshot_if_due();
         Ok(())
+    }
+
+    fn count_expired_requests(&mut self, index: Index) {
+        let ExpiredRequests { count, last_queue } =
+            core::mem::take(&mut self.state.expired_requests);
+        if let Some(queue) = last_queue
+            && index > self.replayed_until
+        {
+            self.expired_requests.add(count, &queue);
+        }
     }
 
     fn halt_unless_supported(&mut self, group: Versions) -> Result<(), GroupVersion> {

@@ -14,7 +14,7 @@ use super::metadata::Metadata;
 use super::owners::Owners;
 use super::snapshot_slot::SnapshotSlot;
 use crate::commands::{CollectionKind, JobTotals};
-use crate::types::{Index, Lifetime, Name, SetDigest, Shape, SortedMap};
+use crate::types::{Index, Lifetime, Name, SetDigest, Shape, SortedMap, SortedSet};
 
 /// All collections.
 #[derive(Debug)]
@@ -29,6 +29,8 @@ pub(crate) struct Collections {
     bytes: u64,
     /// The part of `bytes` that keeps the results of jobs.
     result_bytes: u64,
+    /// The job queues with results that wait for room.
+    without_room: SortedSet<Name>,
     deadlines: Deadlines,
     owners: Owners,
     pub(crate) journal: Journal,
@@ -66,6 +68,7 @@ impl Collections {
             digest: SetDigest::default(),
             bytes: 0,
             result_bytes: 0,
+            without_room: SortedSet::new(),
             deadlines: Deadlines::default(),
             owners: Owners::default(),
             journal: Journal::default(),
@@ -105,6 +108,10 @@ impl Collections {
 
     pub(crate) fn result_bytes(&self) -> u64 {
         self.result_bytes
+    }
+
+    pub(crate) fn queue_without_room(&self) -> Option<&Name> {
+        self.without_room.first()
     }
 
     pub(crate) fn deadlines(&self) -> &Deadlines {
@@ -167,6 +174,7 @@ impl Collections {
         *bytes += collection.bytes();
         if kind == CollectionKind::Jobs {
             self.result_bytes += collection.result_bytes();
+            list_if_without_room(&mut self.without_room, name, collection);
         }
         let edited = collection.digest();
         digest.add(*collection.edited.insert(edited));
@@ -183,6 +191,7 @@ impl Collections {
         self.digest.remove(collection.digest());
         self.bytes -= collection.bytes();
         self.result_bytes -= collection.result_bytes();
+        self.without_room.remove(name);
         let deadline = collection.contents.first_deadline();
         self.deadlines.replace(collection.metadata.kind, name, deadline, None);
         for owner in collection.contents.owners() {
@@ -326,10 +335,11 @@ impl Collections {
 
     /// Adds to the totals of the job queue that was loaded last.
     pub(crate) fn count_loaded(&mut self, count: impl FnOnce(&mut JobTotals)) {
-        let Some((_, queue)) = self.directory.last_mut() else { return };
+        let Some((name, queue)) = self.directory.last_mut() else { return };
         self.result_bytes -= queue.result_bytes();
         count(queue.job_totals.get_or_insert_default());
         self.result_bytes += queue.result_bytes();
+        list_if_without_room(&mut self.without_room, name, queue);
     }
 
     /// Sets the shape of the collection that was loaded last, which has no slots yet. Returns whether
@@ -389,6 +399,15 @@ impl Collections {
         self.digest.add(collection.digest());
         self.bytes += collection.bytes();
         self.directory.insert(name, collection);
+    }
+}
+
+#[inline(never)]
+fn list_if_without_room(listed: &mut SortedSet<Name>, name: &Name, queue: &Collection) {
+    if CollectionRef(queue).job_totals().waiting_results > 0 {
+        listed.insert(name.clone());
+    } else {
+        listed.remove(name);
     }
 }
 

@@ -4,7 +4,7 @@ use hamok::clients::GatewayStatus;
 use hamok::{NodeId, Status};
 
 use super::finding::Finding;
-use super::health::Facts;
+use super::health::{Facts, Queues};
 use super::lifecycle::Lifecycle;
 use super::members::MemberReport;
 use super::player_driver::PlayerDriver;
@@ -63,6 +63,8 @@ impl<S: Slot> Lifecycle<S> {
 
     pub(super) fn facts(&self, running: &Running) -> Facts {
         let status = running.status(&self.slot);
-        Facts::new(status, &self.endpoint.network, &self.settings, &running.config)
+        let mut facts = Facts::new(status, &self.endpoint.network, &self.settings, &running.config);
+        facts.queues = Queues::of(&self.slot.node());
+        facts
     }
 }

@@ -50,10 +50,13 @@ impl Rule for GroupTime {
         }
         let follows =
             step.before.role != Role::Leader && before.elections_won == after.elections_won;
-        for entry in appended(cluster, step).filter(|it| it.is_none_or(|it| it.command().is_none()))
-        {
+        // A command on jobs stands for an entry without ticks. Rule TE checks that no deadline passes early.
+        let has_time = |entry: &hamok::Entry| {
+            entry.command().is_none() || !stays_leader(step) && entry.restarts_clock()
+        };
+        for entry in appended(cluster, step).filter(|it| it.is_none_or(has_time)) {
             match entry.map(hamok::Entry::content) {
-                Some(Some(EntryContent::Time(_))) if follows => {
+                Some(Some(EntryContent::Time(_) | EntryContent::Call { .. })) if follows => {
                     (count.until, count.outage) = ((now, now + 1), 0);
                 }
                 Some(Some(EntryContent::Time(ticks))) if stays_leader(step) => {

@@ -53,7 +53,7 @@ pub(super) fn claim_work(method: &Method, node: &Serving<'_>) -> u64 {
         let CollectionCommand::Jobs(JobsCommand::Claim { limit, .. }) = command else { return 0 };
         let Some(jobs) = node.state.collection(name.as_str()) else { return 0 };
         let each = ENTRY_WORK + jobs.bytes() / jobs.len().max(1);
-        jobs.len().min(*limit).min(MAX_CLAIMED) * each
+        jobs.len().min((*limit).clamp(1, MAX_CLAIMED)) * each
     };
 
     if let Method::Command(name, command) = method {

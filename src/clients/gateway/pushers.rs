@@ -26,6 +26,8 @@ impl Connection {
                 Access::Trusted => None,
                 Access::Unauthenticated | Access::Limited(_) => Some(user.clone()),
             };
+        } else if let Method::Read(Query::JobRoom { pusher, .. }) = method {
+            *pusher = Some(self.pusher(user));
         } else if let Method::Command(name, command @ CollectionCommand::Jobs(_)) = method {
             let is_for_pushes = has_room(name.len_u64() + command.size(), 1);
             self.add_pusher(user, command, is_for_pushes);

@@ -20,7 +20,7 @@ use crate::commands::CollectionKind::{self, Emitter, Jobs, Lock, Map, Queue, Rec
 use crate::commands::{
     CLIENT_LEASES, CollectionCommand, ConditionKind, Expiry, JobClaim, JobOptions, JobsCommand,
     KeyRange, LockCommand, MapCommand, MapQuery, NamedCondition, PrefixCommand, Pusher, Query,
-    QueueCommand, RecordQuery, RemoteQuery, TransactionCommand,
+    QueueCommand, RecordQuery, RemoteQuery, RoomFor, TransactionCommand,
 };
 use crate::interface::{Publish, RemoteRead};
 use crate::node::Serving;
@@ -373,8 +373,11 @@ impl<'a> Check<'a> {
             Query::Record { name, query: RecordQuery::Get(_) } => self.reads(name, Record, &[]),
             Query::Queue { name, .. } => self.reads(name, Queue, &[]),
             Query::Emitter { name, .. } => self.reads(name, Emitter, &[]),
-            // The read finds only the jobs of this user.
-            Query::JobResult { name, .. } => permitted(
+            Query::JobRoom { subject: RoomFor::Result { .. } | RoomFor::LongWait(_), .. } => {
+                Err(OnlyTrusted)
+            }
+            // These reads find only the jobs of this user.
+            Query::JobResult { name, .. } | Query::JobRoom { name, .. } => permitted(
                 self.covering(name, Jobs, &[])
                     .any(|grant| matches!(grant.right, Right::Push(_) | Right::Request(_))),
                 Lacks("push"),

@@ -23,7 +23,11 @@ pub(crate) fn release_all(jobs: &mut CollectionMut<'_>) {
         | Key::Request(_)
         | Key::Line(..)
         | Key::Account(_)
-        | Key::Outcome(_) => None,
+        | Key::Outcome(_)
+        | Key::Unstored(..)
+        | Key::Aside(_)
+        | Key::AsideByUser(_)
+        | Key::Unfinished => None,
     });
     // A waiting claim that gets a released job keeps its id, and is released in its turn.
     for claim in claims.collect::<Vec<_>>() {

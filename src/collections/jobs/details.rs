@@ -55,7 +55,11 @@ pub(crate) fn claim_in(entry: &KeyValue) -> Option<(JobClaim, Vec<JobId>)> {
         | Key::Request(_)
         | Key::Line(..)
         | Key::Account(_)
-        | Key::Outcome(_) => None,
+        | Key::Outcome(_)
+        | Key::Unstored(..)
+        | Key::Aside(_)
+        | Key::AsideByUser(_)
+        | Key::Unfinished => None,
     }
 }
 

@@ -14,7 +14,7 @@ use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{count, flag, index};
 use crate::commands::{
     AnswerData, Change, ChangeKind, CollectionCommand, CollectionKind, JobClaim, JobFailure, JobId,
-    JobOptions, JobReceipt, JobsChange, JobsCommand,
+    JobOptions, JobReceipt, JobsChange, JobsCommand, WORKER_LIMIT,
 };
 use crate::types::{Identity, Name, NameTooLong, Ticks};
 
@@ -181,6 +181,14 @@ impl<T, C> Jobs<T, C> {
         self.command(Ok(command), |answer| index(answer).map(JobClaim))
     }
 
+    /// Requests one job like [`claim`](Jobs::claim), but none of a user whose results wait for room. Only for `hamok-app`.
+    #[doc(hidden)]
+    pub fn claim_for_worker(&self, time: Ticks) -> Call<JobClaim> {
+        let command =
+            JobsCommand::Claim { owner: None, limit: WORKER_LIMIT, ticks: time.get(), waits: true };
+        self.command(Ok(command), |answer| index(answer).map(JobClaim))
+    }
+
     /// Requests jobs like [`claim`](Jobs::claim), but returns `None` if there are none.
     pub fn try_claim(&self, limit: usize, time: Ticks) -> Call<Option<JobClaim>> {
         let command = request(limit, time, false);
@@ -274,7 +282,7 @@ impl<T, C: Codec<T>> Jobs<T, C> {
 }
 
 fn request(limit: usize, time: Ticks, waits: bool) -> JobsCommand {
-    JobsCommand::Claim { owner: None, limit: limit as u64, ticks: time.get(), waits }
+    JobsCommand::Claim { owner: None, limit: limit.max(1) as u64, ticks: time.get(), waits }
 }
 
 fn event<T, C: Codec<T>>(change: &JobsChange) -> Result<JobsEvent<T>, ValueError> {

@@ -255,7 +255,7 @@ fn random_operations_match_the_model() {
             let (answer, _) =
                 edited(&mut queues, ("j", CollectionKind::Jobs), now, |jobs| match &action {
                     Action::Run(command) => apply(jobs, command, Context::default()).to_string(),
-                    Action::PassTime => expire(jobs, u64::MAX).to_string(),
+                    Action::PassTime => expire(jobs, u64::MAX).slots.to_string(),
                     Action::EndOwner(owner) => remove_owned(jobs, *owner, u64::MAX).to_string(),
                 });
             model.execute(now, &action, &answer);

@@ -10,11 +10,11 @@ use alloc::string::ToString;
 
 use super::requests::{self, MAX_REQUESTS, account_of};
 use super::slots::{
-    Ending, Job, KEPT_TICKS, KeptOutcome, KeptResult, Key, encode_pusher, first_kept, may_read,
-    read, remove, write,
+    Ending, Job, KEPT_TICKS, KeptOutcome, KeptResult, Key, encode_pusher, first_kept, has_unstored,
+    may_read, read, remove, write,
 };
 use crate::commands::{
-    AnswerData, Expiry, JobId, JobState, JobsCommand, Origin, Pusher, Refusal, ResultQuery,
+    AnswerData, Expiry, JobId, JobReceipt, JobState, Origin, Pusher, Refusal, ResultQuery, RoomFor,
 };
 use crate::tables::{CollectionMut, CollectionRef};
 use crate::types::Bytes;
@@ -31,24 +31,48 @@ pub(crate) struct Budget {
     pub(crate) used: u64,
 }
 
-/// Refuses a command that leads to a result, if its user has no room for one. `unnamed` is the pusher if it names none.
-///
+/// Refuses what has no room. `caller` is the pusher of a further job.
+pub(crate) fn check_room(
+    jobs: Option<CollectionRef<'_>>,
+    subject: RoomFor,
+    caller: Pusher,
+    budget: Budget,
+) -> Result<(), Refusal> {
+    let demand = match subject {
+        RoomFor::Ask | RoomFor::Request => Some(Demand {
+            pusher: caller,
+            is_request: subject == RoomFor::Request,
+            result_bytes: None,
+        }),
+        RoomFor::Result { receipt, bytes } => {
+            jobs.and_then(|jobs| demand_of_result(jobs, receipt, bytes))
+        }
+        RoomFor::OwnResults => {
+            let some_wait = jobs.is_some_and(|jobs| has_unstored(jobs, &encode_pusher(&caller), 1));
+            return refuse_if(some_wait, budget.limit.min(limit_of(&caller)));
+        }
+        // The caller of a request may have crashed. Its further results must not take the room of its expired ones.
+        RoomFor::LongWait(receipt) => {
+            let is_request = jobs.is_some_and(|jobs| requests::find(jobs, receipt.job).is_some());
+            return refuse_if(is_request, budget.limit);
+        }
+    };
+    demand.map_or(Ok(()), |demand| check_share(jobs, demand, budget))
+}
+
 /// A user has room while its results are smaller than a multiple of the free budget. So the more users there are, the less
 /// each gets, and some room remains for a new one. Network switches share their buffers in this way (Choudhury and Hahne,
 /// "Dynamic queue length thresholds for shared-memory packet switches", 1998).
-pub(crate) fn check_room(
+fn check_share(
     jobs: Option<CollectionRef<'_>>,
-    command: &JobsCommand,
-    unnamed: Pusher,
+    demand: Demand,
     budget: Budget,
 ) -> Result<(), Refusal> {
-    let Some(Demand { pusher, is_request, result_bytes }) = demand(jobs, command, unnamed) else {
-        return Ok(());
-    };
+    let Demand { pusher, is_request, result_bytes } = demand;
     let user = encode_pusher(&pusher);
     let account = jobs.map(|jobs| account_of(jobs, &user)).unwrap_or_default();
 
-    if matches!(command, JobsCommand::Request { .. }) && account.requests >= MAX_REQUESTS {
+    if is_request && result_bytes.is_none() && account.requests >= MAX_REQUESTS {
         return Err(Refusal::TooManyRequests);
     }
     if is_request && account.outcome_bytes >= limit_of(&pusher) {
@@ -70,11 +94,12 @@ pub(crate) fn check_room(
     // Otherwise a large result would never have room.
     let is_first = own == 0 && result_bytes.is_some();
 
-    if is_within_share || (is_first && free > 0) {
-        Ok(())
-    } else {
-        Err(Refusal::ResultsFull { limit: budget.limit })
-    }
+    let has_room = is_within_share || (is_first && free > 0);
+    refuse_if(!has_room, budget.limit)
+}
+
+fn refuse_if(is_full: bool, limit: u64) -> Result<(), Refusal> {
+    if is_full { Err(Refusal::ResultsFull { limit }) } else { Ok(()) }
 }
 
 /// For whom a command needs room.
@@ -85,30 +110,17 @@ struct Demand {
     result_bytes: Option<u64>,
 }
 
-fn demand(
-    jobs: Option<CollectionRef<'_>>,
-    command: &JobsCommand,
-    unnamed: Pusher,
-) -> Option<Demand> {
-    if let JobsCommand::Ask { pusher, .. } | JobsCommand::Request { pusher, .. } = command {
-        let pusher = pusher.as_deref().cloned().unwrap_or(unnamed);
-        return Some(Demand {
-            pusher,
-            is_request: matches!(command, JobsCommand::Request { .. }),
-            result_bytes: None,
-        });
-    }
-
-    let JobsCommand::Answer { receipt, result } = command else { return None };
-    let job: Job = read(jobs?, &Key::Job(receipt.job))?;
-    let request = requests::find(jobs?, receipt.job);
+/// Returns nothing if the group would not keep the result.
+fn demand_of_result(jobs: CollectionRef<'_>, receipt: JobReceipt, bytes: u64) -> Option<Demand> {
+    let job: Job = read(jobs, &Key::Job(receipt.job))?;
+    let request = requests::find(jobs, receipt.job);
     let is_kept = job.is_asked()
         && job.state == JobState::Claimed(receipt.claim)
         && !request.is_some_and(|request| request.is_forgotten);
     is_kept.then(|| Demand {
         pusher: job.pusher(),
         is_request: request.is_some(),
-        result_bytes: Some(result.len_u64()),
+        result_bytes: Some(bytes),
     })
 }
 

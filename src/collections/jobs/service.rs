@@ -12,10 +12,10 @@ use crate::collections::call::{Call, Decode, Failure};
 use crate::collections::codec::{Codec, Postcard, types_of_queue};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::encode_as::{EncodeAs, encode};
-use crate::collections::results::flag;
+use crate::collections::results::{flag, nothing};
 use crate::commands::{
     Answer, AnswerData, CollectionCommand, JobReceipt, JobTicket, JobsCommand, Operation, Query,
-    ResultQuery,
+    ResultQuery, RoomFor,
 };
 use crate::interface::RequestKind;
 use crate::types::Ticks;
@@ -42,6 +42,8 @@ use crate::types::Ticks;
 /// | Its result is kept | until it is [forgotten](Service::forget), at most for 12,000 ticks | for 12,000 ticks |
 /// | It costs | four commits | three commits |
 ///
+/// The leader also adds one entry with its time for each tick in which it gets such a command, within the same commit.
+///
 /// # Results
 ///
 /// - **Storage.** One command completes the job and stores its result. If a transaction of the job contains
@@ -53,6 +55,10 @@ use crate::types::Ticks;
 ///   [`ResultsFull`](crate::Refusal::ResultsFull). Before format version 6, results count as part of the state instead.
 /// - **The limit of a user.** Each queue keeps 4 MiB of results for a limited user, and 64 MiB for a trusted one. Beyond that,
 ///   a request has no room. The result of an asked job removes the oldest ones of its user, and counts 1 KiB more than its size.
+/// - **Results that wait.** Without room, a worker of a node keeps its result, and sends it again once there is room. So does
+///   a transaction with `complete` in the worker's function, unless that call has its own timeout or session. Later calls may
+///   overtake it. While two results of a user wait, workers skip the jobs of that user in this queue, from format version 7 on.
+///   [`Jobs::claim`] still gets them, and if such an attempt fails after a refused `complete`, it does not count.
 /// - **Privacy.** A limited client can read the result of a job, or the reason of its failure, only if its own user has
 ///   pushed that job. The events of a job contain its value.
 ///   They omit the reason of a failure.
@@ -87,6 +93,15 @@ pub struct ServiceLimits {
     pub deadline: Duration,
     pub time_limit: Duration,
     pub concurrency: usize,
+}
+
+/// The result of a job within a call. Only for `hamok-app`.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct SentResult {
+    pub receipt: JobReceipt,
+    pub bytes: u64,
+    pub is_in_transaction: bool,
 }
 
 /// What has become of a [request](Service::request).
@@ -151,6 +166,9 @@ impl<T, R, C> Service<T, R, C> {
     /// Returns a handle with which `serve` of a node runs at most this many requests at once. The default is 64.
     ///
     /// With 8 or fewer, the hanging requests of one limited user can delay the other users.
+    ///
+    /// A function whose transaction [waits for room](Service#results) does not count, unless the number is 1. So with 1, two
+    /// functions never overlap.
     ///
     /// # Panics
     /// If the number is 0. For a constant, this is a compile-time error.
@@ -230,6 +248,42 @@ impl<T, R, C: Codec<T> + Codec<R>> Service<T, R, C> {
         let query = Box::new(ResultQuery { ticket, wait, user: None });
         let read = RequestKind::Read(Query::JobResult { name: handle.to_name(), query });
         Call::new(handle.request(read), decode)
+    }
+}
+
+impl<T, C> Jobs<T, C> {
+    /// Checks for room, without an entry in the log. It is refused while there is none. Only for `hamok-app` and the npm package.
+    #[doc(hidden)]
+    pub fn read_room(&self, subject: RoomFor) -> Call<()> {
+        let handle = self.handle();
+        let query = Query::JobRoom { name: handle.to_name(), subject, pusher: None };
+        Call::new(handle.request(RequestKind::Read(query)), nothing)
+    }
+}
+
+impl<R> Call<R> {
+    /// Returns the first result that the call stores. Only for `hamok-app`.
+    ///
+    /// A call with its own timeout or session returns nothing, since its caller decides when to repeat it.
+    #[doc(hidden)]
+    pub fn stored_result(&self) -> Option<SentResult> {
+        let request = self.request.as_ref().ok().filter(|request| request.timeout().is_none())?;
+        let RequestKind::Command { operation, id: None, .. } = &*request.kind else { return None };
+        let is_in_transaction = matches!(operation, Operation::Transaction(_));
+        let result_in = |command: &CollectionCommand| {
+            let CollectionCommand::Jobs(JobsCommand::Answer { receipt, result }) = command else {
+                return None;
+            };
+            Some(SentResult { receipt: *receipt, bytes: result.len_u64(), is_in_transaction })
+        };
+
+        if let Operation::Collection { command, .. } = operation {
+            result_in(command)
+        } else if let Operation::Transaction(transaction) = operation {
+            transaction.commands.iter().find_map(|(_, command)| result_in(command))
+        } else {
+            None
+        }
     }
 }
 

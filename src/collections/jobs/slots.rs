@@ -8,7 +8,9 @@ use alloc::vec::Vec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::commands::{Expiry, JobClaim, JobId, JobState, JobTicket, JobTotals, Origin, Pusher};
+use crate::commands::{
+    Expiry, JobClaim, JobId, JobState, JobTicket, JobTotals, Origin, Pusher, WORKER_LIMIT,
+};
 use crate::tables::{CollectionMut, CollectionRef, Slot, size_of_slot};
 use crate::types::{Bytes, Index, KeyValue, Lifetime, Name, Writer};
 
@@ -51,6 +53,13 @@ pub(super) struct KeptResult {
 pub(crate) struct WaitingClaim {
     pub(crate) limit: u64,
     pub(crate) ticks: u64,
+}
+
+/// A served claim with `WORKER_LIMIT`. Other claims only have the list of jobs, so both can be read as that list.
+#[derive(Serialize, Deserialize)]
+pub(super) struct WorkerClaim {
+    pub(super) jobs: Vec<JobId>,
+    pub(super) is_of_worker: bool,
 }
 
 /// What a request records besides its job.
@@ -112,6 +121,7 @@ impl SlotValue for KeptOutcome {}
 impl SlotValue for KeptResult {}
 impl SlotValue for Request {}
 impl SlotValue for WaitingClaim {}
+impl SlotValue for WorkerClaim {}
 impl SlotValue for Vec<JobId> {}
 impl SlotValue for u64 {}
 impl SlotValue for () {}
@@ -147,6 +157,14 @@ pub(super) enum Key {
     Account(Bytes),
     /// The outcome of a request, until its deadline.
     Outcome(JobId),
+    /// A claimed job of an encoded pusher, whose result waits for room; see `ready.rs`.
+    Unstored(Bytes, JobId),
+    /// A ready job that workers skip, with the key that it had.
+    Aside(Bytes),
+    /// The same job, with its encoded pusher before that key.
+    AsideByUser(Bytes),
+    /// Further jobs must be set aside, at its deadline.
+    Unfinished,
 }
 
 impl Key {
@@ -169,17 +187,24 @@ impl Key {
             Self::Line(pusher, job) => encoded(LINE, pusher, job.0),
             Self::Account(pusher) => [&[ACCOUNT], &**pusher].concat(),
             Self::Outcome(job) => encoded(OUTCOME, &[], job.0),
+            Self::Unstored(pusher, job) => encoded(UNSTORED, pusher, job.0),
+            Self::Aside(rest) => [&[ASIDE], &**rest].concat(),
+            Self::AsideByUser(rest) => [&[ASIDE_BY_USER], &**rest].concat(),
+            Self::Unfinished => Vec::from([UNFINISHED]),
         }
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let (kind, rest) = bytes.split_first()?;
-        if *kind == TURN {
-            return Some(Self::Turn(name(rest)?));
+        match *kind {
+            TURN => return name(rest).map(Self::Turn),
+            ACCOUNT => return Some(Self::Account(rest.into())),
+            ASIDE => return Some(Self::Aside(rest.into())),
+            ASIDE_BY_USER => return Some(Self::AsideByUser(rest.into())),
+            UNFINISHED => return rest.is_empty().then_some(Self::Unfinished),
+            _ => {}
         }
-        if *kind == ACCOUNT {
-            return Some(Self::Account(rest.into()));
-        }
+
         let (middle, number) = rest.split_last_chunk()?;
         let number = u64::from_be_bytes(*number);
         let claim = || Index::try_from(number).ok().map(JobClaim);
@@ -202,6 +227,7 @@ impl Key {
             (REQUEST, []) => Some(Self::Request(JobId(number))),
             (LINE, pusher) => Some(Self::Line(pusher.into(), JobId(number))),
             (OUTCOME, []) => Some(Self::Outcome(JobId(number))),
+            (UNSTORED, pusher) => Some(Self::Unstored(pusher.into(), JobId(number))),
             _ => None,
         }
     }
@@ -219,7 +245,11 @@ pub(crate) fn is_valid(slot: &Slot) -> bool {
             | Key::Blocked(..)
             | Key::Turn(_)
             | Key::Failed(_)
-            | Key::Line(..),
+            | Key::Line(..)
+            | Key::Unstored(..)
+            | Key::Aside(_)
+            | Key::AsideByUser(_)
+            | Key::Unfinished,
         ) => slot.value.is_empty(),
         Some(Key::Result(_)) => decode::<KeptResult>(&slot.value).is_some(),
         Some(Key::Kept(..)) => decode::<u64>(&slot.value).is_some(),
@@ -233,27 +263,63 @@ pub(crate) fn is_valid(slot: &Slot) -> bool {
 /// Returns whether the slot with this key can have this lifetime.
 pub(crate) fn is_valid_lifetime(key: &[u8], lifetime: Lifetime) -> bool {
     match Key::decode(key) {
-        Some(Key::Job(_) | Key::Result(_) | Key::Kept(..) | Key::Request(_) | Key::Outcome(_)) => {
-            lifetime.owner().is_none()
-        }
+        Some(
+            Key::Job(_)
+            | Key::Result(_)
+            | Key::Kept(..)
+            | Key::Request(_)
+            | Key::Outcome(_)
+            | Key::Unfinished,
+        ) => lifetime.owner().is_none(),
         Some(Key::Waiting(_) | Key::Claim(_)) => lifetime.process().is_some(),
         Some(_) | None => lifetime == Lifetime::Unlimited,
     }
 }
 
-/// Returns the first ready job, and the slot that lists it.
-pub(super) fn first_ready(jobs: CollectionRef<'_>) -> Option<(Key, JobId)> {
-    let ready = first(jobs, &[READY])?;
-    if let Key::Ready(_, job) | Key::ReadyRequest { job, .. } = ready {
-        Some((ready, job))
-    } else {
-        None
+/// A ready job, and the key that orders it.
+pub(super) struct Listed {
+    pub(super) key: Key,
+    pub(super) job: JobId,
+}
+
+impl Listed {
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let key = Key::decode(bytes)?;
+        let (Key::Ready(_, job) | Key::ReadyRequest { job, .. }) = key else { return None };
+        Some(Self { key, job })
     }
+}
+
+/// Returns the first ready job that is not set aside.
+pub(super) fn first_ready(jobs: CollectionRef<'_>) -> Option<Listed> {
+    Listed::decode(jobs.first_key(&[READY])?)
+}
+
+pub(super) fn first_aside(jobs: CollectionRef<'_>) -> Option<Listed> {
+    Listed::decode(&jobs.first_key(&[ASIDE])?[1..])
+}
+
+pub(super) fn first_aside_of(jobs: CollectionRef<'_>, pusher: &[u8]) -> Option<Listed> {
+    let prefix = [&[ASIDE_BY_USER], pusher].concat();
+    Listed::decode(&jobs.first_key(&prefix)?[prefix.len()..])
+}
+
+/// Returns whether at least this many results of an encoded pusher wait for room.
+pub(super) fn has_unstored(jobs: CollectionRef<'_>, pusher: &[u8], count: usize) -> bool {
+    jobs.with_prefix([&[UNSTORED], pusher].concat().into()).take(count).count() == count
 }
 
 /// Returns the first claim that waits.
 pub(super) fn first_waiting(jobs: CollectionRef<'_>) -> Option<JobClaim> {
     if let Key::Waiting(claim) = first(jobs, &[WAITING])? { Some(claim) } else { None }
+}
+
+/// Returns the first waiting claim that takes jobs which are set aside. O(n) for *n* idle workers.
+pub(super) fn first_manual_claim(jobs: CollectionRef<'_>) -> Option<JobClaim> {
+    jobs.with_prefix([WAITING][..].into()).find_map(|slot| {
+        let Key::Waiting(claim) = Key::decode(&slot.key)? else { return None };
+        (decode::<WaitingClaim>(&slot.value)?.limit != WORKER_LIMIT).then_some(claim)
+    })
 }
 
 /// Returns the first job that waits for others with this ordering key.
@@ -304,7 +370,9 @@ fn count_with_state(totals: &mut JobTotals, added: &KeyValue, state: Option<&Job
     if let Some(state) = state {
         *totals.counts.of(state) += 1;
     }
-    totals.requests += u64::from(added.key().starts_with(&[REQUEST]));
+    if let Some(count) = counter_of(totals, added) {
+        *count += 1;
+    }
     totals.result_bytes += result_bytes(added);
 }
 
@@ -382,8 +450,19 @@ fn uncount(totals: &mut JobTotals, removed: &KeyValue) {
     if let Some(state) = state_in(removed) {
         *totals.counts.of(&state) -= 1;
     }
-    totals.requests -= u64::from(removed.key().starts_with(&[REQUEST]));
+    if let Some(count) = counter_of(totals, removed) {
+        *count -= 1;
+    }
     totals.result_bytes -= result_bytes(removed);
+}
+
+fn counter_of<'a>(totals: &'a mut JobTotals, entry: &KeyValue) -> Option<&'a mut u64> {
+    match *entry.key().first()? {
+        REQUEST => Some(&mut totals.requests),
+        UNSTORED => Some(&mut totals.waiting_results),
+        ASIDE => Some(&mut totals.set_aside),
+        _ => None,
+    }
 }
 
 fn first(jobs: CollectionRef<'_>, prefix: &[u8]) -> Option<Key> {
@@ -428,3 +507,7 @@ const REQUEST: u8 = b'q';
 const LINE: u8 = b'l';
 const ACCOUNT: u8 = b'u';
 const OUTCOME: u8 = b'o';
+const UNSTORED: u8 = b'n';
+const ASIDE: u8 = b's';
+const ASIDE_BY_USER: u8 = b'p';
+const UNFINISHED: u8 = b'e';

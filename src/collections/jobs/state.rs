@@ -1,19 +1,20 @@
 //! The replicated state of a job queue.
 //!
 //! Ready jobs and waiting claims never exist at the same time: after each change, the first jobs go
-//! to the first claims. Only a request that is about to expire delays that.
+//! to the first claims. Only a request that is about to expire delays that, and workers skip the jobs of some users; see `ready.rs`.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::ready::{self, Search};
 use super::slots::{
-    Ending, Job, Key, Request, WaitingClaim, decode, first_blocked, first_ready, first_waiting,
-    may_read, read, remove, write,
+    Ending, Job, Key, Request, WaitingClaim, WorkerClaim, decode, first_blocked, may_read, read,
+    remove, write,
 };
 use super::{requests, results};
 use crate::commands::{
     Answer, AnswerData, ChangeKind, Expiry, JobClaim, JobFailure, JobId, JobOptions, JobReceipt,
-    JobState, JobTicket, JobsChange, JobsCommand, MAX_CLAIMED, Origin, Pusher,
+    JobState, JobTicket, JobsChange, JobsCommand, MAX_CLAIMED, Origin, Pusher, WORKER_LIMIT,
 };
 use crate::tables::{CollectionMut, CollectionRef};
 use crate::types::{Bytes, Identity, Lifetime, Name, Owner};
@@ -25,6 +26,16 @@ pub(crate) struct Context {
     pub(crate) is_excused: bool,
     /// If the command pushes a job and names no pusher, the job records a trusted one.
     pub(crate) is_trusted: bool,
+    /// Whether the claims of workers differ from manual ones in this format version.
+    pub(crate) has_worker_claims: bool,
+}
+
+/// What [`expire`] has ended.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Expired {
+    pub(crate) slots: u64,
+    /// The requests that no worker has got.
+    pub(crate) requests: u64,
 }
 
 /// Executes a command.
@@ -33,7 +44,7 @@ pub(crate) fn apply(
     command: &JobsCommand,
     context: Context,
 ) -> Answer {
-    let Context { is_excused, is_trusted } = context;
+    let Context { is_excused, is_trusted, has_worker_claims } = context;
     let unnamed = is_trusted.then_some(Pusher::Trusted { user: None });
 
     let answer = match command {
@@ -55,8 +66,9 @@ pub(crate) fn apply(
             AnswerData::Flag(forget(jobs, *ticket, pusher.as_deref()))
         }
         JobsCommand::Claim { owner, limit, ticks, waits } => {
-            let request = WaitingClaim { limit: (*limit).clamp(1, MAX_CLAIMED), ticks: *ticks };
-            if *waits || next_job(jobs).is_some() {
+            let least = if has_worker_claims && *waits { WORKER_LIMIT } else { 1 };
+            let request = WaitingClaim { limit: (*limit).clamp(least, MAX_CLAIMED), ticks: *ticks };
+            if *waits || ready::first_job(jobs).is_some() {
                 let claim = Key::Waiting(JobClaim(jobs.index()));
                 write(jobs, &claim, &request, Expiry::WithOwner(owner.map(Owner::from)));
                 AnswerData::Index(jobs.index())
@@ -86,17 +98,19 @@ pub(crate) fn apply(
     Answer(answer)
 }
 
-/// Ends up to `limit` delays, attempts, requests and slots of results whose deadline has passed. Returns how many.
-pub(crate) fn expire(jobs: &mut CollectionMut<'_>, limit: u64) -> u64 {
-    let mut expired = 0;
-    while expired < limit
+/// Ends up to `limit` delays, attempts, requests and slots of results whose deadline has passed.
+pub(crate) fn expire(jobs: &mut CollectionMut<'_>, limit: u64) -> Expired {
+    let mut expired = Expired::default();
+    while expired.slots < limit
         && let Some(key) = jobs.first_expired().and_then(|entry| Key::decode(entry.key()))
     {
-        expired += 1;
+        expired.slots += 1;
         if let Key::Job(id) = key {
             expire_job(jobs, id);
         } else if let Key::Request(id) = key {
-            expire_request(jobs, id);
+            let request = requests::find(jobs.as_ref(), id).expect("the slots of jobs are valid");
+            expired.requests += u64::from(!request.may_have_run);
+            stop_request(jobs, id, request);
         } else if let Key::Outcome(id) = key {
             requests::remove_outcome(jobs, id);
         } else {
@@ -140,11 +154,6 @@ fn expire_job(jobs: &mut CollectionMut<'_>, id: JobId) {
             write(jobs, &Key::Job(id), &job, Expiry::Never);
         }
     }
-}
-
-fn expire_request(jobs: &mut CollectionMut<'_>, id: JobId) {
-    let request = requests::find(jobs.as_ref(), id).expect("the slots of jobs are valid");
-    stop_request(jobs, id, request);
 }
 
 /// Removes a request or its outcome, unless it belongs to another user than a limited pusher.
@@ -245,32 +254,35 @@ fn admit(jobs: &mut CollectionMut<'_>, id: JobId, mut job: Job, expiry: Expiry) 
 
 /// Gives the first jobs to the first claims, and removes those of processes that have ended.
 fn serve_claims(jobs: &mut CollectionMut<'_>) {
-    while let Some(claim) = first_waiting(jobs.as_ref())
-        && next_job(jobs).is_some()
-    {
+    let mut search = Search::new();
+    while let Some(claim) = search.next_claim(jobs) {
         let key = Key::Waiting(claim).encode();
         let owner = jobs.as_ref().lifetime(&key).and_then(Lifetime::process);
         let request = jobs.remove(&key).and_then(|entry| decode(entry.value()));
         if let (Some(owner), Some(request)) = (owner, request)
             && !jobs.has_ended(owner)
         {
-            serve(jobs, claim, owner, request);
+            serve(jobs, &mut search, claim, owner, request);
         }
     }
 }
 
-/// Returns the first ready job and the slot that lists it. If that is a late request, `expire` must remove it first.
-fn next_job(jobs: &CollectionMut<'_>) -> Option<(Key, JobId)> {
-    first_ready(jobs.as_ref()).filter(|(_, id)| !requests::is_late(jobs, *id))
-}
-
-fn serve(jobs: &mut CollectionMut<'_>, claim: JobClaim, owner: Identity, request: WaitingClaim) {
+fn serve(
+    jobs: &mut CollectionMut<'_>,
+    search: &mut Search,
+    claim: JobClaim,
+    owner: Identity,
+    request: WaitingClaim,
+) {
     let mut claimed = Vec::new();
-    while (claimed.len() as u64) < request.limit
-        && let Some((ready, id)) = next_job(jobs)
+    while (claimed.len() as u64) < request.limit.max(1)
+        && let Some(listed) = search.next_job(jobs, request)
     {
-        remove(jobs, &ready);
-        let Some(mut job) = read::<Job>(jobs.as_ref(), &Key::Job(id)) else { continue };
+        let id = listed.job;
+        let job = read::<Job>(jobs.as_ref(), &Key::Job(id));
+        ready::unlist(jobs, &listed.key, job.as_ref());
+
+        let Some(mut job) = job else { continue };
         job.attempts += 1;
         job.state = JobState::Claimed(claim);
         write(jobs, &Key::Job(id), &job, Expiry::After(request.ticks));
@@ -279,13 +291,21 @@ fn serve(jobs: &mut CollectionMut<'_>, claim: JobClaim, owner: Identity, request
         requests::on_claimed(jobs, id, &job);
         advance_line(jobs, &job);
     }
-    write(jobs, &Key::Claim(claim), &claimed, Expiry::WithOwner(Some(owner.into())));
+
+    let owned = Expiry::WithOwner(Some(owner.into()));
+    if request.limit == WORKER_LIMIT {
+        let value = WorkerClaim { jobs: claimed.clone(), is_of_worker: true };
+        write(jobs, &Key::Claim(claim), &value, owned);
+    } else {
+        write(jobs, &Key::Claim(claim), &claimed, owned);
+    }
     report(jobs, JobsChange::Claimed { claim, owner, jobs: claimed });
 }
 
 fn complete(jobs: &mut CollectionMut<'_>, receipt: JobReceipt, result: Option<&Bytes>) -> bool {
     let Some(job) = job_of(jobs.as_ref(), receipt) else { return false };
     leave_claim(jobs, receipt.claim, receipt.job);
+    ready::on_attempt_ended(jobs, receipt.job, &job);
     remove(jobs, &Key::Job(receipt.job));
     if requests::find(jobs.as_ref(), receipt.job).is_some() {
         close_request(jobs, receipt.job, &job, Some(Ending::Completed(result.cloned())));
@@ -305,6 +325,7 @@ fn retry(
     is_excused: bool,
 ) -> bool {
     let Some(mut job) = job_of(jobs.as_ref(), receipt) else { return false };
+    let is_excused = is_excused || ready::is_excused(jobs.as_ref(), receipt, &job);
     job.attempts = job.attempts.saturating_sub(is_excused.into());
     leave_claim(jobs, receipt.claim, receipt.job);
     end_attempt(jobs, receipt.job, job, JobFailure::Reported(String::from(reason)), delay);
@@ -319,6 +340,8 @@ fn end_attempt(
     failure: JobFailure,
     delay: u64,
 ) {
+    ready::on_attempt_ended(jobs, id, &job);
+
     // Limited clients may follow the changes, and the reason is only for the user who has asked.
     let is_reported = matches!(failure, JobFailure::Reported(_));
     let is_private = job.is_asked() && is_reported;
@@ -373,6 +396,7 @@ fn release(jobs: &mut CollectionMut<'_>, claim: JobClaim) -> bool {
     report(jobs, JobsChange::Released { claim });
     for id in ids(entry.value()) {
         if let Some(mut job) = read::<Job>(jobs.as_ref(), &Key::Job(id)) {
+            ready::on_attempt_ended(jobs, id, &job);
             job.attempts = job.attempts.saturating_sub(1);
             admit(jobs, id, job, Expiry::Never);
             if !may_return(jobs.as_ref(), id) {
@@ -399,8 +423,13 @@ fn remove_job(jobs: &mut CollectionMut<'_>, id: JobId, ending: Option<Ending>) -
             remove(jobs, &Key::Failed(id));
             has_turn = false;
         }
-        (JobState::Ready, _) => drop(remove(jobs, &requests::ready_key(jobs.as_ref(), id, &job))),
-        (JobState::Claimed(claim), _) => leave_claim(jobs, *claim, id),
+        (JobState::Ready, _) => {
+            ready::unlist(jobs, &requests::ready_key(jobs.as_ref(), id, &job), Some(&job))
+        }
+        (JobState::Claimed(claim), _) => {
+            leave_claim(jobs, *claim, id);
+            ready::on_attempt_ended(jobs, id, &job);
+        }
         (JobState::Delayed | JobState::Blocked, _) => {}
     }
 
@@ -512,7 +541,7 @@ mod tests {
     fn execute(queues: &mut Collections, index: u64, action: &Action) -> (String, String) {
         edited(queues, NAME, index, |jobs| match action {
             Action::Run(command) => apply(jobs, command, Context::default()).to_string(),
-            Action::PassTime => expire(jobs, 100).to_string(),
+            Action::PassTime => expire(jobs, 100).slots.to_string(),
             Action::EndOwner(id) => remove_owned(jobs, owner(*id), 100).to_string(),
         })
     }

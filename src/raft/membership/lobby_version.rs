@@ -6,8 +6,12 @@
 //!
 //! A demand takes the place of the supported version, with the bit [`DEMAND`]. Leaders up to release 0.1.3 conclude
 //! that the player supports all of their versions. That is true, since the lowest version that is demanded is 5.
+//!
+//! Requests need version 6, and work better with version 7. So a lobby takes 7 for them if all players support it. To show
+//! its own support, the caller first demands 7 for one election timeout. A leader of release 0.1.4 ignores that demand.
 
 use super::replaceable::Demand;
+use crate::commands::{REQUESTS_FROM_VERSION, WAITING_RESULTS_FROM_VERSION};
 use crate::raft::roles::Leader;
 use crate::raft::state::{Core, Raft};
 use crate::types::LobbyPolicy;
@@ -29,7 +33,7 @@ impl Raft {
             demand.version >= needed
                 && demand.term == term
                 && demand.since >= core.seats.changed_at
-                && core.age_of(demand) < DEMAND_TIME + PAUSE
+                && core.age_of(demand) < core.time_of(demand) + PAUSE
         });
         if !is_current {
             core.seats.demand = Some(Demand { version: needed, term, since: now });
@@ -56,7 +60,17 @@ impl Core {
 
     fn demanded_version(&self) -> Option<u8> {
         let demand = self.seats.demand?;
-        (self.age_of(demand) < DEMAND_TIME).then_some(demand.version)
+        let age = self.age_of(demand);
+        if age == 0 {
+            return Some(preferred(demand.version, self.config.newest_version));
+        }
+        (age < self.time_of(demand)).then_some(demand.version)
+    }
+
+    /// Returns the election timeouts for which a demand lasts.
+    fn time_of(&self, demand: Demand) -> u64 {
+        let prefers_later = preferred(demand.version, self.config.newest_version) > demand.version;
+        DEMAND_TIME + u64::from(prefers_later)
     }
 
     /// Returns the whole election timeouts since a demand began.
@@ -80,8 +94,19 @@ impl Leader {
         let supported = reports().map(|report| report & !DEMAND).fold(allowed, u8::min);
 
         let demands = reports().filter_map(|report| report.checked_sub(DEMAND));
-        let demands = demands.chain(core.demanded_version());
+        let demands =
+            demands.chain(core.demanded_version()).map(|version| preferred(version, supported));
         demands.filter(|version| *version <= supported).fold(policy.default_version, u8::max)
+    }
+}
+
+/// Returns the best version for a demand, among players that support this one.
+fn preferred(demanded: u8, supported: u8) -> u8 {
+    match demanded {
+        REQUESTS_FROM_VERSION | WAITING_RESULTS_FROM_VERSION => {
+            supported.clamp(REQUESTS_FROM_VERSION, WAITING_RESULTS_FROM_VERSION)
+        }
+        _ => demanded,
     }
 }
 

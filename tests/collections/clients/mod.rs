@@ -24,6 +24,7 @@ mod table_of_rights;
 mod tokens;
 mod transfers;
 mod values_and_rights;
+mod waiting_results;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

@@ -31,6 +31,11 @@ pub(super) fn of_node(status: &Status) {
             "Elections that this node has started.",
             counters.elections_started,
         ),
+        (
+            "hamok_requests_expired_total",
+            "Requests that no worker has got before their deadline.",
+            counters.requests_expired,
+        ),
     ] {
         describe_counter!(name, help);
         counter!(name).absolute(value);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hamok::{Config, Problem, ProblemKind, Status};
 
+use super::services::Queues;
 use crate::machine::network::Network;
 use crate::settings::Settings;
 
@@ -11,6 +12,7 @@ use crate::settings::Settings;
 pub(crate) struct Facts {
     /// With the problem that the last survey has found.
     pub(super) status: Status,
+    pub(crate) queues: Queues,
     pub(super) now: Duration,
     /// The time of the adapter, which includes pauses.
     pub(super) clock: Duration,
@@ -44,6 +46,7 @@ impl Facts {
         let behind_names = settings.max_servers.map(|most| most.saturating_sub(1));
         Self {
             status,
+            queues: Queues::default(),
             now: network.context.now,
             clock: network.context.clock,
             address: network.address.clone(),
@@ -84,6 +87,7 @@ mod tests {
     fn is_too_large(cluster: &Cluster, max_snapshot_bytes: u64) -> bool {
         let facts = Facts {
             status: cluster.node(1).status(),
+            queues: Queues::default(),
             now: Duration::ZERO,
             clock: Duration::ZERO,
             address: String::new(),

@@ -2,13 +2,14 @@
 //!
 //! `facts.rs` has what the rules read and return, and `log.rs` decides when a case is logged. The rules are in
 //! `measured.rs` for one server, `members.rs` for the leader and the members, `outsiders.rs` for servers that should
-//! be members, `state.rs` for the size of the state, and `tokens.rs` for the tokens of clients.
+//! be members, `state.rs` for the size of the state, `services.rs` for requests, and `tokens.rs` for the tokens of clients.
 
 mod facts;
 mod log;
 mod measured;
 mod members;
 mod outsiders;
+mod services;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,8 @@ pub(crate) use self::facts::Facts;
 use self::log::Log;
 use self::measured::Measured;
 pub use self::members::{is_changing, spare_voters};
+pub(crate) use self::services::Queues;
+use self::services::Services;
 pub use self::state::highest_state_limit;
 pub use super::measurements::{Certificate, CertificateRole, DiskSpace};
 use crate::machine::finding::Finding;
@@ -39,6 +42,7 @@ pub(crate) struct Checks {
     pub(crate) measured: Measured,
     due: Duration,
     log: Log,
+    services: Services,
     /// Release 0.1.2 cannot compare tokens, but its status shows what other members send. So this is sent, too.
     different_tokens: Option<Finding>,
 }
@@ -66,7 +70,7 @@ impl Checks {
         network: &Network,
     ) -> Vec<Finding> {
         let mut findings: Vec<Finding> = self.own_findings(facts).collect();
-        for case in of_group(facts, members, network) {
+        for case in of_group(facts, members, network).chain(self.services.cases(facts)) {
             findings.push(Finding::new(&case.problem, None));
         }
         for member in members {
@@ -90,7 +94,10 @@ impl Checks {
         self.different_tokens =
             tokens::case(members).map(|case| Finding::new(&case.problem, Some(&facts.address)));
 
+        self.services.observe(facts);
+
         let cases = self.measured.cases(facts).chain(of_group(facts, members, network));
+        let cases = cases.chain(self.services.cases(facts));
         self.due = facts.now + INTERVAL;
         self.log.lines(cases.collect(), facts.now, facts.election_timeout)
     }

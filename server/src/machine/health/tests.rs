@@ -10,8 +10,8 @@ use crate::settings::Settings;
 const ME: &str = "a group=1 members=abc seeds=abc";
 
 /// What the server `a` has after two equal surveys, in the seconds 2 and 6.
-struct Scene {
-    facts: Facts,
+pub(super) struct Scene {
+    pub(super) facts: Facts,
     members: Vec<MemberReport>,
     network: Network,
 }
@@ -37,7 +37,7 @@ impl Scene {
         Self { facts, members, network }
     }
 
-    fn healthy() -> Self {
+    pub(super) fn healthy() -> Self {
         Self::new(status(Some('a')), "b, c")
     }
 
