@@ -1,53 +1,100 @@
-//! The waits that `ask`, `request` and their workers share: for room in the group, and for the end of a job.
+//! The waits that `ask` and `request` share: for room in the group, and for the end of a job.
 //!
 //! A caller waits here between its calls, so it takes no place from a call that can run.
 
+use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use futures_util::future::maybe_done;
-use hamok::{Call, Denial, Failure, JobTicket, NotExecuted, Refusal, Ticks, Unknown};
+use futures_util::future::{Either, maybe_done, select};
+use hamok::{Call, Denial, Failure, JobTicket, NotExecuted, RoomFor, Ticks};
 
 use crate::node::AppNode;
+use crate::places::Line;
 use crate::retry::delay;
+use crate::room::shared_interval;
 use crate::watch::locked;
+use crate::workers::untyped;
 
 impl AppNode {
-    /// Repeats a push while its failure is one that `must_wait`. Returns `None` if the node's clock has reached `until`.
+    /// Repeats a push while its failure is one that `must_wait`. Returns that failure once the node's clock has reached `until`.
     pub(crate) async fn push_when_there_is_room<F: Future<Output = Result<JobTicket, Failure>>>(
         &self,
         queue: &str,
+        subject: RoomFor,
         until: Duration,
         must_wait: fn(&Failure) -> bool,
         push: impl Fn() -> F,
-    ) -> Option<Result<JobTicket, Failure>> {
+    ) -> Result<JobTicket, Failure> {
         let shared = self.shared();
+        let mut interrupted = pin!(shared.waits.interruptions.next());
         let mut place = None;
         let mut pauses = 0;
         loop {
-            match push().await {
-                Err(failure) if must_wait(&failure) => {}
-                result => return Some(result),
-            }
+            let failure = match push().await {
+                Err(failure) if must_wait(&failure) => failure,
+                result => return result,
+            };
 
-            let left = until.saturating_sub(shared.host.now());
-            if place.is_none() {
-                place = shared.timeout(left, shared.waits.line_of(queue).take()).await;
-            } else {
-                shared.sleep(delay(pauses).min(left)).await;
-                pauses = pauses.saturating_add(1);
+            let is_refused = matches!(failure, Failure::Refused(_));
+            let turn = async {
+                if place.is_none() {
+                    let line = Line::Pushes { are_requests: subject == RoomFor::Request };
+                    place = Some(shared.waits.line_of(queue, line).take().await);
+                } else {
+                    shared.sleep(delay(pauses)).await;
+                    pauses = pauses.saturating_add(1);
+                }
+                if is_refused {
+                    shared.await_room(&untyped(queue), subject).await;
+                }
+            };
+
+            // Few pushes wait, and the others need not carry this future.
+            let turn = Box::pin(shared.timeout(until.saturating_sub(shared.host.now()), turn));
+            if let Either::Left((interruption, _)) = select(&mut interrupted, turn).await {
+                return Err(interruption.not_executed());
             }
             if shared.host.now() >= until {
-                return None;
+                return Err(failure);
             }
         }
     }
 
     /// Repeats a read until its job has ended. `read` gets the time for which a gateway may delay it.
     pub(crate) async fn read_until_ended<S>(
+        &self,
+        queue: &str,
+        ticket: JobTicket,
+        is_pending: fn(&S) -> bool,
+        read: impl Fn(Ticks) -> Call<S>,
+    ) -> Result<S, Failure> {
+        let interrupted = pin!(self.shared().waits.interruptions.next());
+        let explained = pin!(self.explain_delay(queue));
+        let ended = pin!(self.repeat_read(queue, ticket, is_pending, read));
+
+        match select(interrupted, select(ended, explained)).await {
+            Either::Left((interruption, _)) => Err(interruption.not_executed()),
+            Either::Right((Either::Left((result, _)), _)) => result,
+        }
+    }
+
+    /// Lets the status of this process name a lack of room that delays its jobs in a queue.
+    async fn explain_delay(&self, queue: &str) -> Infallible {
+        let shared = self.shared();
+        shared.sleep(ROOM_INTERVAL).await;
+
+        let _turn = shared.waits.line_of(queue, Line::Callers).take().await;
+        loop {
+            Box::pin(shared.await_room(&untyped(queue), RoomFor::OwnResults)).await;
+            shared.sleep(ROOM_INTERVAL).await;
+        }
+    }
+
+    async fn repeat_read<S>(
         &self,
         queue: &str,
         ticket: JobTicket,
@@ -73,53 +120,31 @@ impl AppNode {
             let is_too_fast = match self.retry(read(wait).with_timeout(self.ticks(2 * WAIT))).await
             {
                 Ok(state) if is_pending(&state) => false,
-                Err(Failure::NotExecuted(NotExecuted::Denied(Denial::TooFast))) => true,
+                Err(Failure::NotExecuted(
+                    NotExecuted::Denied(Denial::TooFast) | NotExecuted::Busy,
+                )) => true,
                 result => return result,
             };
+            if is_too_fast {
+                // It keeps its place, which bounds the number of such reads.
+                shared.sleep(PAUSE_FOR_RATE).await;
+                continue;
+            }
             drop(short_place);
 
-            if is_too_fast {
-                shared.sleep(PAUSE_FOR_RATE).await;
-            } else if let Some(ends) = &ends {
-                self.timeout(WAIT, poll_fn(|context| ends.poll(context))).await;
+            let longest = shared_interval(WAIT, shared.waits.long_reads.users());
+            if let Some(ends) = &ends {
+                // No event reports that the node was removed, or has halted.
+                self.timeout(longest, poll_fn(|context| ends.poll(context))).await;
             } else if !has_place {
                 self.timeout(pause, place.as_mut()).await;
-                pause = WAIT.min(2 * pause);
+                pause = longest.min(2 * pause);
             }
-        }
-    }
-
-    /// Like `retry`, for a call that may take effect twice. So it is also repeated in a new session.
-    pub(crate) async fn retry_idempotent(&self, call: &Call<bool>) -> Result<bool, Failure> {
-        loop {
-            match self.retry(call.clone()).await {
-                Err(Failure::Unknown(Unknown::SessionExpired)) => {}
-                result => return result,
-            }
-        }
-    }
-
-    /// Stores a result. While the group has no room for it, the keeper of the job extends its attempt.
-    pub(crate) async fn store_result(
-        &self,
-        complete: Call<bool>,
-        on_refused: impl Fn(),
-    ) -> Result<(), Failure> {
-        let mut pause = delay(0);
-        loop {
-            match self.retry_idempotent(&complete).await {
-                Err(Failure::Refused(Refusal::ResultsFull { .. } | Refusal::StateFull { .. })) => {}
-                result => return result.map(drop),
-            }
-
-            on_refused();
-            // Each attempt puts the result into the log.
-            self.shared().sleep(pause).await;
-            pause = WAIT.min(2 * pause);
         }
     }
 }
 
 const WAIT: Duration = Duration::from_secs(10);
 const FIRST_POLL: Duration = Duration::from_millis(100);
-const PAUSE_FOR_RATE: Duration = Duration::from_millis(500);
+pub(crate) const PAUSE_FOR_RATE: Duration = Duration::from_millis(500);
+const ROOM_INTERVAL: Duration = Duration::from_secs(3);

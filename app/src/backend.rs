@@ -149,6 +149,7 @@ impl Backend {
         // What the application begins after its first failure must not fail, too. So take both lists first.
         let holdings = self.shared.holdings();
         let new = mem::take(&mut locked(&self.shared.inbox).calls);
+        self.shared.waits.interruptions.add(interruption);
         for holding in holdings {
             holding.interrupt(interruption);
         }

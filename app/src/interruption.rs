@@ -3,6 +3,8 @@
 use hamok::clients::ClientEvent;
 use hamok::{Failure, NotExecuted, Unknown};
 
+use crate::watch::Watch;
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Interruption {
     Refused,
@@ -37,6 +39,31 @@ impl Interruption {
             Self::Refused => Unknown::ClientRefused,
             Self::UserChanged => Unknown::UserChanged,
         })
+    }
+}
+
+/// Ends the work that waits between its calls.
+#[derive(Default)]
+pub(crate) struct Interruptions(Watch<Seen>);
+
+#[derive(Default)]
+struct Seen {
+    count: u64,
+    last: Option<Interruption>,
+}
+
+impl Interruptions {
+    pub(crate) fn add(&self, interruption: Interruption) {
+        self.0.update(|seen| *seen = Seen { count: seen.count + 1, last: Some(interruption) });
+    }
+
+    /// Completes at the first interruption after this call.
+    pub(crate) fn next(&self) -> impl Future<Output = Interruption> {
+        let before = self.0.get().count;
+        async move {
+            self.0.wait_for(|seen| seen.count > before).await;
+            self.0.get().last.expect("it was counted")
+        }
     }
 }
 

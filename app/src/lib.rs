@@ -34,12 +34,15 @@ mod pending;
 mod places;
 mod platform;
 mod ready;
+mod reports;
 mod requests;
 mod retry;
+mod room;
 mod runner;
 mod services;
 mod serving;
 mod shared;
+mod storing;
 mod subscribers;
 mod tasks;
 #[cfg(test)]

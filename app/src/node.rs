@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::Either;
 use hamok::describe::UntypedCall;
 use hamok::{
     Call, Codec, Collection, Emitter, EncodeAs, EncodeError, Failure, Jobs, Lock, LockRequest, Map,
@@ -128,7 +129,8 @@ impl AppNode {
     /// See [`Failure`]. [`Failure::Unknown`] is only returned if the node stops, halts or is removed, or if
     /// the group no longer has the result or the session. A call that the group has refused, for example
     /// because its [state is full](hamok::Refusal::StateFull), is not repeated. Nor is one that finds
-    /// [too many bytes](crate::Settings::waiting_bytes) of other calls waiting.
+    /// [too many bytes](crate::Settings::waiting_bytes) of other calls waiting. Only the result of a worker's job
+    /// [waits for room](hamok::Service#results).
     ///
     /// On a client, it also fails with `ClientRefused` or `UserChanged`, as `Unknown` if a copy may have run. So do
     /// [`ready`](AppNode::ready), locks and workers. See [`ClientEvent`](hamok::clients::ClientEvent).
@@ -159,9 +161,16 @@ impl AppNode {
         shared.keep_alive();
 
         let observed = Observed::begin(|| Activity::Call(UntypedCall::of(&call)));
-        let submitted = call
-            .into_parts()
-            .map(|(request, ticket)| (shared.request(request, persistence), ticket));
+        let result = call.stored_result();
+        let submitted = call.into_parts().map(|(request, ticket)| {
+            let reply = match result {
+                None => Either::Left(shared.request(request, persistence)),
+                Some(result) => {
+                    Either::Right(Arc::clone(&shared).send_result(result, request, persistence))
+                }
+            };
+            (reply, ticket)
+        });
 
         async move {
             let result = match submitted {
@@ -417,7 +426,9 @@ impl AppNode {
     /// Returns the node's role, progress, load and counters, and its [problem](Status::problem).
     #[must_use]
     pub fn status(&self) -> Status {
-        self.shared().host.status()
+        let mut status = self.shared().host.status();
+        status.problem = status.problem.or_else(|| self.shared().lack_of_room());
+        status
     }
 
     /// Returns the number of ticks that take this time, for calls such as

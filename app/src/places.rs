@@ -4,18 +4,44 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 
 use event_listener::Event;
-use hamok::Config;
+use hamok::{Config, JobReceipt, Pusher};
 
+use crate::interruption::Interruptions;
+use crate::reports::Reports;
+use crate::room::Shortages;
+use crate::storing::Answering;
 use crate::watch::locked;
 
-/// What limits the calls of all waiting callers of a process.
+/// What the callers and the workers of all services in a process share.
 pub(crate) struct Waits {
     /// For the reads that a gateway delays until their jobs end. They are pending calls for all that time.
     pub(crate) long_reads: Arc<Places>,
     /// For the other reads, which would otherwise all be due at once.
     pub(crate) short_reads: Arc<Places>,
-    /// By queue: for the refused pushes that are being repeated.
-    lines: Mutex<BTreeMap<String, Weak<Places>>>,
+    /// By their queues.
+    lines: Mutex<BTreeMap<(String, Line), Weak<Places>>>,
+    pub(crate) attempts: Mutex<BTreeMap<JobReceipt, Arc<Answering>>>,
+    pub(crate) shortages: Mutex<Shortages>,
+    pub(crate) interruptions: Interruptions,
+    pub(crate) expiry_reports: Mutex<Reports>,
+}
+
+/// Waiters of one queue, of which only the first ones make calls.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Line {
+    /// Refused pushes. Requests have other limits than asked jobs.
+    Pushes { are_requests: bool },
+    /// The refused results of one user.
+    Results { user: Option<String>, is_trusted: bool },
+    /// Callers whose jobs have not ended. The first one checks whether a lack of room delays them.
+    Callers,
+}
+
+impl Line {
+    pub(crate) fn of_results(pusher: &Pusher) -> Self {
+        let is_trusted = matches!(pusher, Pusher::Trusted { .. });
+        Self::Results { user: pusher.user().map(str::to_owned), is_trusted }
+    }
 }
 
 impl Waits {
@@ -25,18 +51,25 @@ impl Waits {
             long_reads: Places::new(quarter.min(MAX_LONG_READS)),
             short_reads: Places::new(quarter.max(1)),
             lines: Mutex::default(),
+            attempts: Mutex::default(),
+            shortages: Mutex::default(),
+            interruptions: Interruptions::default(),
+            expiry_reports: Mutex::default(),
         }
     }
 
-    pub(crate) fn line_of(&self, queue: &str) -> Arc<Places> {
+    pub(crate) fn line_of(&self, queue: &str, line: Line) -> Arc<Places> {
+        let count = if matches!(line, Line::Pushes { .. }) { MAX_REPEATED_PUSHES } else { 1 };
+        let key = (queue.to_owned(), line);
+
         let mut lines = locked(&self.lines);
-        if let Some(line) = lines.get(queue).and_then(Weak::upgrade) {
+        if let Some(line) = lines.get(&key).and_then(Weak::upgrade) {
             return line;
         }
 
         lines.retain(|_, line| line.strong_count() > 0);
-        let line = Places::new(MAX_REPEATED_PUSHES);
-        lines.insert(queue.to_owned(), Arc::downgrade(&line));
+        let line = Places::new(count);
+        lines.insert(key, Arc::downgrade(&line));
         line
     }
 }
@@ -65,6 +98,11 @@ impl Places {
             }
             released.await;
         }
+    }
+
+    /// Returns about how many tasks have a place, or may take one.
+    pub(crate) fn users(self: &Arc<Self>) -> usize {
+        Arc::strong_count(self)
     }
 
     fn try_take(&self) -> bool {

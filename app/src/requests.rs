@@ -6,13 +6,16 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use hamok::{
-    Call, Codec, Collection, Denial, EncodeAs, Failure, JobTicket, Jobs, NotExecuted, Refusal,
-    RequestState, Service, Ticks,
+    Call, Codec, Collection, Denial, EncodeAs, Failure, JobTicket, NotExecuted, Refusal,
+    RequestState, RoomFor, Service, Ticks,
 };
 
+use crate::asking::PAUSE_FOR_RATE;
 use crate::node::AppNode;
 use crate::retry::{Persistence, is_temporary};
 use crate::shared::Shared;
+use crate::watch::locked;
+use crate::workers::untyped;
 
 /// Why [`request`](AppNode::request) returns no result.
 #[derive(Clone, Debug, PartialEq)]
@@ -20,7 +23,9 @@ use crate::shared::Shared;
 pub enum RequestError {
     /// The request was not accepted, for example because the user has no right to it. It has not run.
     Rejected(Failure),
-    /// No worker has got the request before its deadline. It has not run, and never will.
+    /// The request has not begun before its deadline, and never will.
+    ///
+    /// A warning through `tracing` names the cause: no group was reachable, the user had no room, or no worker was free.
     Expired,
     /// The worker's function has returned an error or panicked. The worker's log has the reason.
     Failed,
@@ -51,11 +56,13 @@ impl AppNode {
     /// The request is pushed at most once. If its user has too many requests or results, it waits for room, and later requests
     /// may overtake it. It ends if no worker has got it by its [deadline](Service::with_deadline).
     ///
-    /// The deadline counts from the first poll, in the time of the group. That time stands still without a majority, and omits
+    /// The deadline counts from the first poll. Until the group has the request, it passes on the clock of this process, also
+    /// during an outage. The rest passes in the time of the group, which stands still without a majority, and omits
     /// the time for which the push is under way. If the reply to the push has not arrived by the deadline, the call fails with
     /// [`Interrupted`](RequestError::Interrupted), and the request may still run.
     ///
-    /// Once the request is pushed, the call waits for its outcome across reconnections and restarts of servers.
+    /// Once the request is pushed, the call waits for its outcome across reconnections and restarts of servers. It fails if
+    /// the servers refuse the client, as [`retry`](AppNode::retry) does.
     ///
     /// If the future is dropped, the request is removed as soon as possible, unless a worker has it by then. If the whole
     /// process ends, the request remains until its deadline.
@@ -83,7 +90,10 @@ impl AppNode {
                 RequestState::Answered(result) => Ok(result),
                 RequestState::Unanswered => Err(RequestError::Unanswered),
                 RequestState::Failed => Err(RequestError::Failed),
-                RequestState::Expired => Err(RequestError::Expired),
+                RequestState::Expired => {
+                    Box::pin(self.report_expiry(service.jobs().name(), None)).await;
+                    Err(RequestError::Expired)
+                }
                 RequestState::Pending => unreachable!("the request has ended"),
                 RequestState::Unknown | _ => Err(RequestError::Unknown),
             }
@@ -107,12 +117,43 @@ impl AppNode {
 
         // An attempt without time for its reply would have an unknown outcome.
         let last_attempt = until - MAX_MARGIN.min(service.limits().deadline / 10);
-        match self.push_when_there_is_room(queue, last_attempt, must_wait, attempt).await {
-            None => Err(RequestError::Expired),
-            Some(Ok(ticket)) => Ok(ticket),
-            Some(Err(failure @ Failure::Unknown(_))) => Err(RequestError::Interrupted(failure)),
-            Some(Err(failure)) => Err(RequestError::Rejected(failure)),
+        match self
+            .push_when_there_is_room(queue, RoomFor::Request, last_attempt, must_wait, attempt)
+            .await
+        {
+            Ok(ticket) => Ok(ticket),
+            Err(failure) if must_wait(&failure) => {
+                Box::pin(self.report_expiry(queue, Some(failure))).await;
+                Err(RequestError::Expired)
+            }
+            Err(failure @ Failure::Unknown(_)) => Err(RequestError::Interrupted(failure)),
+            Err(failure) => Err(RequestError::Rejected(failure)),
         }
+    }
+
+    /// Logs why a request has expired. `of_push` is the last failure, if the group has never accepted it.
+    async fn report_expiry(&self, queue: &str, of_push: Option<Failure>) {
+        let shared = self.shared();
+        let Some(omitted) = locked(&shared.waits.expiry_reports).admit(shared.host.now()) else {
+            return;
+        };
+
+        let cause = match of_push {
+            Some(Failure::NotExecuted(_)) if !shared.host.status().ready => {
+                "this process is offline, or its group has no leader".to_owned()
+            }
+            Some(failure) => format!("the group has not accepted it: {failure}"),
+            None => {
+                let check = untyped(queue)
+                    .read_room(RoomFor::OwnResults)
+                    .with_timeout(self.ticks(MAX_MARGIN));
+                match shared.call(check, Persistence::Once).await {
+                    Err(Failure::Refused(refusal)) => refusal.to_string(),
+                    Ok(()) | Err(_) => "no worker was free for it".to_owned(),
+                }
+            }
+        };
+        tracing::warn!("a request to {queue:?} has expired: {cause}{omitted}");
     }
 }
 
@@ -136,9 +177,8 @@ impl Push<'_> {
 impl Drop for Push<'_> {
     fn drop(&mut self) {
         let Some(reply) = self.reply.take() else { return };
-        let Ok(jobs) = Jobs::named(self.queue.to_owned()) else { return };
 
-        let service: Service<(), ()> = Service::new(jobs);
+        let service: Service<(), ()> = Service::new(untyped(self.queue));
         let shared = Arc::clone(self.shared);
         self.shared.spawn(async move {
             if let Ok(ticket) = reply.await {
@@ -150,11 +190,18 @@ impl Drop for Push<'_> {
 
 impl Drop for Forget {
     fn drop(&mut self) {
-        // If this fails, the request or its outcome expires.
-        if let Ok((request, _)) = self.call.clone().into_parts() {
-            let reply = self.shared.request(request, Persistence::Retry);
-            self.shared.spawn(async move { drop(reply.await) });
-        }
+        // If this fails, the request or its outcome expires. It frees room, so other calls must not keep it out.
+        let Ok((request, _)) = self.call.clone().into_parts() else { return };
+        let shared = Arc::clone(&self.shared);
+        let mut reply = shared.request(request.clone(), Persistence::Always);
+
+        self.shared.spawn(async move {
+            while let Err(Failure::NotExecuted(NotExecuted::Denied(Denial::TooFast))) = reply.await
+            {
+                shared.sleep(PAUSE_FOR_RATE).await;
+                reply = shared.request(request.clone(), Persistence::Always);
+            }
+        });
     }
 }
 
@@ -162,7 +209,7 @@ impl Display for RequestError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Rejected(failure) => write!(f, "cannot make the request: {failure}"),
-            Self::Expired => f.write_str("no worker has got the request before its deadline"),
+            Self::Expired => f.write_str("the request has not begun before its deadline; the log of this process has the cause"),
             Self::Failed => f.write_str("the request has failed; the worker's log has the reason"),
             Self::Unanswered => f.write_str(
                 "the request was completed without a result; let its workers call `serve`",

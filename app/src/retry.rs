@@ -27,5 +27,9 @@ pub(crate) fn is_temporary(reason: NotExecuted) -> bool {
 
 /// Returns the pause after this number of earlier pauses.
 pub(crate) fn delay(pauses: u32) -> Duration {
-    Duration::from_millis(25 << pauses.min(5))
+    delay_up_to(pauses, Duration::from_millis(800))
+}
+
+pub(crate) fn delay_up_to(pauses: u32, longest: Duration) -> Duration {
+    Duration::from_millis(25 << pauses.min(32)).min(longest)
 }

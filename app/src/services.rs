@@ -4,7 +4,9 @@ use std::fmt::{self, Display};
 use std::future::pending;
 use std::time::Duration;
 
-use hamok::{Codec, Collection, EncodeAs, Failure, JobResult, JobTicket, Refusal, Service};
+use hamok::{
+    Codec, Collection, EncodeAs, Failure, JobResult, JobTicket, Refusal, RoomFor, Service,
+};
 use hamok_future::future;
 
 use crate::node::AppNode;
@@ -50,11 +52,12 @@ impl AppNode {
             };
             let pushed = self.push_when_there_is_room(
                 service.jobs().name(),
+                RoomFor::Ask,
                 Duration::MAX,
                 lacks_room,
                 || self.retry(push.clone()),
             );
-            let ticket = pushed.await.expect("it has no deadline").map_err(AskError::Push)?;
+            let ticket = pushed.await.map_err(AskError::Push)?;
             self.await_result(service, ticket).await
         }
     }
@@ -92,7 +95,7 @@ impl AppNode {
     /// Executes jobs like [`work`](AppNode::work), and completes each with the result that `execute` returns.
     ///
     /// After an error, the job is tried again. So make the refusal of a request a result, with a type such as
-    /// `Result<Receipt, Refused>`. If the group has no [room](Service#results) for a result, only the storing is repeated.
+    /// `Result<Receipt, Refused>`. If the group has no [room](Service#results) for a result, the worker waits with it.
     /// A result that can never be stored fails the attempt.
     ///
     /// It runs one job at a time, without a limit of time. For requests, use [`serve`](AppNode::serve).
@@ -161,7 +164,7 @@ impl AppNode {
                 let result = executed.await.map_err(|error| error.to_string())?;
                 if is_asked {
                     let completed =
-                        self.store_result(service.complete(receipt, result), || ()).await;
+                        self.store_result(receipt, service.complete(receipt, result)).await;
                     completed.map_err(|failure| format!("cannot store the result: {failure}"))?;
                 }
                 Ok::<(), String>(())

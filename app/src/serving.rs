@@ -10,13 +10,19 @@ use std::sync::Mutex;
 use std::task::Poll;
 use std::time::Duration;
 
-use futures_util::future::select;
+use futures_util::future::{Either, select};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use hamok::{Codec, Collection, EncodeAs, Failure, JobId, Service};
+use hamok::{
+    Codec, Collection, EncodeAs, Failure, JobId, JobReceipt, RoomFor, Service, ServiceLimits,
+};
 use hamok_future::future;
 
 use crate::node::AppNode;
+use crate::reports::Reports;
+use crate::retry::Persistence;
+use crate::shared::Shared;
+use crate::storing::Answering;
 use crate::watch::{Watch, locked, unless};
 use crate::workers::{Job, text_of, work};
 
@@ -30,32 +36,38 @@ struct Server<'a, T, R, C, X> {
     reports: Mutex<Reports>,
 }
 
-/// The number of workers in each stage. One that waits for room for its result does not count, since that may take minutes.
+/// The number of workers in each stage.
 #[derive(Clone, Copy, Default)]
 struct Load {
     waiting: usize,
     running: usize,
+    unstored: usize,
+    unstored_bytes: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Waiting,
     Running,
+    /// Its result waits for room. That may take minutes, so another request gets its place.
+    Unstored {
+        bytes: u64,
+    },
     Done,
+}
+
+/// The limits of a worker's function, or of the storing of its result.
+struct Limits {
+    /// It does not pass while a result waits for room.
+    time: Duration,
+    /// Whether the worker counts as running while its result waits.
+    keeps_place: bool,
 }
 
 /// The part of one worker in the load.
 struct Counted<'a> {
     load: &'a Watch<Load>,
     stage: Mutex<Stage>,
-}
-
-/// Bounds the rate of lines in the log.
-#[derive(Default)]
-struct Reports {
-    period_end: Duration,
-    in_period: u32,
-    omitted: u64,
 }
 
 impl AppNode {
@@ -69,8 +81,10 @@ impl AppNode {
     ///
     /// A value that cannot be decoded counts as an error, and `execute` does not get it.
     ///
-    /// If the group has no [room](Service#results) for a result, only the storing is repeated. After ten minutes, that counts
-    /// as an exceeded time limit.
+    /// If the group has no [room](Service#results) for a result, the result waits, and the time limit does not pass. Requests of
+    /// other users continue. After ten minutes, the wait of a request counts as an exceeded time limit, and so does that of an
+    /// asked job before format version 7. No further request begins while the results that wait have 64 MiB, unless one user
+    /// alone could have that many. Each counts as at least 64 KiB.
     ///
     /// In none of these cases does the request run again. The log gets at most ten such lines in ten seconds, through
     /// `tracing`. Return the refusal of a request as a result, with a type such as `Result<Receipt, Refused>`.
@@ -175,8 +189,13 @@ where
 
     /// Keeps one more waiting than running. So their number can double with each commit.
     fn needs_worker(&self) -> bool {
-        let Load { waiting, running } = *self.load.get();
-        waiting <= running && waiting + running < self.service.limits().concurrency
+        let Load { waiting, running, unstored, unstored_bytes } = *self.load.get();
+        let concurrency = self.service.limits().concurrency;
+
+        // The group pauses a user at its second waiting result, so one user alone never stops the service.
+        let is_full =
+            unstored_bytes >= MAX_UNSTORED_BYTES && unstored > concurrency.saturating_add(1);
+        waiting <= running && waiting + running < concurrency && !is_full
     }
 
     async fn serve_one(&self, counted: Counted<'_>) -> Result<(), Failure> {
@@ -184,7 +203,7 @@ where
         // The worker polls this after its job, so it needs no waker.
         let has_served = poll_fn(|_| match counted.stage() {
             Stage::Waiting => Poll::Pending,
-            Stage::Running | Stage::Done => Poll::Ready(()),
+            Stage::Running | Stage::Unstored { .. } | Stage::Done => Poll::Ready(()),
         });
         let is_stopping = pin!(self.is_stopping.wait_for(|is_stopping| *is_stopping));
 
@@ -199,7 +218,8 @@ where
     async fn answer(&self, job: Job<T>, counted: &Counted<'_>) -> Result<(), &'static str> {
         let Job { receipt, is_asked, .. } = job;
         let id = receipt.job();
-        let time_limit = self.service.limits().time_limit;
+        let ServiceLimits { time_limit, concurrency, .. } = self.service.limits();
+        let shared = self.node.shared();
 
         counted.enter(Stage::Running);
         let executed = AssertUnwindSafe(async {
@@ -212,24 +232,24 @@ where
         let executed = executed.catch_unwind().map(|caught| {
             caught.unwrap_or_else(|panic| Err(format!("panicked: {}", text_of(&*panic))))
         });
-        let executed = self.node.shared().timeout(time_limit, executed).await;
+        let limits = Limits { time: time_limit, keeps_place: concurrency == 1 };
 
-        let overdue = match executed {
-            Some(Ok(_)) if !is_asked => return Ok(()),
-            Some(Ok(complete)) => {
-                let stored = self.node.store_result(complete, || counted.enter(Stage::Done));
-                match self.node.shared().timeout(STORING_TIME, stored).await {
-                    Some(Ok(())) => return Ok(()),
-                    Some(Err(failure)) => {
+        let overdue = match within(executed, limits.exceeded(shared, receipt, counted)).await {
+            Ok(Ok(complete)) => {
+                let stored = self.node.store_result(receipt, complete);
+                let limits = Limits { time: STORING_TIME, keeps_place: false };
+                match within(stored, limits.exceeded(shared, receipt, counted)).await {
+                    Ok(Ok(())) => return Ok(()),
+                    Ok(Err(failure)) => {
                         return Err(
                             self.fail(id, format_args!("cannot store its result: {failure}"))
                         );
                     }
-                    None => format!("has had no room for its result for {STORING_TIME:?}"),
+                    Err(overdue) => overdue,
                 }
             }
-            Some(Err(error)) => return Err(self.fail(id, format_args!("has failed: {error}"))),
-            None => format!("has not ended within {time_limit:?}"),
+            Ok(Err(error)) => return Err(self.fail(id, format_args!("has failed: {error}"))),
+            Err(overdue) => overdue,
         };
 
         let reason = self.fail(id, format_args!("{overdue}"));
@@ -243,16 +263,61 @@ where
     /// Reports a failure in the log. Returns the error for the group.
     fn fail(&self, id: JobId, what: fmt::Arguments<'_>) -> &'static str {
         let queue = self.service.jobs().name();
-        match locked(&self.reports).admit(self.node.shared().host.now()) {
-            Some(0) => tracing::error!("{id} of {queue:?} {what}"),
-            Some(omitted) => {
-                tracing::error!(
-                    "{id} of {queue:?} {what} ({omitted} earlier failures are not shown)"
-                );
-            }
-            None => {}
+        if let Some(omitted) = locked(&self.reports).admit(self.node.shared().host.now()) {
+            tracing::error!("{id} of {queue:?} {what}{omitted}");
         }
         "the worker's log has the reason"
+    }
+}
+
+/// Runs a future until a limit is exceeded.
+async fn within<T>(
+    future: impl Future<Output = T>,
+    exceeded: impl Future<Output = String>,
+) -> Result<T, String> {
+    match select(pin!(future), pin!(exceeded)).await {
+        Either::Left((output, _)) => Ok(output),
+        Either::Right((overdue, _)) => Err(overdue),
+    }
+}
+
+impl Limits {
+    /// Keeps the stage of a worker up to date, until it exceeds a limit. Returns the text for the log.
+    async fn exceeded(self, shared: &Shared, receipt: JobReceipt, counted: &Counted<'_>) -> String {
+        let late = || format!("has not ended within {:?}", self.time);
+        let Some(attempt) = shared.answering(receipt) else {
+            shared.sleep(self.time).await;
+            return late();
+        };
+
+        let mut left = self.time;
+        loop {
+            let begun = shared.host.now();
+            if shared.timeout(left, attempt.unstored.wait_for(Option::is_some)).await.is_none() {
+                return late();
+            }
+            left = left.saturating_sub(shared.host.now().saturating_sub(begun));
+
+            if !self.keeps_place {
+                let bytes = attempt.unstored.get().unwrap_or(0).max(MIN_UNSTORED_BYTES);
+                counted.enter(Stage::Unstored { bytes });
+            }
+            let stored = attempt.unstored.wait_for(Option::is_none);
+            if unless(stored, Box::pin(end_of_patience(shared, &attempt))).await.is_some() {
+                return format!("has had no room for its result for {STORING_TIME:?}");
+            }
+            counted.enter(Stage::Running);
+        }
+    }
+}
+
+/// Completes when a result has waited too long for room. Only the group knows whether its job is a request.
+async fn end_of_patience(shared: &Shared, attempt: &Answering) {
+    shared.sleep(STORING_TIME).await;
+
+    let check = attempt.queue.read_room(RoomFor::LongWait(attempt.receipt));
+    if shared.call(check, Persistence::Always).await.is_ok() {
+        pending().await
     }
 }
 
@@ -272,9 +337,18 @@ impl<'a> Counted<'a> {
             match last {
                 Stage::Waiting => load.waiting -= 1,
                 Stage::Running => load.running -= 1,
+                Stage::Unstored { bytes } => {
+                    load.unstored -= 1;
+                    load.unstored_bytes -= bytes;
+                }
                 Stage::Done => {}
             }
+
             load.running += usize::from(next == Stage::Running);
+            if let Stage::Unstored { bytes } = next {
+                load.unstored += 1;
+                load.unstored_bytes += bytes;
+            }
         });
     }
 }
@@ -285,41 +359,9 @@ impl Drop for Counted<'_> {
     }
 }
 
-impl Reports {
-    /// Returns the number of failures that were omitted since the last line, or `None` if this one is omitted, too.
-    fn admit(&mut self, now: Duration) -> Option<u64> {
-        if now >= self.period_end {
-            self.period_end = now + REPORT_PERIOD;
-            self.in_period = 0;
-        }
-
-        if self.in_period == REPORTS_PER_PERIOD {
-            self.omitted += 1;
-            return None;
-        }
-        self.in_period += 1;
-        Some(std::mem::take(&mut self.omitted))
-    }
-}
-
 /// By then, the results of a caller that has crashed have expired. Its further ones must not take their room in turn.
 const STORING_TIME: Duration = Duration::from_secs(600);
 
-const REPORT_PERIOD: Duration = Duration::from_secs(10);
-const REPORTS_PER_PERIOD: u32 = 10;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reports_have_a_bounded_rate_and_count_what_they_omit() {
-        let mut reports = Reports::default();
-        let shown = (0..100).filter_map(|_| reports.admit(Duration::from_secs(1))).count();
-
-        assert_eq!(shown, 10);
-        assert_eq!(reports.admit(Duration::from_secs(10)), None);
-        assert_eq!(reports.admit(Duration::from_secs(11)), Some(91));
-        assert_eq!(reports.admit(Duration::from_secs(11)), Some(0));
-    }
-}
+const MAX_UNSTORED_BYTES: u64 = 64 << 20;
+/// Bounds the number of small results, whose attempts must be extended.
+const MIN_UNSTORED_BYTES: u64 = 64 << 10;

@@ -129,6 +129,7 @@ impl Subscribers {
                 self.closed.insert(collection.clone());
                 self.changes.for_each_of(collection, |feed| feed.notify(Gap::Closed));
                 self.emissions.for_each_of(collection, |feed| feed.push_gap(Gap::Closed));
+                self.job_ends.for_each_of(collection, Feed::restore);
             }
             Event::Reopened { collection } => {
                 self.closed.remove(collection);
@@ -141,6 +142,7 @@ impl Subscribers {
             Event::Stopped => {
                 self.changes.close();
                 self.emissions.close();
+                self.job_ends.for_each(Feed::restore);
             }
             Event::Client(event) => self.on_client_event(event),
             _ => {}

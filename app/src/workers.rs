@@ -18,6 +18,7 @@ use crate::holding::{End, Holding, Subject};
 use crate::keeper::Held;
 use crate::observation::{Activity, Observed, Progress};
 use crate::shared::Shared;
+use crate::storing::Registered;
 use crate::watch::unless;
 
 /// A job for a worker. See [`work`](crate::AppNode::work).
@@ -59,8 +60,7 @@ where
 {
     let mut stop = pin!(stop);
     let worked = async {
-        let queue = Jobs::named(jobs.name().to_owned()).expect("the name has the right length");
-        let mut next = NextJob { shared, queue, claim: None };
+        let mut next = NextJob { shared, queue: untyped(jobs.name()), claim: None };
         let mut is_stopping = false;
         while !is_stopping {
             let observed = Observed::begin(|| Activity::Job(jobs.name().to_owned()));
@@ -110,7 +110,8 @@ impl NextJob<'_> {
     }
 
     async fn request(&self) -> Result<Held, Failure> {
-        let claim = self.queue.claim(1, self.shared.settings.ticks(self.shared.attempt_time()));
+        let claim =
+            self.queue.claim_for_worker(self.shared.settings.ticks(self.shared.attempt_time()));
         let subject = Subject::Jobs(self.queue.clone());
         Held::request(self.shared, subject, claim, |claim| Some(claim.index())).await
     }
@@ -175,6 +176,9 @@ where
         observed.report(|| Progress::Attempt(receipt.job(), attempt));
         Some(match value {
             Ok(value) => {
+                let _registered = is_asked.then(|| {
+                    Registered::new(&held.shared, untyped(jobs.name()), receipt, pusher.clone())
+                });
                 let job = Job { receipt, value, attempt, fence, pusher, is_asked };
                 execute(job).await.map_err(|it| it.to_string())
             }
@@ -223,6 +227,11 @@ pub(crate) fn has_job(shared: &Shared, receipt: JobReceipt) -> bool {
 fn time_left(shared: &Shared, holding: &Holding) -> Duration {
     let valid_until = holding.state.get().attempt.map_or(Duration::ZERO, |(_, until)| until);
     valid_until.saturating_sub(shared.host.now()).min(shared.host.confirmed_for())
+}
+
+/// Returns another handle of a queue, for calls that contain no value.
+pub(crate) fn untyped(queue: &str) -> Jobs<()> {
+    Jobs::named(queue.to_owned()).expect("the name is that of a handle")
 }
 
 pub(crate) fn text_of(panic: &dyn Any) -> &str {

@@ -56,14 +56,20 @@ impl Group {
     }
 
     pub(crate) fn with_config(history_bytes: u64, configure: impl FnOnce(&mut Config)) -> Self {
-        let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
-        configure(&mut config);
+        Self::with_settings(history_bytes, |settings| configure(&mut settings.config))
+    }
+
+    pub(crate) fn with_settings(history_bytes: u64, configure: impl FnOnce(&mut Settings)) -> Self {
+        let config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        let mut settings = Settings::new(config, TICK);
+        configure(&mut settings);
+
+        let config = settings.config.clone();
         let gateway = Gateway::new(GatewaySettings::default(), &config, TICK);
-        let mut node = Node::new(config.clone()).unwrap();
+        let mut node = Node::new(config).unwrap();
         node.keep_history(history_bytes);
 
         let clock = Arc::new(Clock::default());
-        let settings = Settings::new(config, TICK);
         let (runner, member) = Runner::new(node, settings, clock.clone(), Waker::noop().clone());
         let mut group = Self {
             member,

@@ -8,6 +8,7 @@ mod data;
 mod group;
 mod program;
 mod reads;
+mod room;
 mod services;
 #[expect(dead_code, reason = "the tests of the core use the rest")]
 #[path = "../../../tests/support/store.rs"]

@@ -6,7 +6,8 @@ use std::sync::{Mutex, PoisonError};
 use futures_util::future::LocalBoxFuture;
 use hamok::{
     Call, Collection, Condition, ConditionFailed, EncodeError, Export, Failure, Incarnation, Index,
-    LockRequest, MemberChange, Peer, Reply, Request, Results, Ticks, Transaction, UncheckedRecord,
+    LockRequest, MemberChange, Peer, Reply, Request, Results, RoomFor, Ticks, Transaction,
+    UncheckedRecord,
 };
 use hamok_app::AppNode;
 use serde::ser::{Serialize, SerializeStruct, SerializeTuple, Serializer};
@@ -284,6 +285,7 @@ fn on_jobs(jobs: Jobs, method: &str, from: &mut Arguments) -> Made {
             made(Service::new(with_job_options(jobs, from)?).request(value, deadline))
         }
         "readRequest" => made(Service::new(jobs).read_request(from.token()?, from.ticks()?)),
+        "readRoom" => made(jobs.read_room(room_for(from)?)),
         "forget" => made(Service::new(jobs).forget(from.token()?)),
         "answer" => made(Service::new(jobs).complete(from.token()?, from.data()?)),
         "readResult" => made(Service::new(jobs).read_result(from.token()?, from.ticks()?)),
@@ -292,6 +294,17 @@ fn on_jobs(jobs: Jobs, method: &str, from: &mut Arguments) -> Made {
         "retryFailed" => made(jobs.retry_failed(from.token()?)),
         _ => on_any(&jobs, method),
     }
+}
+
+fn room_for(from: &mut Arguments) -> Result<RoomFor, Error> {
+    Ok(match from.text()?.as_str() {
+        "Ask" => RoomFor::Ask,
+        "Request" => RoomFor::Request,
+        "OwnResults" => RoomFor::OwnResults,
+        "Result" => RoomFor::Result { receipt: from.token()?, bytes: from.number()? },
+        "LongWait" => RoomFor::LongWait(from.token()?),
+        other => return Err(Error::unknown(other)),
+    })
 }
 
 fn on_leases(leases: &Leases, method: &str, from: &mut Arguments) -> Made {

@@ -108,6 +108,7 @@ pub(crate) fn status(status: &Status) -> Value {
         ("clientResultsInBytes", status.load.client_result_bytes.into()),
         ("dataInBytes", status.load.data_bytes.into()),
         ("jobResultsInBytes", status.load.job_result_bytes.into()),
+        ("requestsExpired", status.counters.requests_expired.into()),
         ("digest", Value::id(status.digest)),
         ("problem", status.problem.as_ref().map(describe).into()),
     ];

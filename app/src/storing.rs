@@ -1,0 +1,177 @@
+//! Stores the result of a worker's job, alone or in a transaction of its function. `js/src/collections/storing.ts` is its twin.
+//!
+//! A refused result joins the line of its user. The first one in that line waits for room, and is only then sent again.
+//! Meanwhile the keeper extends the attempt, and the group gives workers no further job of that user.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use hamok::{
+    Call, Collection, Failure, JobReceipt, Jobs, NotExecuted, Outcome, Pusher, Refusal, Reply,
+    Request, RoomFor, SentResult, Unknown,
+};
+
+use crate::node::AppNode;
+use crate::places::Line;
+use crate::retry::{Persistence, delay, delay_up_to};
+use crate::shared::Shared;
+use crate::watch::{Watch, locked};
+
+/// An attempt of a worker at a job whose pusher awaits a result.
+pub(crate) struct Answering {
+    pub(crate) queue: Jobs<()>,
+    pub(crate) receipt: JobReceipt,
+    pusher: Pusher,
+    /// The size of its result, while that waits for room.
+    pub(crate) unstored: Watch<Option<u64>>,
+}
+
+/// Lets the calls of the process find an attempt, until it is dropped.
+pub(crate) struct Registered<'a> {
+    shared: &'a Shared,
+    receipt: JobReceipt,
+}
+
+/// Marks a result as waiting, until it is dropped.
+struct Unstored<'a>(&'a Answering);
+
+impl AppNode {
+    /// Completes a job with its result, unless its function has done that.
+    pub(crate) async fn store_result(
+        &self,
+        receipt: JobReceipt,
+        complete: Call<bool>,
+    ) -> Result<(), Failure> {
+        let shared = self.shared();
+        let Some(attempt) = shared.answering(receipt) else { return Ok(()) };
+        if shared.inspect(|node| node.jobs(&attempt.queue).attempt(receipt.claim()).is_none()) {
+            return Ok(());
+        }
+        self.retry_idempotent(&complete).await.map(drop)
+    }
+
+    /// Like `retry`, for a call of a worker that may take effect twice. So it is also repeated in a new session.
+    pub(crate) async fn retry_idempotent(&self, call: &Call<bool>) -> Result<bool, Failure> {
+        loop {
+            match self.retry(call.clone()).await {
+                Err(Failure::Unknown(Unknown::SessionExpired | Unknown::ResultUnavailable)) => {}
+                Err(Failure::NotExecuted(NotExecuted::Busy)) => {
+                    self.shared().sleep(delay(u32::MAX)).await
+                }
+                result => return result,
+            }
+        }
+    }
+}
+
+impl Shared {
+    pub(crate) fn answering(&self, receipt: JobReceipt) -> Option<Arc<Answering>> {
+        locked(&self.waits.attempts).get(&receipt).cloned()
+    }
+
+    /// Makes a call that contains a result. Only that of a manual claim is refused for a lack of room.
+    pub(crate) fn send_result(
+        self: Arc<Self>,
+        result: SentResult,
+        request: Request,
+        persistence: Persistence,
+    ) -> BoxFuture<'static, Result<Reply, Failure>> {
+        match self.answering(result.receipt) {
+            Some(attempt) => {
+                Box::pin(async move { attempt.store(&self, result, &request, persistence).await })
+            }
+            None => Box::pin(self.request(request, persistence)),
+        }
+    }
+
+    /// Repeats a request while too many bytes of other calls wait.
+    async fn request_when_admitted(
+        &self,
+        request: &Request,
+        persistence: Persistence,
+    ) -> Result<Reply, Failure> {
+        let mut pauses = 0;
+        loop {
+            match self.request(request.clone(), persistence).await {
+                Err(Failure::NotExecuted(NotExecuted::Busy)) => self.sleep(delay(pauses)).await,
+                result => return result,
+            }
+            pauses = pauses.saturating_add(1);
+        }
+    }
+}
+
+impl Answering {
+    async fn store(
+        &self,
+        shared: &Shared,
+        result: SentResult,
+        request: &Request,
+        persistence: Persistence,
+    ) -> Result<Reply, Failure> {
+        let reply = shared.request_when_admitted(request, persistence).await?;
+        if !lacks_room(&reply, result) {
+            return Ok(reply);
+        }
+
+        let SentResult { receipt, bytes, .. } = result;
+        let _unstored = Unstored::new(self, bytes);
+        let _turn =
+            shared.waits.line_of(self.queue.name(), Line::of_results(&self.pusher)).take().await;
+
+        let mut pauses = 0;
+        loop {
+            shared.await_room(&self.queue, RoomFor::Result { receipt, bytes }).await;
+            let reply = shared.request_when_admitted(request, persistence).await?;
+            if !lacks_room(&reply, result) {
+                return Ok(reply);
+            }
+
+            // Another result has taken the room, or the server cannot check for it.
+            shared.sleep(delay_up_to(pauses, LONGEST_PAUSE)).await;
+            pauses = pauses.saturating_add(1);
+        }
+    }
+}
+
+fn lacks_room(reply: &Reply, result: SentResult) -> bool {
+    let Outcome::Refused { reason, .. } = reply.outcome() else { return false };
+    // Before format version 6, results count as part of the state. A transaction may be refused for its other calls.
+    matches!(reason, Refusal::ResultsFull { .. })
+        || (matches!(reason, Refusal::StateFull { .. }) && !result.is_in_transaction)
+}
+
+impl<'a> Registered<'a> {
+    pub(crate) fn new(
+        shared: &'a Shared,
+        queue: Jobs<()>,
+        receipt: JobReceipt,
+        pusher: Pusher,
+    ) -> Self {
+        let attempt = Answering { queue, receipt, pusher, unstored: Watch::default() };
+        locked(&shared.waits.attempts).insert(receipt, Arc::new(attempt));
+        Self { shared, receipt }
+    }
+}
+
+impl Drop for Registered<'_> {
+    fn drop(&mut self) {
+        locked(&self.shared.waits.attempts).remove(&self.receipt);
+    }
+}
+
+impl<'a> Unstored<'a> {
+    fn new(attempt: &'a Answering, bytes: u64) -> Self {
+        attempt.unstored.update(|unstored| *unstored = Some(bytes));
+        Self(attempt)
+    }
+}
+
+impl Drop for Unstored<'_> {
+    fn drop(&mut self) {
+        self.0.unstored.update(|unstored| *unstored = None);
+    }
+}
+
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
