@@ -15,7 +15,9 @@ import {
   type PlainConfig,
   type RemoteConfig,
 } from './collections/remote-map.js';
+import { lackOfRoom } from './collections/room.js';
 import { HamokSchedule, type HamokScheduleConfig } from './collections/schedule.js';
+import { runTransaction } from './collections/storing.js';
 import { type HamokConfig, completed, requireId, settingsOf } from './config.js';
 import { asyncDispose } from './disposal.js';
 import { Driver } from './engine/driver.js';
@@ -33,7 +35,7 @@ import { run } from './run.js';
 import { requireStateLimit, watchStateSize } from './state-limit.js';
 import { type HamokMember, type HamokState, type HamokStatus, statusOf } from './status.js';
 import { traceMethods } from './traces.js';
-import { type Call, type Transaction, type TransactionResult, callOf } from './transaction.js';
+import { type Call, type Transaction, type TransactionResult } from './transaction.js';
 
 /** How long `close` waits for calls, and for jobs and locks that are in use. */
 const PATIENCE_IN_MS = 5000;
@@ -126,7 +128,7 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   /** The role, the members and the progress of this node. */
   get status(): HamokStatus {
     const status = statusOf(this.#driver.ask('status'));
-    status.problem ??= this.#membership.discovery.secondGroup();
+    status.problem ??= this.#membership.discovery.secondGroup() ?? lackOfRoom(this.#driver);
     return status;
   }
 
@@ -326,7 +328,7 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   transaction<const Calls extends readonly Call<unknown>[]>(
     transaction: Transaction<Calls>,
   ): Promise<TransactionResult<Calls>> {
-    return run(this.#driver, this.#timeout, () => callOf(transaction));
+    return runTransaction(this.#driver, this.#timeout, transaction);
   }
 
   /** Returns the map with this id. Each node has one object for an id at a time. */

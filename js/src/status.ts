@@ -51,6 +51,8 @@ export interface HamokStatus {
   jobResultsInBytes?: number | undefined;
   /** The size of the results that the group keeps for clients, in case they repeat a call. */
   clientResultsInBytes?: number | undefined;
+  /** How many requests no worker has got before their deadline, since this node has started. */
+  requestsExpired?: number | undefined;
   /** A hash of all collections. It is equal on nodes with the same `appliedIndex`. */
   digest: string;
   /** What the node waits for, or what is wrong. The code is that of `onProblem`. */

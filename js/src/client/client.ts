@@ -19,7 +19,9 @@ import {
   type HamokRecordConfig,
   type HamokRecordObject,
 } from '../collections/record.js';
+import { lackOfRoom } from '../collections/room.js';
 import { HamokSchedule, type HamokScheduleConfig } from '../collections/schedule.js';
+import { runTransaction } from '../collections/storing.js';
 import { MapRange } from '../collections/range.js';
 import { asyncDispose } from '../disposal.js';
 import { type HamokError, invalid, requireInteger } from '../error.js';
@@ -27,7 +29,7 @@ import { EventEmitter, type EventMap } from '../events.js';
 import type { HamokCollection } from '../registry.js';
 import { run } from '../run.js';
 import { traceMethods } from '../traces.js';
-import { Call, type Transaction, type TransactionResult, callOf } from '../transaction.js';
+import { Call, type Transaction, type TransactionResult } from '../transaction.js';
 import { ClientDriver } from './driver.js';
 import { type Latest, type SourceOf, createLatest } from './latest.js';
 import { type Presence, createPresence } from './presence.js';
@@ -95,8 +97,9 @@ export interface HamokClientEvents {
   /**
    * The servers have only refused the client for 10 s. It keeps trying, and reports each further refusal.
    *
-   * Waiting calls fail with `ClientRefused`, unless their timeout is `Infinity`. So do `acquire`, `withLock` and
-   * `work`, unless the client's timeout is `Infinity`. `follow`, `subscribe` and stores keep waiting, since they
+   * Waiting calls fail with `ClientRefused`, unless their timeout is `Infinity`. So do `acquire`, `withLock`, `work`,
+   * `request`, `ask` and `resultOf`, unless the client's timeout is `Infinity`.
+   * `follow`, `subscribe` and stores keep waiting, since they
    * have no timeout. A `watch` without data shows the refusal.
    */
   refused: [reason: HamokError];
@@ -180,6 +183,11 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   /** Whether the client has a connection, and has caught up. Otherwise local reads may be outdated. */
   get connected(): boolean {
     return this.#driver.connection.isReady;
+  }
+
+  /** What keeps its calls waiting: a refusal by the servers, or `ResultsFull`. */
+  get problem(): { code: string; message: string } | undefined {
+    return this.#driver.connection.refusal ?? lackOfRoom(this.#driver);
   }
 
   /**
@@ -310,7 +318,7 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   transaction<const Calls extends readonly Call<unknown>[]>(
     transaction: Transaction<Calls>,
   ): Promise<TransactionResult<Calls>> {
-    return run(this.#driver, this.#driver.timeout(), () => callOf(transaction));
+    return runTransaction(this.#driver, this.#driver.timeout(), transaction);
   }
 
   /** Waits until local reads see everything that was committed before this call. */

@@ -43,6 +43,7 @@ export class ClientDriver implements Host, Recipients {
   readonly maxEntryBytes = Infinity;
   readonly resultReads = { long: new Places(MAX_LONG_READS), polls: new Places(MAX_POLLS) };
   readonly withdrawsCalls = true;
+  readonly refusalListeners = new Set<() => void>();
   readonly listener: ClientListener;
   readonly receivers = new Map<string, Receiver>();
   readonly connection: Connection;
@@ -201,7 +202,10 @@ export class ClientDriver implements Host, Recipients {
     if (report.type === 'Connected') this.#keeper.onConnected();
     if (report.type === 'Disconnected') this.#keeper.onDisconnected();
     if (report.type === 'UserChanged') this.#keeper.onUserChanged();
-    if (report.type === 'Refused' && this.#timeout !== undefined) this.#keeper.onRefused();
+    if (report.type === 'Refused' && this.#timeout !== undefined) {
+      this.#keeper.onRefused();
+      for (const listener of [...this.refusalListeners]) listener();
+    }
 
     for (const presence of this.presences) {
       if (report.type === 'UserChanged') presence.onUserChanged();

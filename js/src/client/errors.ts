@@ -91,6 +91,7 @@ const ADVICE = new Map<unknown, string>([
   ['NoIndex', 'the server must build the index of the map'],
   ['TooFast', 'make fewer calls, or let the server raise the rate of the user'],
   ['TooMany', 'use fewer connections or follows, or let the server raise the limits of the user'],
+  ['ResultsFull', 'the results of this user leave no room, so wait until some have ended'],
   ['GroupTooOld', 'upgrade all servers'],
   ['TokenTooLong', `use one of at most ${MAX_TOKEN_BYTES} bytes`],
   ['Unauthorized', 'the server does not accept the token'],

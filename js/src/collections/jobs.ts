@@ -9,8 +9,10 @@ import { Call, type Condition } from '../transaction.js';
 import { optionalSignal, optionsOf, requireFunction, requireToken } from './arguments.js';
 import { Collection, type CollectionConfig, same } from './collection.js';
 import { type JobResult, Results } from './results.js';
+import { LACKS_OF_ROOM, Room } from './room.js';
 import { Server } from './serving.js';
-import { Pause, delay } from './waiting.js';
+import { type OnUnstored, Storing, sentResults } from './storing.js';
+import { unlessRefused } from './waiting.js';
 import { type Attempt, COMPLETED, type Execute, Worker } from './worker.js';
 
 /** The options of {@link Hamok.createJobs}. */
@@ -43,7 +45,7 @@ export interface ResultOptions {
 
 /** The options of {@link HamokJobs.request}. */
 export interface RequestOptions extends JobOptions {
-  /** No worker gets the request after this time. Default 30 seconds. */
+  /** No worker gets the request after this time, which also passes offline. Default 30 seconds. */
   deadlineInMs?: number | undefined;
   /** Ends the wait, with the code `Aborted`. The request is removed, unless a worker has it. */
   signal?: AbortSignal | undefined;
@@ -51,7 +53,10 @@ export interface RequestOptions extends JobOptions {
 
 /** The options of {@link HamokJobs.serve}. */
 export interface ServeOptions {
-  /** The most requests that run at once. Default 64. With 8 or fewer, one limited user can delay the others. */
+  /**
+   * The most requests that run at once. Default 64. With 8 or fewer, one limited user can delay the others.
+   * A function whose transaction waits for room does not count, unless the number is 1.
+   */
   concurrency?: number | undefined;
   /** The time that the function has for a request. Default 30 seconds. */
   timeLimitInMs?: number | undefined;
@@ -99,7 +104,11 @@ export interface ClaimedJob<T, R = unknown> extends Job<T> {
   pusher: Pusher;
   /** Whether the pusher awaits a result. */
   isAsked: boolean;
-  /** Like `completion`, and stores the result if the job is asked. A limited client cannot store one. */
+  /**
+   * Like `completion`, and stores the result if the job is asked. A limited client cannot store one.
+   *
+   * While the group has no room for the result, the transaction waits, and later calls may overtake it.
+   */
   completionWith(result: R): Call<boolean>;
 }
 
@@ -136,8 +145,6 @@ const DEADLINE = 30_000;
 const TIME_LIMIT = 30_000;
 const CONCURRENCY = 64;
 
-const LONGEST_PAUSE_FOR_ROOM = 10_000;
-
 type Status = [string, Uint8Array, JobStatus<0>['state'], number, string | undefined];
 type Counts = [number, number, number, number, number];
 
@@ -156,6 +163,8 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   readonly #value: Coder<T>;
   readonly #result: Coder<R>;
   readonly #results: Results<R>;
+  readonly #room: Room;
+  readonly #storing: Storing;
   readonly #stops = new Set<() => void>();
   readonly #lost = new Set<string>();
 
@@ -164,7 +173,9 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
     super(driver, 'jobs', config);
     this.#value = new Coder(config.codec, `a job of "${this.id}"`);
     this.#result = new Coder(config.resultCodec, `a result of "${this.id}"`);
-    this.#results = new Results(driver, this.#result, {
+    this.#room = new Room(driver, this.id);
+    this.#storing = new Storing(this.#room);
+    this.#results = new Results(this.#room, this.#result, {
       read: (method, ticket, wait) => this.call(method, [ticket, wait], same<JobResult>),
       // This must also work once the object is closed.
       forget: (ticket) => new Call(['jobs', this.id, 'forget', ticket], same<boolean>),
@@ -185,12 +196,13 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
    *
    * | code | outcome | reason |
    * |---|---|---|
-   * | `RequestExpired` | `not-executed` | No worker has got it before its deadline. |
+   * | `RequestExpired` | `not-executed` | It has not begun before its deadline. The message has the cause. |
    * | `RequestFailed` | `executed` | The function has thrown. Only the worker gets that error. |
    * | `RequestAbandoned` | `unknown` | It has exceeded its time limit, its workers have crashed, or it was removed. |
    * | `Unanswered` | `executed` | It was completed without a result. |
    *
-   * The deadline counts from this call, in the time of the group. That time stands still without a majority, and omits
+   * The deadline counts from this call. Until the group has the request, it passes on the clock of this process, also
+   * during an outage. The rest passes in the time of the group, which stands still without a majority, and omits
    * the time for which the push is under way. If the reply to the push has not arrived by the deadline, the call fails
    * with `TimedOut` and the outcome `unknown`. The request may then still run, as it may after `close`.
    */
@@ -202,7 +214,9 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
     this.requireOpen();
     this.needChanges();
     const time = requireTime('deadlineInMs', deadlineInMs);
-    return this.#results.request(push, time, optionalSignal(signal));
+    return unlessRefused(this.driver, optionalSignal(signal), (end) =>
+      this.#results.request(push, time, end),
+    );
   }
 
   /**
@@ -220,8 +234,10 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
    * At the time limit, the signal of the job is aborted, and the next request gets its place. The function itself
    * continues, so pass that signal to what it awaits.
    *
-   * If the group has no room for a result, only the storing is repeated. After ten minutes, that counts as an
-   * exceeded time limit.
+   * If the group has no room for a result, the result waits, and the time limit does not pass. Requests of other users
+   * continue. After ten minutes, the wait of a request counts as an exceeded time limit, and so does that of an asked job
+   * before format version 7. No further request begins while the results that wait have 64 MiB, unless one user alone
+   * could have that many. Each counts as at least 64 KiB.
    *
    * A job that was asked or pushed is tried again after an error, but its pusher does not get the text. After the time
    * limit, an asked job is removed, and a pushed one is tried again.
@@ -238,9 +254,10 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
       id: this.id,
       concurrency: requireInteger('concurrency', concurrency, 1, 1024),
       timeLimitInMs: requireTime('timeLimitInMs', timeLimitInMs),
-      decode: (attempt) => this.#job(attempt),
+      room: this.#room,
+      decode: (attempt, onUnstored) => this.#job(attempt, onUnstored),
       execute: requireFunction('execute', execute),
-      store: (job, result, onRefused) => this.#store(job, result as R, onRefused),
+      store: (job, result) => this.#store(job, result as R),
       remove: (id) => this.#retry(new Call(['jobs', this.id, 'remove', id], same<boolean>)),
       report: (error) => this.report('error', error),
     });
@@ -266,7 +283,8 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   async ask(value: T, options?: JobOptions & ResultOptions): Promise<R> {
     const known = [...JOB_OPTIONS, 'signal'];
     const signal = optionalSignal(options?.signal);
-    const ticket = await this.#results.ask(this.#add('ask', value, options, known), signal);
+    const push = this.#add('ask', value, options, known);
+    const ticket = await unlessRefused(this.driver, signal, (end) => this.#results.ask(push, end));
     return this.resultOf(ticket, { signal });
   }
 
@@ -279,14 +297,17 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   async resultOf(ticket: string, options?: ResultOptions): Promise<R> {
     const { signal } = optionsOf('options', options, ['signal']);
     this.needChanges();
-    return this.#results.resultOf(requireToken('ticket', ticket), optionalSignal(signal));
+    requireToken('ticket', ticket);
+    return unlessRefused(this.driver, optionalSignal(signal), (end) =>
+      this.#results.resultOf(ticket, end),
+    );
   }
 
   /**
    * Like {@link work}, and completes each asked job with the result that `execute` returns.
    *
    * After an error, the job is tried again. So return the refusal of a request as a result. If the group has no room
-   * for a result, only the storing is repeated. For requests, use {@link serve}.
+   * for a result, the worker waits with it. For requests, use {@link serve}.
    */
   async answer(
     execute: (job: ClaimedJob<T, R>) => R | PromiseLike<R>,
@@ -428,38 +449,32 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
     }
   }
 
-  /** Completes an asked job with its result. While the group has no room for that, the worker extends its attempt. */
-  async #store(
-    job: ClaimedJob<T, R>,
-    result: R,
-    onRefused?: () => void,
-  ): Promise<typeof COMPLETED | undefined> {
-    let completion: Call<boolean> | undefined;
-
+  /** Completes an asked job with its result, unless its function has done that. */
+  async #store(job: ClaimedJob<T, R>, result: R): Promise<typeof COMPLETED | undefined> {
     // An attempt that was lost may have returned without its work.
-    for (let pauses = 0; job.isAsked && job.held; pauses++) {
-      try {
-        completion ??= job.completionWith(result);
-        return (await this.#retry(completion)) ? COMPLETED : undefined;
-      } catch (cause) {
-        const { code } = cause as HamokError;
-        if (code !== 'ResultsFull' && code !== 'StateFull') {
-          throw new Error(`cannot store the result: ${messageOf(cause)}`, { cause });
-        }
-      }
+    if (!job.isAsked || !job.held) return undefined;
 
-      onRefused?.();
-      // Each attempt puts the result into the log.
-      await new Pause(this.driver, delay(pauses, LONGEST_PAUSE_FOR_ROOM), job.signal).ended;
+    try {
+      const completion = job.completionWith(result);
+      const send = () => this.#retry(completion);
+      const isStored = await this.#storing.store(sentResults.get(completion)!, send, LACKS_OF_ROOM);
+      return isStored ? COMPLETED : undefined;
+    } catch (cause) {
+      if (!job.held) return undefined;
+      throw new Error(`cannot store the result: ${messageOf(cause)}`, { cause });
     }
-    return undefined;
   }
 
-  #job(attempt: Attempt): ClaimedJob<T, R> {
+  #job(attempt: Attempt, onUnstored?: OnUnstored): ClaimedJob<T, R> {
     const { id, value, number, fence, receipt, pusher, isAsked, signal, isHeld } = attempt;
     const [kind, user] = pusher as Value[];
     const end = (method: string, ...args: Value[]): Call<boolean> =>
       new Call(['jobs', this.id, method, receipt, ...args], same<boolean>);
+    const answer = (result: Uint8Array): Call<boolean> => {
+      const call = end('answer', result);
+      sentResults.set(call, { storing: this.#storing, attempt, bytes: result.length, onUnstored });
+      return call;
+    };
 
     return {
       id,
@@ -472,8 +487,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
       signal,
       condition: this.condition('valid', receipt),
       completion: end('complete'),
-      completionWith: (result) =>
-        isAsked ? end('answer', this.#result.encode(result)) : end('complete'),
+      completionWith: (result) => (isAsked ? answer(this.#result.encode(result)) : end('complete')),
       pusher: { kind, user } as Pusher,
       isAsked,
     };

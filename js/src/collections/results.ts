@@ -5,12 +5,15 @@
 
 import type { Coder } from '../codec.js';
 import type { Host, ResultReads } from '../engine/driver.js';
+import type { Task } from '../engine/task.js';
 import type { Value } from '../engine/values.js';
 import { HamokError } from '../error.js';
 import { type Place, Places } from '../places.js';
 import { executed, run } from '../run.js';
 import type { Call } from '../transaction.js';
-import { Pause, aborted, delay, unlessAborted } from './waiting.js';
+import { nothing } from './collection.js';
+import { type Room, sharedInterval } from './room.js';
+import { Pause, aborted, delay, pauseFor, unlessAborted } from './waiting.js';
 
 /** What a read of a result returns. Only a request expires, and it fails without a reason. */
 export type JobResult =
@@ -39,8 +42,7 @@ interface Push {
   readonly signal: AbortSignal | undefined;
   /** No attempt begins from this time on, as `performance.now()` counts. */
   readonly until: number;
-  /** The codes after which the push has not run, and a later one may. */
-  readonly waitsAfter: readonly string[];
+  readonly kind: 'Ask' | 'Request';
   readonly attempt: () => Promise<string>;
 }
 
@@ -50,10 +52,20 @@ export class Results<R> {
   readonly #calls: TicketCalls;
   /** On a member: the pauses between two reads, by the ids of their jobs. */
   readonly #pauses = new Map<Value, Set<Pause>>();
-  readonly #repeatedPushes = new Places(MAX_REPEATED_PUSHES);
+  /** Requests have other limits than asked jobs. */
+  readonly #repeatedPushes = {
+    Ask: new Places(MAX_REPEATED_PUSHES),
+    Request: new Places(MAX_REPEATED_PUSHES),
+  };
+  readonly #room: Room;
+  /** The callers that wait for the end of a job. */
+  #callers = 0;
+  /** Ends the checks for a lack of room, when the last of them has its result. */
+  #explaining: AbortController | undefined;
 
-  constructor(driver: Host, coder: Coder<R>, calls: TicketCalls) {
-    this.#driver = driver;
+  constructor(room: Room, coder: Coder<R>, calls: TicketCalls) {
+    this.#room = room;
+    this.#driver = room.driver;
     this.#coder = coder;
     this.#calls = calls;
   }
@@ -61,7 +73,7 @@ export class Results<R> {
   /** Pushes an asked job, and returns its ticket. */
   ask(push: Call<string>, signal: AbortSignal | undefined): Promise<string> {
     const attempt = () => this.#push(push, Infinity, signal);
-    return this.#pushWhenThereIsRoom({ signal, until: Infinity, waitsAfter: FULL, attempt });
+    return this.#pushWhenThereIsRoom({ signal, until: Infinity, kind: 'Ask', attempt });
   }
 
   async resultOf(ticket: string, signal: AbortSignal | undefined): Promise<R> {
@@ -89,7 +101,7 @@ export class Results<R> {
     };
     // A push without time for its reply would turn a certain outcome into an unknown one.
     const until = deadline - Math.min(deadlineInMs / 10, TIME_FOR_REPLY);
-    const ticket = await this.#pushWhenThereIsRoom({ signal, until, waitsAfter: BUSY, attempt });
+    const ticket = await this.#pushWhenThereIsRoom({ signal, until, kind: 'Request', attempt });
 
     const ended = this.#readUntilEnded('readRequest', ticket, signal);
     const [state, result] = await ended.finally(() => this.#forget(ticket));
@@ -97,7 +109,12 @@ export class Results<R> {
     if (state === 'answered') return this.#decode(result);
     if (state === 'unanswered') throw unanswered('serve');
     if (state === 'failed') throw new HamokError('RequestFailed', FAILED, 'executed');
-    if (state === 'expired') throw new HamokError('RequestExpired', EXPIRED);
+    if (state === 'expired') {
+      const refusal = await this.#room.check(['OwnResults'], TIME_FOR_REPLY, signal);
+      if (refusal?.code === 'ResultsFull')
+        throw expired('the results of this user leave no room', refusal);
+      throw new HamokError('RequestExpired', 'no worker has got the request before its deadline');
+    }
     throw new HamokError('RequestAbandoned', ABANDONED, 'unknown');
   }
 
@@ -123,9 +140,12 @@ export class Results<R> {
     return driver.withdrawsCalls ? push() : unlessAborted(signal, push, onLate);
   }
 
-  async #pushWhenThereIsRoom({ signal, until, waitsAfter, attempt }: Push): Promise<string> {
+  async #pushWhenThereIsRoom({ signal, until, kind, attempt }: Push): Promise<string> {
     const requireSameUser = this.#driver.bindToUser?.();
+    const line = this.#repeatedPushes[kind];
+    const waitsAfter = kind === 'Ask' ? FULL : BUSY;
     let place: Place | undefined;
+    let unsaved: Task | undefined;
     let pauses = 0;
     let cause: HamokError | undefined;
 
@@ -138,25 +158,43 @@ export class Results<R> {
           if (cause.outcome !== 'not-executed' || !waitsAfter.includes(cause.code)) throw error;
         }
 
-        place ??= this.#repeatedPushes.join();
+        unsaved ??= this.#driver.unsaved?.track({ done: nothing, failed: nothing });
+        place ??= line.join();
         const longest = place.isGranted ? delay(pauses++) : Infinity;
-        await this.#pauseFor(place, Math.min(longest, until - performance.now()), signal);
+        await pauseFor(this.#driver, place, Math.min(longest, until - performance.now()), signal);
+        if (REFUSALS.includes(cause.code)) await this.#room.wait([kind], signal, until);
         if (signal?.aborted) throw aborted(signal, 'not-executed');
         requireSameUser?.();
       }
     } finally {
-      if (place) this.#repeatedPushes.leave(place);
+      if (place) line.leave(place);
+      unsaved?.done(undefined);
     }
 
-    const reason = cause ? `; its push was ${cause.message}` : '';
-    throw new HamokError('RequestExpired', EXPIRED + reason, 'not-executed', { cause });
+    if (this.#driver.connection?.isReady === false) throw expired('this client is offline', cause);
+    throw expired(cause ? `its push was ${cause.message}` : 'it had no time', cause);
   }
 
-  /** Waits for this time, unless the place is granted first. */
-  async #pauseFor(place: Place, time: number, signal: AbortSignal | undefined): Promise<void> {
-    const pause = new Pause(this.#driver, time, signal);
-    place.onGranted = pause.end;
-    await pause.ended;
+  /** Lets the status name a lack of room that delays the jobs of this process. */
+  async #explainDelays(signal: AbortSignal): Promise<void> {
+    while (await new Pause(this.#driver, ROOM_INTERVAL, signal).ended) {
+      await this.#room.wait(['OwnResults'], signal);
+    }
+  }
+
+  #addCaller(): void {
+    this.#callers += 1;
+    if (this.#callers > 1) return;
+
+    this.#explaining = new AbortController();
+    // It only fails if the node has ended, and then the callers fail, too.
+    this.#explainDelays(this.#explaining.signal).catch(nothing);
+  }
+
+  #removeCaller(): void {
+    this.#callers -= 1;
+    // Without a reason, each abort would create an error.
+    if (this.#callers === 0) this.#explaining?.abort(null);
   }
 
   async #readUntilEnded(
@@ -175,6 +213,7 @@ export class Results<R> {
 
     const wait = { ticket, signal, read };
     const reads = driver.resultReads;
+    this.#addCaller();
     try {
       return await unlessAborted(signal, () =>
         reads ? this.#waitOnClient(wait, reads) : this.#waitOnMember(wait),
@@ -188,6 +227,8 @@ export class Results<R> {
       const text = `the job was pushed, but the wait for its result has failed: ${reason}`;
       const result = method === 'readResult' ? ticket : undefined;
       throw new HamokError(code, text, 'unknown', { cause, result });
+    } finally {
+      this.#removeCaller();
     }
   }
 
@@ -197,7 +238,7 @@ export class Results<R> {
 
     for (;;) {
       // The pause begins first, so that a change during the read ends it.
-      const pause = new Pause(this.#driver, WAIT, signal);
+      const pause = new Pause(this.#driver, sharedInterval(WAIT, this.#callers), signal);
       const pauses = this.#pauses.get(job) ?? new Set();
       this.#pauses.set(job, pauses.add(pause));
 
@@ -226,9 +267,9 @@ export class Results<R> {
         if (place.isGranted) continue;
 
         // The polls of all old waits together leave most of a limited user's rate to its other calls.
-        const longest = Math.max(WAIT, long.waiting * TIME_PER_POLL);
+        const longest = sharedInterval(WAIT, long.waiting);
         const age = Math.max(performance.now() - begun, FIRST_POLL);
-        await this.#pauseFor(place, Math.min(age, longest), signal);
+        await pauseFor(this.#driver, place, Math.min(age, longest), signal);
       }
     } finally {
       long.leave(place);
@@ -260,6 +301,11 @@ async function inTurn<T>(places: Places, action: () => Promise<T>): Promise<T> {
   }
 }
 
+function expired(reason: string, cause: HamokError | undefined): HamokError {
+  const message = `the request has not begun before its deadline: ${reason}`;
+  return new HamokError('RequestExpired', message, 'not-executed', { cause });
+}
+
 function unanswered(method: string): HamokError {
   const message = `the job was completed without a result; let its workers call ${method}()`;
   return new HamokError('Unanswered', message, 'executed');
@@ -268,13 +314,14 @@ function unanswered(method: string): HamokError {
 const WAIT = 10_000;
 const TIME_FOR_REPLY = 3000;
 const FIRST_POLL = 100;
-const TIME_PER_POLL = 25;
+const ROOM_INTERVAL = 3000;
 const MAX_REPEATED_PUSHES = 16;
 
+// The codes after which a push has not run, and a later one may.
 const FULL = ['ResultsFull'];
-const BUSY = [...FULL, 'TooManyRequests', 'Busy', 'DiskStalled', 'NoGroup', 'NoLeader', 'TimedOut'];
+const REFUSALS = [...FULL, 'TooManyRequests'];
+const BUSY = [...REFUSALS, 'Busy', 'DiskStalled', 'NoGroup', 'NoLeader', 'TimedOut'];
 
 const GONE = 'the job was removed, its result is no longer kept, or it belongs to another user';
 const FAILED = "the request has failed; the worker's log has the reason";
-const EXPIRED = 'no worker has got the request before its deadline';
 const ABANDONED = 'the request has ended without an outcome, and may have run';

@@ -6,7 +6,9 @@
 import { currentContext } from '../context.js';
 import type { Host } from '../engine/driver.js';
 import { type ErrorCode, HamokError, messageOf } from '../error.js';
-import { Pause } from './waiting.js';
+import type { Room } from './room.js';
+import type { OnUnstored } from './storing.js';
+import { STORING_TIME, TimeLimit } from './time-limit.js';
 import { type Attempt, Worker } from './worker.js';
 
 /** What a server needs of its job queue. */
@@ -14,11 +16,12 @@ export interface Service<Job> {
   readonly id: string;
   readonly concurrency: number;
   readonly timeLimitInMs: number;
+  readonly room: Room;
   /** Throws if the value cannot be decoded. */
-  decode(attempt: Attempt): Job;
+  decode(attempt: Attempt, onUnstored: OnUnstored): Job;
   execute(job: Job): unknown;
-  /** Returns what the worker expects of an attempt. It calls `onRefused` whenever the group has no room. */
-  store(job: Job, result: unknown, onRefused: () => void): Promise<unknown>;
+  /** Returns what the worker expects of an attempt. */
+  store(job: Job, result: unknown): Promise<unknown>;
   remove(id: string): Promise<unknown>;
   report(error: HamokError): void;
 }
@@ -30,8 +33,10 @@ export class Server<Job> {
   readonly #context = currentContext();
   readonly #reports = new Reports();
   readonly #waiting = new Set<Worker>();
-  /** A worker that waits for room for its result does not count, since that may take minutes. */
   readonly #running = new Set<Worker>();
+  /** The sizes of the results that wait for room. That may take minutes, so other requests get their places. */
+  readonly #unstored = new Map<Worker, number>();
+  #unstoredBytes = 0;
   /** The workers that have not ended. */
   #workers = 0;
   /** How often the latest attempts were lost. The group does not count those that a worker has released. */
@@ -61,6 +66,9 @@ export class Server<Job> {
   /** Keeps one more waiting than running. So their number can double with each commit. */
   #addWorkers(): void {
     const { concurrency } = this.#service;
+    // The group pauses a user at its second waiting result, so one user alone never stops the service.
+    if (this.#unstoredBytes >= MAX_UNSTORED_BYTES && this.#unstored.size > concurrency + 1) return;
+
     while (!this.#isStopping) {
       const waiting = this.#waiting.size;
       const running = this.#running.size;
@@ -75,7 +83,7 @@ export class Server<Job> {
     this.#workers += 1;
 
     try {
-      await worker.run((attempt) => this.#withPlace(worker, attempt));
+      await worker.run((attempt) => this.#answer(worker, attempt));
     } catch (error) {
       this.#end?.reject(error);
       this.stop();
@@ -90,51 +98,58 @@ export class Server<Job> {
     this.#end?.resolve();
   }
 
-  /** Holds a place until the request ends, exceeds its time limit, or has no room for its result. */
-  async #withPlace(worker: Worker, attempt: Attempt): Promise<unknown> {
+  /** Executes a request, and stores its result. */
+  async #answer(worker: Worker, attempt: Attempt): Promise<unknown> {
+    const { concurrency, room, timeLimitInMs } = this.#service;
     worker.stop();
-    this.#waiting.delete(worker);
-    this.#running.add(worker);
-    this.#onLoadChanged();
+    this.#enter(worker, 'Running');
 
-    const leave = (): void => {
-      if (this.#running.delete(worker)) this.#onLoadChanged();
+    const limit = new TimeLimit(room, attempt.receipt);
+    let phase: 'Executing' | 'Storing' | 'Ended' = 'Executing';
+    const onUnstored: OnUnstored = (bytes) => {
+      if (phase === 'Ended') return;
+      if (bytes === undefined) limit.resume();
+      else limit.suspend();
+
+      const keepsPlace = bytes === undefined || (concurrency === 1 && phase === 'Executing');
+      this.#enter(worker, keepsPlace ? 'Running' : { bytes: Math.max(bytes, MIN_UNSTORED_BYTES) });
     };
-    return this.#answer(attempt, leave).finally(leave);
+
+    try {
+      limit.start(timeLimitInMs);
+      const executed = await within(limit, this.#call(attempt, onUnstored));
+      if (executed.type !== 'Returned') return await this.#fail(attempt, executed);
+
+      phase = 'Storing';
+      limit.start(STORING_TIME);
+      const { job, result } = executed.value;
+      const stored = await within(limit, this.#service.store(job, result));
+      return stored.type === 'Returned' ? stored.value : await this.#fail(attempt, stored);
+    } finally {
+      phase = 'Ended';
+      limit.end();
+      this.#enter(worker, 'Done');
+    }
   }
 
-  /** Executes a request, and stores its result. */
-  async #answer(attempt: Attempt, onRefused: () => void): Promise<unknown> {
-    const { timeLimitInMs } = this.#service;
-    const executed = await this.#within(timeLimitInMs, () => this.#call(attempt));
-    if (executed.type !== 'Returned') {
-      return this.#fail(attempt, executed, `has not ended within ${timeLimitInMs} ms`);
+  #enter(worker: Worker, stage: Stage): void {
+    this.#waiting.delete(worker);
+    this.#running.delete(worker);
+    this.#unstoredBytes -= this.#unstored.get(worker) ?? 0;
+    this.#unstored.delete(worker);
+
+    if (stage === 'Running') {
+      this.#running.add(worker);
+    } else if (stage !== 'Done') {
+      this.#unstored.set(worker, stage.bytes);
+      this.#unstoredBytes += stage.bytes;
     }
 
-    const { job, result } = executed.value;
-    const store = () => this.#service.store(job, result, onRefused);
-    const stored = await this.#within(STORING_TIME, store);
-    if (stored.type === 'Returned') return stored.value;
-    return this.#fail(attempt, stored, `has had no room for its result for ${STORING_TIME} ms`);
-  }
-
-  async #within<T>(milliseconds: number, action: () => Promise<T>): Promise<Ending<T>> {
-    const limit = new Pause(this.#driver, milliseconds);
-    const ending = action().then(
-      (value): Ending<T> => ({ type: 'Returned', value }),
-      (error: unknown): Ending<T> => ({ type: 'Threw', error }),
-    );
-
-    const late = limit.ended.then((hasPassed) => (hasPassed ? LATE : ending));
-    return Promise.race([ending, late]).finally(limit.end);
-  }
-
-  #onLoadChanged(): void {
     if (this.#driver.isRunning) this.#addWorkers();
     else this.stop();
   }
 
-  async #call(attempt: Attempt): Promise<Executed<Job>> {
+  async #call(attempt: Attempt, onUnstored: OnUnstored): Promise<Executed<Job>> {
     // A function that blocks the thread loses each attempt, so its job would return forever.
     const key = `${attempt.id} ${attempt.number}`;
     const losses = this.#losses.get(key) ?? 0;
@@ -142,7 +157,7 @@ export class Server<Job> {
     if (losses === MAX_LOSSES) throw new Error('its worker was blocked or cut off in each run');
     attempt.signal.addEventListener('abort', () => this.#countLoss(key, losses + 1));
 
-    const job = this.#service.decode(attempt);
+    const job = this.#service.decode(attempt, onUnstored);
     return { job, result: await this.#service.execute(job) };
   }
 
@@ -155,9 +170,9 @@ export class Server<Job> {
   }
 
   /** Reports a failure, and throws the error for the group. That has no text, since an untrusted user may read it. */
-  async #fail(attempt: Attempt, failure: Failure, overdue: string): Promise<never> {
+  async #fail(attempt: Attempt, failure: Failure): Promise<never> {
     if (failure.type === 'Late') {
-      await this.#abandon(attempt, overdue);
+      await this.#abandon(attempt, failure.what);
     } else {
       const cause = failure.error;
       this.#report(attempt, 'RequestFailed', `has failed: ${messageOf(cause)}`, { cause });
@@ -192,7 +207,18 @@ interface Executed<Job> {
 }
 
 type Ending<T> = { type: 'Returned'; value: T } | Failure;
-type Failure = { type: 'Threw'; error: unknown } | { type: 'Late' };
+type Failure = { type: 'Threw'; error: unknown } | { type: 'Late'; what: string };
+
+/** With a size, the result of the worker waits for room. */
+type Stage = 'Running' | 'Done' | { bytes: number };
+
+function within<T>(limit: TimeLimit, action: Promise<T>): Promise<Ending<T>> {
+  const ending = action.then(
+    (value): Ending<T> => ({ type: 'Returned', value }),
+    (error: unknown): Ending<T> => ({ type: 'Threw', error }),
+  );
+  return Promise.race([ending, limit.exceeded.then((what): Failure => ({ type: 'Late', what }))]);
+}
 
 /** Bounds the rate of reports. */
 class Reports {
@@ -219,10 +245,9 @@ class Reports {
   }
 }
 
-const LATE = { type: 'Late' } as const;
-
-/** By then, the results of a caller that has crashed have expired. Its further ones must not take their room in turn. */
-const STORING_TIME = 600_000;
+const MAX_UNSTORED_BYTES = 64 << 20;
+/** Bounds the number of small results, whose attempts must be extended. */
+const MIN_UNSTORED_BYTES = 64 << 10;
 
 const MAX_LOSSES = 3;
 const MAX_LOST_ATTEMPTS = 1024;

@@ -2,6 +2,7 @@
 
 import type { Host } from '../engine/driver.js';
 import { HamokError, type Outcome } from '../error.js';
+import type { Place } from '../places.js';
 
 /** A sleep that can be ended early. It also ends when the node stops, and leaves that error to the next call. */
 export class Pause {
@@ -28,6 +29,40 @@ export class Pause {
   }
 
   readonly end = (): void => this.#driver.cancel(this.#task, ENDED);
+}
+
+/** Waits for this time, unless the place is granted first. */
+export async function pauseFor(
+  driver: Host,
+  place: Place,
+  time: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const pause = new Pause(driver, time, signal);
+  place.onGranted = pause.end;
+  await pause.ended;
+}
+
+/** Gives an action a signal that is also aborted when the servers refuse this client. */
+export async function unlessRefused<T>(
+  { refusalListeners }: Host,
+  signal: AbortSignal | undefined,
+  action: (signal: AbortSignal | undefined) => Promise<T>,
+): Promise<T> {
+  if (!refusalListeners || signal?.aborted) return await action(signal);
+
+  const both = new AbortController();
+  const onAbort = (): void => both.abort(signal?.reason);
+  const onRefused = (): void => both.abort(REFUSED);
+  signal?.addEventListener('abort', onAbort);
+  refusalListeners.add(onRefused);
+
+  try {
+    return await action(both.signal);
+  } finally {
+    signal?.removeEventListener('abort', onAbort);
+    refusalListeners.delete(onRefused);
+  }
 }
 
 /** Returns the time before a refused call is repeated, after this number of earlier pauses. */
@@ -57,9 +92,17 @@ export function unlessAborted<T>(
 }
 
 export function aborted(signal: AbortSignal | undefined, outcome: Outcome): HamokError {
+  if (signal?.reason === REFUSED) {
+    return new HamokError(
+      'ClientRefused',
+      'the servers refuse this client; check its token',
+      outcome,
+    );
+  }
   return new HamokError('Aborted', 'the wait was aborted', outcome, { cause: signal?.reason });
 }
 
 /** That of a timer: 24 days. */
 const LONGEST_PAUSE = 2 ** 31 - 1;
 const ENDED = new HamokError('Cancelled', 'the pause has ended');
+const REFUSED = Symbol();

@@ -47,6 +47,12 @@ export interface Host extends Readonly<Pick<Driver, HostFields | HostMethods>> {
   readonly resultReads?: ResultReads;
   /** Whether it ends a call when the signal of its task is aborted. */
   readonly withdrawsCalls?: boolean;
+  /** Are called when the calls of a client fail because the servers refuse it. */
+  readonly refusalListeners?: Set<() => void>;
+  /** Only a client can be offline. */
+  readonly connection?: { readonly isReady: boolean };
+  /** Counts a change of a client as unsaved, until the returned task ends. */
+  readonly unsaved?: { track(task: Task): Task };
   /** Returns a function that throws if the user of a client has changed since this call. */
   bindToUser?(): () => void;
   /** The data of a client has no owners. Its driver reports the end of its lease instead. */

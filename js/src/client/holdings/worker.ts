@@ -10,12 +10,11 @@ import type { Keeper } from './keeper.js';
 /** Executes one job, unless the worker is stopped first. */
 export async function runWorker(keeper: Keeper, holding: Holding): Promise<void> {
   const { connection } = holding;
-  const limit = 1;
   const waits = true;
   const time = deferred(() => connection.toTicks(attemptTime(connection)));
 
   while (!holding.isEnded) {
-    const claim = await keeper.request(holding, ['Claim', limit, time, waits]);
+    const claim = await keeper.request(holding, ['Claim', WORKER_LIMIT, time, waits]);
     if (claim === undefined) return;
 
     const hasJob = (): boolean => usableJob(holding, claim) !== undefined;
@@ -148,6 +147,9 @@ class Attempt {
     return [this.#claim, BigInt(this.#job.id)];
   }
 }
+
+/** Asks for one job, but none of a user whose results wait for room. */
+const WORKER_LIMIT = 0;
 
 /** Only a trusted client has a larger window. */
 const LIMITED_WINDOW = 16;

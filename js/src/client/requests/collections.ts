@@ -101,8 +101,12 @@ export function jobsRequest(
       const push: WireVariant = ['Request', ...newJob(args, toTicks), deadline];
       return command(name, ['Jobs', push], answers.ticket);
     }
-    case 'forget':
-      return command(name, ['Jobs', ['Forget', ticketOf(args.text())]], asFlag);
+    case 'forget': {
+      const forget = command(name, ['Jobs', ['Forget', ticketOf(args.text())]], asFlag);
+      return { ...forget, waitsForRate: true };
+    }
+    case 'readRoom':
+      return query(['JobRoom', name, roomFor(args)], nothing);
     case 'answer':
       return command(name, ['Jobs', ['Answer', receiptOf(args.text()), args.bytes()]], asFlag);
     case 'readResult':
@@ -121,6 +125,12 @@ export function jobsRequest(
     default:
       throw notForClients();
   }
+}
+
+function roomFor(args: Arguments): WireVariant {
+  const subject = args.text();
+  if (subject === 'Result') return [subject, receiptOf(args.text()), args.number()];
+  return subject === 'LongWait' ? [subject, receiptOf(args.text())] : [subject];
 }
 
 /** Takes the value and the options of a job. */

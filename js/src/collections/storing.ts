@@ -1,0 +1,119 @@
+// Stores the result of a worker's job, alone or in a transaction of its function. `app/src/storing.rs` is its twin.
+//
+// A refused result joins the line of its user. The first one in that line waits for room, and is only then sent again.
+// Meanwhile the worker extends the attempt, and the group gives workers no further job of that user.
+
+import type { Host } from '../engine/driver.js';
+import type { HamokError } from '../error.js';
+import { type Place, Places } from '../places.js';
+import { run } from '../run.js';
+import { type Call, type Transaction, type TransactionResult, callOf } from '../transaction.js';
+import type { Room } from './room.js';
+import { Pause, delay, pauseFor } from './waiting.js';
+import type { Attempt } from './worker.js';
+
+/** Gets the size of a result when it begins to wait for room, and nothing when that wait ends. */
+export type OnUnstored = (bytes: number | undefined) => void;
+
+/** The result within a call. */
+export interface SentResult {
+  readonly storing: Storing;
+  readonly attempt: Attempt;
+  readonly bytes: number;
+  readonly onUnstored: OnUnstored | undefined;
+}
+
+export const sentResults = new WeakMap<Call<unknown>, SentResult>();
+
+/** Executes a transaction. One with the result of a job waits for room. */
+export function runTransaction<Calls extends readonly Call<unknown>[]>(
+  driver: Host,
+  timeout: number | undefined,
+  transaction: Transaction<Calls>,
+): Promise<TransactionResult<Calls>> {
+  let call: Call<TransactionResult<Calls>> | undefined;
+  const send = () => run(driver, timeout, () => (call ??= callOf(transaction)));
+
+  // `callOf` reports invalid arguments.
+  const calls: Call<unknown>[] = Array.isArray(transaction?.calls) ? transaction.calls : [];
+  const result = calls.map((part) => sentResults.get(part)).find(Boolean);
+  // With `StateFull`, it may be refused for its other calls.
+  return result ? result.storing.store(result, send, ['ResultsFull']) : send();
+}
+
+/** The results of one queue. */
+export class Storing {
+  readonly #room: Room;
+  /** By their pushers. */
+  readonly #lines = new Map<string, Places>();
+
+  constructor(room: Room) {
+    this.#room = room;
+  }
+
+  /** Waits for room after these codes. It throws the refusal if the attempt ends meanwhile. */
+  async store<T>(result: SentResult, send: () => Promise<T>, codes: readonly string[]): Promise<T> {
+    const { driver } = this.#room;
+    const { pusher, receipt, signal } = result.attempt;
+    let turn: Turn | undefined;
+
+    try {
+      for (let pauses = 0; ; pauses++) {
+        try {
+          return await this.#sendWhenAdmitted(send, signal);
+        } catch (refusal) {
+          if (!codes.includes((refusal as HamokError).code)) throw refusal;
+
+          if (turn) {
+            // Another result has taken the room, or the server cannot check for it.
+            await new Pause(driver, delay(pauses, LONGEST_PAUSE), signal).ended;
+          } else {
+            turn = this.#joinLine(String(pusher));
+            result.onUnstored?.(result.bytes);
+            if (!turn.place.isGranted) await pauseFor(driver, turn.place, Infinity, signal);
+          }
+
+          await this.#room.wait(['Result', receipt, result.bytes], signal);
+          if (signal.aborted) throw refusal;
+        }
+      }
+    } finally {
+      if (turn) {
+        turn.leave();
+        result.onUnstored?.(undefined);
+      }
+    }
+  }
+
+  /** Repeats a call while too many bytes of other calls wait. */
+  async #sendWhenAdmitted<T>(send: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    for (let pauses = 0; ; pauses++) {
+      try {
+        return await send();
+      } catch (error) {
+        if ((error as HamokError).code !== 'Busy') throw error;
+        await new Pause(this.#room.driver, delay(pauses), signal).ended;
+        if (signal.aborted) throw error;
+      }
+    }
+  }
+
+  #joinLine(pusher: string): Turn {
+    const line = this.#lines.get(pusher) ?? new Places(1);
+    this.#lines.set(pusher, line);
+
+    const place = line.join();
+    const leave = (): void => {
+      if (place.isGranted && line.waiting === 0) this.#lines.delete(pusher);
+      line.leave(place);
+    };
+    return { place, leave };
+  }
+}
+
+interface Turn {
+  readonly place: Place;
+  leave(): void;
+}
+
+const LONGEST_PAUSE = 10_000;
