@@ -98,7 +98,7 @@ impl AppNode {
     /// `Result<Receipt, Refused>`. If the group has no [room](Service#results) for a result, the worker waits with it.
     /// A result that can never be stored fails the attempt.
     ///
-    /// It runs one job at a time, without a limit of time. For requests, use [`serve`](AppNode::serve).
+    /// It runs one job at a time, without a limit of time. So a result that waits delays all users. For requests, use [`serve`](AppNode::serve).
     ///
     /// ```
     /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { type Hamok, type HamokConfig, HamokError, cbor } from 'hamok';
+import { type ClaimedJob, type Hamok, type HamokConfig, HamokError, cbor } from 'hamok';
 import { Group } from './support/group.js';
 
 const never = () => new Promise<string>(() => {});
@@ -109,6 +109,8 @@ test('a request does not begin after its deadline, or after its caller has given
 
   const late = await group.run(failure(rules.request('late', { deadlineInMs: 1000 })));
   assert.deepEqual([late.code, late.outcome], ['RequestExpired', 'not-executed']);
+  assert.match(late.message, /no worker/);
+  assert.equal(group.leader.status.requestsExpired, 1);
 
   const stop = new AbortController();
   const calls = [failure(rules.request('pushed', { signal: stop.signal }))];
@@ -164,6 +166,80 @@ test('while results fill their budget, pushes and results wait, and writes do no
   await group.run(node.setStateLimit(10_000_000));
   await group.run(Promise.all([asks, ...tickets.map((ticket) => rules.resultOf(ticket))]));
   assert.equal(runs, 23);
+});
+
+/** Returns a function for `serve` whose result has this size. With `isOnce`, a transaction stores it. */
+function answerWith(node: Hamok, bytes: number, isOnce: boolean, runs: string[] = []) {
+  return async (job: ClaimedJob<string, string>) => {
+    runs.push(job.id);
+    const result = 'x'.repeat(bytes);
+    if (isOnce)
+      await node.transaction({ conditions: [job.condition], calls: [job.completionWith(result)] });
+    return result;
+  };
+}
+
+for (const isOnce of [false, true]) {
+  const recipe = isOnce ? 'in transactions' : 'alone';
+
+  test(`few results wait ${recipe}, the status says so, and no function runs again`, async (t) => {
+    const { group, node, rules, errors } = await start(t, { stateLimitInBytes: 1_000_000 });
+    await group.run(Promise.all(Array.from({ length: 40 }, () => rules.submit(''))));
+    const request = failure(rules.request('', { deadlineInMs: 5000 }));
+    const runs: string[] = [];
+    void rules.serve(answerWith(node, 50_000, isOnce, runs), { concurrency: 4 });
+
+    const expired = await group.run(request);
+    assert.equal(expired.code, 'RequestExpired');
+    assert.match(expired.message, /leave no room/);
+    assert.equal(node.status.problem?.code, 'ResultsFull');
+
+    // Each attempt is extended 8 times, and the leader adds its time twice a second.
+    const before = node.status.appliedIndex;
+    await group.pass(60_000);
+    const entries = node.status.appliedIndex - before;
+    assert(runs.length <= 8 && entries <= 5 * 8 + 135, `${runs.length} runs, ${entries} entries`);
+
+    await group.run(node.setStateLimit(100_000_000));
+    await group.until(() => [...rules].length === 0);
+    assert.deepEqual([runs.length, errors, node.status.problem], [40, [], undefined]);
+  });
+
+  test(`a request whose result is stored ${recipe} adds four entries to the log`, async (t) => {
+    const { group, node, rules } = await start(t);
+    void rules.serve(answerWith(node, 1, isOnce));
+    await group.run(rules.request(''));
+
+    const before = { index: node.status.appliedIndex, now: group.now };
+    const requestInTurn = async () => {
+      for (let count = 0; count < 50; count++) await rules.request('');
+    };
+    await group.run(requestInTurn());
+
+    const entries = node.status.appliedIndex - before.index;
+    assert(entries <= 220, `${entries} entries in ${group.now - before.now} ms`);
+  });
+}
+
+test('the results that wait have a bound, also in a group that pauses no user', async (t) => {
+  const { group, node, rules } = await start(t, { formatVersion: 6 });
+  await group.run(Promise.all(Array.from({ length: 100 }, () => rules.submit(''))));
+  await group.run(node.setStateLimit(0));
+
+  const runs: string[] = [];
+  void rules.serve(answerWith(node, 1_000_000, false, runs), { concurrency: 4 });
+  await group.pass(5000);
+  assert(68 <= runs.length && runs.length <= 72, `${runs.length} runs`);
+});
+
+test('the result of an asked job waits for longer than ten minutes', async (t) => {
+  const { group, node, rules, errors } = await start(t, { tickInMs: 100 });
+  void rules.serve(() => node.setStateLimit(0).then(() => 'result'));
+
+  const asked = rules.ask('');
+  await group.pass(620_000);
+  await group.run(node.setStateLimit(1_000_000));
+  assert.deepEqual([await group.run(asked), errors], ['result', []]);
 });
 
 test('a result that gets no room for ten minutes is given up', async (t) => {

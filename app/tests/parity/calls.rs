@@ -249,6 +249,8 @@ fn jobs(&Context { dice, ids, view }: &Context<'_>) -> Option<Drawn> {
         JOBS.with_ordering_key("key").ok()?.push(dice.key()),
         JOBS.claim(2, LONG),
         JOBS.try_claim(1, dice.ticks()),
+        JOBS.claim_for_worker(LONG),
+        JOBS.read_room(hamok::RoomFor::Request),
         JOBS.release(dice.recent(&ids.claims)?),
         JOBS.complete(receipt()?),
         SERVICE.ask(dice.key()),

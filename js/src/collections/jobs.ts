@@ -307,7 +307,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
    * Like {@link work}, and completes each asked job with the result that `execute` returns.
    *
    * After an error, the job is tried again. So return the refusal of a request as a result. If the group has no room
-   * for a result, the worker waits with it. For requests, use {@link serve}.
+   * for a result, the worker waits with it, which delays all users. For requests, use {@link serve}.
    */
   async answer(
     execute: (job: ClaimedJob<T, R>) => R | PromiseLike<R>,

@@ -241,3 +241,29 @@ test('a follow that begins, ends or is denied does not disturb another one', asy
   assert.deepEqual(seen, [[[[0, 0], 0]], 'NotFollowed']);
   assert.equal(second.size, 1);
 });
+
+test('a refusal ends the waits for results, and those of pushes', async (t) => {
+  const gateway = new Gateway(t);
+  const jobs = gateway.client.createJobs({ jobsId: 'jobs' });
+  const patient = { deadlineInMs: Infinity };
+  const outcomes = outcomesOf({
+    request: jobs.request('', patient),
+    ask: jobs.ask(''),
+    result: jobs.resultOf('1-2'),
+  });
+
+  for (let seconds = 0; seconds <= 10; seconds += 2) {
+    assert.deepEqual(outcomes, {});
+    await gateway.runTimer(2000);
+    await gateway.open();
+    await gateway.send(['Bye', ['Unauthorized']]);
+  }
+
+  const notPushed = 'ClientRefused not-executed';
+  assert.deepEqual(outcomes, {
+    request: notPushed,
+    ask: notPushed,
+    result: 'ClientRefused unknown',
+  });
+  assert.equal(gateway.client.problem?.code, 'Unauthorized');
+});

@@ -213,3 +213,31 @@ test('a request is not sent to a group before format version 6', async (t) => {
   await refused;
   assert.deepEqual(await gateway.calls(), []);
 });
+
+scenario('a user without room learns that, and delays no other user', [], async (world) => {
+  const { hamok, greetings, open } = await startLimited(world, undefined, 7);
+  await hamok.setStateLimit(1_000_000);
+  const client = open();
+  const [ada, bob] = [greetingsOf(client), greetingsOf(open({ token: 'bob' }))];
+  const tickets = await Promise.all(Array.from({ length: 20 }, () => ada.submit('large')));
+  const last = ada.resultOf(tickets.at(-1)!);
+
+  let runs = 0;
+  void greetings.serve(({ value }) => `${++runs}`.padEnd(value === 'large' ? 50_000 : 0), {
+    concurrency: 2,
+  });
+  await becomes(() => client.problem?.code, 'ResultsFull');
+  assert(Number(await bob.request('small')) <= 7, `${runs} runs`);
+
+  await hamok.setStateLimit(100_000_000);
+  assert.equal(Number(await last), 21);
+  await becomes(() => client.problem, undefined);
+});
+
+scenario('a request that expires offline does not blame the workers', [], async (world) => {
+  const { access, open } = await startLimited(world, undefined, 7);
+  access.isAvailable = false;
+
+  const request = greetingsOf(open()).request('', { deadlineInMs: 300 });
+  await assert.rejects(request, { code: 'RequestExpired', message: /this client is offline/ });
+});

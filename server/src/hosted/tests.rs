@@ -464,6 +464,28 @@ fn the_call_of_any_player_switches_to_its_version_and_runs_once() {
 }
 
 #[test]
+fn a_request_switches_to_version_7_if_all_players_support_it_and_otherwise_to_6() {
+    let request =
+        async |node: Handle| node.retry(MOVES.request(1, Ticks::new(100))).await.map(drop);
+
+    for (supported, expected) in [([7, 7, 7], 7), ([6, 7, 7], 6), ([7, 6, 7], 6), ([7, 7, 6], 6)] {
+        for caller in [0, 1] {
+            let mut party = Party::default();
+            for (home, newest) in ["open", GUEST, GUEST].into_iter().zip(supported) {
+                party.start(home, |settings| {
+                    settings.configure(move |config| config.newest_version = newest);
+                });
+            }
+            party.run_for(5);
+
+            assert_eq!(party.call(caller, request), Ok(()));
+            party.run_for(3);
+            assert_eq!(version(&party, 2), expected, "{supported:?}, {caller}");
+        }
+    }
+}
+
+#[test]
 fn a_call_fails_while_a_player_lacks_its_version_and_causes_no_later_switch() {
     let mut party = Party::new(&["open", GUEST]);
     let old = party.start(GUEST, accept_only_version_4);

@@ -4,7 +4,7 @@ use hamok::RequestState::{Answered, Expired, Failed, Pending, Unknown};
 use hamok::clients::{AtMost, Rights};
 use hamok::{
     ClaimedJob, Cluster, Denial, Failure, JobResult, JobTicket, Jobs, NotExecuted, Refusal,
-    RequestState, Service, Ticks, Transaction, set_state_limit,
+    RequestState, RoomFor, Service, Ticks, Transaction, set_state_limit,
 };
 
 use super::World;
@@ -156,6 +156,15 @@ fn the_requests_of_a_user_limit_and_concern_only_that_user() {
     let claim = world.on_member(0, JOBS.claim(99, TIME)).unwrap();
     let jobs = Vec::from_iter(world.members[0].node.jobs(&JOBS).claimed(claim));
     assert!(jobs.iter().map(|job| job.value.clone().unwrap()).eq([0, 0, 0, 0, 0, 0, 0, 0, 1, 2]));
+
+    let stranger = world.guest("eve", Rights::user("eve"));
+    let denied = Err(Failure::NotExecuted(NotExecuted::Denied(Denial::NoRight)));
+    assert_eq!(world.call(stranger, JOBS.read_room(RoomFor::Request)), denied);
+    assert_eq!(world.call(bob, JOBS.read_room(RoomFor::Request)), Ok(()));
+    let receipt = jobs[0].receipt;
+    for of_ada in [RoomFor::Result { receipt, bytes: 1 }, RoomFor::LongWait(receipt)] {
+        assert_eq!(world.call(bob, JOBS.read_room(of_ada)), denied);
+    }
 
     world.on_member(0, ORDERS.complete(jobs[0].receipt, "of ada")).unwrap();
     assert_eq!(world.call(bob, ORDERS.forget(tickets[0])), Ok(false));

@@ -291,6 +291,7 @@ fn the_table_has_every_command_and_query_of_the_protocol() {
         let words = lines.flat_map(|(_, line)| line.split(|it: char| !it.is_alphanumeric()));
         missing.extend(words.filter(|it| it.starts_with(char::is_uppercase) && !used.contains(it)));
     }
-    // `Self` and `Scheduled` are no variants. Only a gateway or a member creates the other two.
-    assert_eq!(missing, ["Self", "Self", "PushAs", "Scheduled", "ContainsEither"]);
+    // `Self` and `Scheduled` are no variants. Only a gateway or a member creates the next two. `JobRoom` has no public
+    // call, so `requests.rs` tests its rights.
+    assert_eq!(missing, ["Self", "Self", "PushAs", "Scheduled", "ContainsEither", "JobRoom"]);
 }
