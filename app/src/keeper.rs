@@ -192,7 +192,7 @@ impl Keeper {
             // Another job may block the thread of this worker.
             holding.withdraw();
             let sent = shared.host.now();
-            loop {
+            while !self.outlasts(jobs, claim, attempt.saturating_mul(2)) {
                 match self.call(jobs.extend(receipt, shared.settings.ticks(attempt))).await {
                     Ok(true) => break,
                     Err(Failure::Unknown(_)) => {}
@@ -202,6 +202,12 @@ impl Keeper {
             valid_until = sent + attempt / 2;
             pause = (sent + interval).saturating_sub(shared.host.now());
         }
+    }
+
+    /// Returns whether an attempt has more time left. The group gives it years once its result waits for room.
+    fn outlasts(&self, jobs: &Jobs<()>, claim: JobClaim, time: Duration) -> bool {
+        let attempt = self.shared.inspect(|node| node.jobs(jobs).attempt(claim));
+        attempt.is_some_and(|(_, left)| left > self.shared.settings.ticks(time))
     }
 
     /// Waits until a claim has a job. Returns `None` if the group has removed the claim or the node.

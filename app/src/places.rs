@@ -31,16 +31,20 @@ pub(crate) struct Waits {
 pub(crate) enum Line {
     /// Refused pushes. Requests have other limits than asked jobs.
     Pushes { are_requests: bool },
-    /// The refused results of one user.
-    Results { user: Option<String>, is_trusted: bool },
+    /// The refused results of one user, of about one size. A small result may have room before a large one.
+    Results { user: Option<String>, is_trusted: bool, size_class: u32 },
     /// Callers whose jobs have not ended. The first one checks whether a lack of room delays them.
     Callers,
 }
 
 impl Line {
-    pub(crate) fn of_results(pusher: &Pusher) -> Self {
+    pub(crate) fn of_results(pusher: &Pusher, bytes: u64) -> Self {
         let is_trusted = matches!(pusher, Pusher::Trusted { .. });
-        Self::Results { user: pusher.user().map(str::to_owned), is_trusted }
+        Self::Results {
+            user: pusher.user().map(str::to_owned),
+            is_trusted,
+            size_class: bytes.leading_zeros(),
+        }
     }
 }
 

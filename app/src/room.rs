@@ -29,17 +29,19 @@ struct Listed<'a> {
 
 impl Shared {
     /// Returns when there is room, or when the group cannot say so. A server of release 0.1.4 lacks this read.
-    pub(crate) async fn await_room(&self, queue: &Jobs<()>, subject: RoomFor) {
+    ///
+    /// Returns whether it has waited.
+    pub(crate) async fn await_room(&self, queue: &Jobs<()>, subject: RoomFor) -> bool {
         let mut listed = None;
         let mut pauses = 0;
         loop {
             let checked = self.call(queue.read_room(subject), Persistence::Retry).await;
-            let Err(Failure::Refused(refusal)) = checked else { return };
+            let Err(Failure::Refused(refusal)) = checked else { return pauses > 0 };
             match problem_of(queue, refusal) {
                 Some(problem) => _ = listed.get_or_insert_with(|| Listed::new(self, problem)),
                 // The wait for the user's earlier requests is no problem.
                 None if refusal == Refusal::TooManyRequests => listed = None,
-                None => return,
+                None => return pauses > 0,
             }
 
             let longest = shared_interval(LONGEST_PAUSE, locked(&self.waits.shortages).all.len());

@@ -14,7 +14,8 @@ use futures_util::future::{Either, select};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use hamok::{
-    Codec, Collection, EncodeAs, Failure, JobId, JobReceipt, RoomFor, Service, ServiceLimits,
+    Codec, Collection, EncodeAs, Failure, JobId, JobReceipt, NotExecuted, RoomFor, Service,
+    ServiceLimits,
 };
 use hamok_future::future;
 
@@ -57,11 +58,21 @@ enum Stage {
 }
 
 /// The limits of a worker's function, or of the storing of its result.
-struct Limits {
+struct Limits<'a> {
     /// It does not pass while a result waits for room.
     time: Duration,
     /// Whether the worker counts as running while its result waits.
     keeps_place: bool,
+    is_stopping: &'a Watch<bool>,
+}
+
+/// Which limit a worker has exceeded.
+#[derive(PartialEq)]
+enum Overdue {
+    Time(Duration),
+    Room,
+    /// Its result could wait longer, but `serve_until` must return. So only the attempt fails.
+    RoomAtStop,
 }
 
 /// The part of one worker in the load.
@@ -123,6 +134,8 @@ impl AppNode {
     }
 
     /// Answers requests like [`serve`](AppNode::serve). Once `stop` completes, it finishes those that run, and returns.
+    ///
+    /// An attempt whose result has waited ten minutes for room then fails.
     ///
     /// # Errors
     /// Like [`work`](AppNode::work).
@@ -232,12 +245,13 @@ where
         let executed = executed.catch_unwind().map(|caught| {
             caught.unwrap_or_else(|panic| Err(format!("panicked: {}", text_of(&*panic))))
         });
-        let limits = Limits { time: time_limit, keeps_place: concurrency == 1 };
+        let is_stopping = &self.is_stopping;
+        let limits = Limits { time: time_limit, keeps_place: concurrency == 1, is_stopping };
 
         let overdue = match within(executed, limits.exceeded(shared, receipt, counted)).await {
             Ok(Ok(complete)) => {
                 let stored = self.node.store_result(receipt, complete);
-                let limits = Limits { time: STORING_TIME, keeps_place: false };
+                let limits = Limits { time: STORING_TIME, keeps_place: false, is_stopping };
                 match within(stored, limits.exceeded(shared, receipt, counted)).await {
                     Ok(Ok(())) => return Ok(()),
                     Ok(Err(failure)) => {
@@ -253,7 +267,7 @@ where
         };
 
         let reason = self.fail(id, format_args!("{overdue}"));
-        if is_asked {
+        if is_asked && overdue != Overdue::RoomAtStop {
             // The attempt cannot fail after that, so the caller learns that the outcome is unknown.
             drop(self.node.retry_idempotent(&self.service.jobs().remove(id)).await);
         }
@@ -273,28 +287,32 @@ where
 /// Runs a future until a limit is exceeded.
 async fn within<T>(
     future: impl Future<Output = T>,
-    exceeded: impl Future<Output = String>,
-) -> Result<T, String> {
+    exceeded: impl Future<Output = Overdue>,
+) -> Result<T, Overdue> {
     match select(pin!(future), pin!(exceeded)).await {
         Either::Left((output, _)) => Ok(output),
         Either::Right((overdue, _)) => Err(overdue),
     }
 }
 
-impl Limits {
-    /// Keeps the stage of a worker up to date, until it exceeds a limit. Returns the text for the log.
-    async fn exceeded(self, shared: &Shared, receipt: JobReceipt, counted: &Counted<'_>) -> String {
-        let late = || format!("has not ended within {:?}", self.time);
+impl Limits<'_> {
+    /// Keeps the stage of a worker up to date, until it exceeds a limit.
+    async fn exceeded(
+        self,
+        shared: &Shared,
+        receipt: JobReceipt,
+        counted: &Counted<'_>,
+    ) -> Overdue {
         let Some(attempt) = shared.answering(receipt) else {
             shared.sleep(self.time).await;
-            return late();
+            return Overdue::Time(self.time);
         };
 
         let mut left = self.time;
         loop {
             let begun = shared.host.now();
             if shared.timeout(left, attempt.unstored.wait_for(Option::is_some)).await.is_none() {
-                return late();
+                return Overdue::Time(self.time);
             }
             left = left.saturating_sub(shared.host.now().saturating_sub(begun));
 
@@ -303,21 +321,39 @@ impl Limits {
                 counted.enter(Stage::Unstored { bytes });
             }
             let stored = attempt.unstored.wait_for(Option::is_none);
-            if unless(stored, Box::pin(end_of_patience(shared, &attempt))).await.is_some() {
-                return format!("has had no room for its result for {STORING_TIME:?}");
+            if let Some(overdue) =
+                unless(stored, Box::pin(self.end_of_patience(shared, &attempt))).await
+            {
+                return overdue;
             }
             counted.enter(Stage::Running);
         }
     }
+
+    /// Completes when a result has waited too long for room. Only the group knows whether its job is a request.
+    async fn end_of_patience(&self, shared: &Shared, attempt: &Answering) -> Overdue {
+        shared.sleep(STORING_TIME).await;
+
+        let check = attempt.queue.read_room(RoomFor::LongWait(attempt.receipt));
+        if let Err(Failure::Refused(_) | Failure::NotExecuted(NotExecuted::NotForClients)) =
+            shared.call(check, Persistence::Always).await
+        {
+            return Overdue::Room;
+        }
+
+        self.is_stopping.wait_for(|is_stopping| *is_stopping).await;
+        Overdue::RoomAtStop
+    }
 }
 
-/// Completes when a result has waited too long for room. Only the group knows whether its job is a request.
-async fn end_of_patience(shared: &Shared, attempt: &Answering) {
-    shared.sleep(STORING_TIME).await;
-
-    let check = attempt.queue.read_room(RoomFor::LongWait(attempt.receipt));
-    if shared.call(check, Persistence::Always).await.is_ok() {
-        pending().await
+impl fmt::Display for Overdue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Time(limit) => write!(f, "has not ended within {limit:?}"),
+            Self::Room | Self::RoomAtStop => {
+                write!(f, "has had no room for its result for {STORING_TIME:?}")
+            }
+        }
     }
 }
 
@@ -363,5 +399,5 @@ impl Drop for Counted<'_> {
 const STORING_TIME: Duration = Duration::from_secs(600);
 
 const MAX_UNSTORED_BYTES: u64 = 64 << 20;
-/// Bounds the number of small results, whose attempts must be extended.
+/// Bounds the number of small results.
 const MIN_UNSTORED_BYTES: u64 = 64 << 10;

@@ -1,7 +1,7 @@
 //! Stores the result of a worker's job, alone or in a transaction of its function. `js/src/collections/storing.ts` is its twin.
 //!
-//! A refused result joins the line of its user. The first one in that line waits for room, and is only then sent again.
-//! Meanwhile the keeper extends the attempt, and the group gives workers no further job of that user.
+//! A refused result joins the line for its user and its size. The first one in a line waits for room, and is only then sent again.
+//! Meanwhile the group gives workers no further job of that user.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -117,14 +117,19 @@ impl Answering {
 
         let SentResult { receipt, bytes, .. } = result;
         let _unstored = Unstored::new(self, bytes);
-        let _turn =
-            shared.waits.line_of(self.queue.name(), Line::of_results(&self.pusher)).take().await;
+        let _turn = shared
+            .waits
+            .line_of(self.queue.name(), Line::of_results(&self.pusher, bytes))
+            .take()
+            .await;
 
         let mut pauses = 0;
         loop {
-            shared.await_room(&self.queue, RoomFor::Result { receipt, bytes }).await;
+            let has_waited =
+                shared.await_room(&self.queue, RoomFor::Result { receipt, bytes }).await;
             let reply = shared.request_when_admitted(request, persistence).await?;
-            if !lacks_room(&reply, result) {
+            let has_other_cause = result.shares_refusal && !has_waited;
+            if !lacks_room(&reply, result) || has_other_cause {
                 return Ok(reply);
             }
 

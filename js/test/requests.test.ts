@@ -194,11 +194,11 @@ for (const isOnce of [false, true]) {
     assert.match(expired.message, /leave no room/);
     assert.equal(node.status.problem?.code, 'ResultsFull');
 
-    // Each attempt is extended 8 times, and the leader adds its time twice a second.
+    // The leader only adds its time.
     const before = node.status.appliedIndex;
     await group.pass(60_000);
     const entries = node.status.appliedIndex - before;
-    assert(runs.length <= 8 && entries <= 5 * 8 + 135, `${runs.length} runs, ${entries} entries`);
+    assert(runs.length <= 8 && entries <= 20, `${runs.length} runs, ${entries} entries`);
 
     await group.run(node.setStateLimit(100_000_000));
     await group.until(() => [...rules].length === 0);
@@ -304,4 +304,38 @@ test('serve finishes the requests that run, and ends with its signal or its node
   node.stop();
   await group.run(hanging);
   assert.equal((await waiting).code, 'Stopped');
+});
+
+test('a small result does not wait behind a large one', async (t) => {
+  const { group, node, rules } = await start(t, { stateLimitInBytes: 1_000_000 });
+  let open = () => {};
+  const gate = new Promise<void>((resolve) => (open = resolve));
+  void rules.serve(async ({ value }) => {
+    if (value !== '1') await gate;
+    return 'x'.repeat(Number(value));
+  });
+  await group.run(rules.ask('1'));
+  for (const size of ['190000', '3']) await group.run(rules.submit(size));
+  await group.pass(500);
+
+  await group.run(node.setStateLimit(0));
+  open();
+  await group.pass(2000);
+  await group.run(node.setStateLimit(1_000_000));
+  await group.pass(15_000);
+  assert.equal(await group.run(rules.request('2', { deadlineInMs: 5000 })), 'xx');
+});
+
+test('serve returns after its signal although a result never gets room', async (t) => {
+  const { group, node, rules } = await start(t, { tickInMs: 100 });
+  await group.run(rules.submit(''));
+  await group.run(node.setStateLimit(0));
+
+  const stop = new AbortController();
+  let hasEnded = false;
+  void rules.serve(() => 'result', { signal: stop.signal }).then(() => (hasEnded = true));
+  await group.pass(2000);
+  stop.abort();
+  await group.pass(700_000);
+  assert.deepEqual([hasEnded, rules.counts().ready], [true, 1]);
 });

@@ -5,7 +5,7 @@ use super::state::ReplicatedState;
 use crate::collections::jobs::{ready, results, state as jobs};
 use crate::commands::{
     Answer, CollectionCommand, CollectionKind, JobsCommand, ORIGINS_FROM_VERSION, Pusher, Refusal,
-    RoomFor, WAITING_RESULTS_FROM_VERSION,
+    RoomFor, TransactionCommand, WAITING_RESULTS_FROM_VERSION,
 };
 use crate::types::Name;
 
@@ -57,6 +57,22 @@ impl ReplicatedState {
 }
 
 impl Executor<'_> {
+    /// Returns the first refusal of a transaction. It checks the later commands, too, so that each result without room is recorded.
+    pub(super) fn check_room_for_results(
+        &mut self,
+        transaction: &TransactionCommand,
+    ) -> Result<(), Refusal> {
+        let mut first = Ok(());
+        for (name, command) in &transaction.commands {
+            let checked = self.check_room_for_result(name, command);
+            first = first.and(checked);
+            if first.is_err() && !self.state.records_waiting_results() {
+                break;
+            }
+        }
+        first
+    }
+
     /// Refuses a command that leads to a result without room. A scheduled one passes, since nobody could repeat it.
     pub(super) fn check_room_for_result(
         &mut self,

@@ -143,9 +143,7 @@ impl Executor<'_> {
         if let Some(position) = transaction.conditions.iter().position(fails) {
             return Ok(AnswerData::ConditionFailed(position as u64));
         }
-        for (name, command) in &transaction.commands {
-            self.check_room_for_result(name, command)?;
-        }
+        self.check_room_for_results(transaction)?;
 
         let mut results = List::new();
         for (name, command) in &transaction.commands {

@@ -283,3 +283,117 @@ fn a_request_adds_four_entries_to_the_log() {
         }
     }
 }
+
+#[test]
+fn a_small_result_does_not_wait_behind_a_large_one() {
+    let mut group = with_small_budget();
+    let node = group.member.clone();
+    let runs = Runs::default();
+    beside(&mut group, pin!(runs.serve(&node, TEXTS, Recipe::Plain)), node.ask(&TEXTS, 1)).unwrap();
+    group.pass(5);
+
+    ask(&mut group, &node, 1, 190_000);
+    ask(&mut group, &node, 1, 3);
+    group.on_member(set_state_limit(Some(0)));
+    let mut worker = pin!(runs.serve(&node, TEXTS, Recipe::Plain));
+    run_for(&mut group, 2, worker.as_mut());
+
+    // Almost the whole budget is free again. Only the large result has no room.
+    group.on_member(set_state_limit(Some(LIMIT)));
+    run_for(&mut group, 15, worker.as_mut());
+    let result = beside(&mut group, worker, node.request(&TEXTS, 2));
+    assert_eq!((result, jobs_left(&group)), (Ok("xx".into()), 1));
+}
+
+#[test]
+fn a_transaction_whose_ask_has_no_room_is_refused() {
+    const NEXT: Service<usize, String> = Service::new(Jobs::new("next"));
+    let mut group = with_small_budget();
+    let node = group.member.clone();
+    let ada = group.connect(user("ada"));
+    ask(&mut group, &ada, 20, 20_000);
+
+    let filler = Runs::default();
+    beside(&mut group, pin!(filler.serve(&node, NEXT, Recipe::Plain)), node.ask(&NEXT, 170_000))
+        .unwrap();
+
+    let waiting = std::cell::Cell::new(0);
+    let mut worker = pin!(node.serve(&TEXTS, async |job: Job<usize>| {
+        let text = "x".repeat(job.value);
+        let mut finish = Transaction::new();
+        finish.require(TEXTS.jobs().is_valid(job.receipt));
+        finish.add(NEXT.ask(1));
+        finish.add(TEXTS.complete(job.receipt, &text));
+
+        waiting.set(waiting.get() + 1);
+        let result = node.retry(finish.commit()).await;
+        waiting.set(waiting.get() - 1);
+        result.map(|_| text)
+    }));
+    run_for(&mut group, 20, worker.as_mut());
+
+    let failed = node.read(|node| node.jobs(TEXTS.jobs()).counts().failed);
+    assert_eq!((waiting.get(), failed), (0, 20));
+}
+
+#[test]
+fn serve_until_returns_although_a_result_never_gets_room() {
+    let mut group = Group::new(0);
+    let node = group.member.clone();
+    ask(&mut group, &node, 1, 3);
+    group.on_member(set_state_limit(Some(0)));
+
+    let stop = node.timeout(Duration::from_secs(2), std::future::pending::<()>());
+    let mut worker = pin!(node.serve_until(&TEXTS, stop, async |job: Job<usize>| {
+        Ok::<_, Failure>("x".repeat(job.value))
+    }));
+    for _ in 0..20 * 700 {
+        if worker.as_mut().now_or_never().is_some() {
+            assert_eq!(jobs_left(&group), 1, "the job remains");
+            return;
+        }
+        group.pass(1);
+    }
+    panic!("it still runs 700 s after its stop");
+}
+
+#[test]
+fn a_transaction_with_its_own_timeout_does_not_wait_and_so_may_hold_a_lock() {
+    const LEDGER: hamok::Lock<()> = hamok::Lock::new("ledger");
+    let mut group = with_small_budget();
+    let node = group.member.clone();
+    let [ada, bob] = ["ada", "bob"].map(|name| group.connect(user(name)));
+    ask(&mut group, &ada, 4, LARGE);
+
+    let mut worker = pin!(node.serve(&TEXTS, async |job: Job<usize>| {
+        let _guard = node.lock(&LEDGER, ()).await?;
+        let text = "x".repeat(job.value);
+        let mut finish = Transaction::new();
+        finish.require(TEXTS.jobs().is_valid(job.receipt));
+        finish.add(TEXTS.complete(job.receipt, &text));
+        node.call(finish.commit().with_timeout(Ticks::new(100))).await.map(|_| text)
+    }));
+    run_for(&mut group, 3, worker.as_mut());
+    assert_eq!(beside(&mut group, worker, bob.ask(&TEXTS, 2)), Ok("xx".into()));
+}
+
+#[test]
+fn the_log_does_not_grow_with_the_number_of_waiting_results() {
+    let [few, many] = [2, 20].map(|users| {
+        let mut group = Group::new(0);
+        let node = group.member.clone();
+        for number in 0..users {
+            let client = group.connect(user(&format!("user {number}")));
+            ask(&mut group, &client, 2, 3);
+        }
+        group.on_member(set_state_limit(Some(0)));
+
+        let runs = Runs::default();
+        let mut worker = pin!(runs.serve(&node, TEXTS, Recipe::Plain));
+        run_for(&mut group, 60, worker.as_mut());
+        let before = node.status().committed.get();
+        run_for(&mut group, 60, worker);
+        node.status().committed.get() - before
+    });
+    assert!(many < few + 50, "{few} entries for 4 results, and {many} for 40");
+}

@@ -185,9 +185,9 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
     return this.#driver.connection.isReady;
   }
 
-  /** What keeps its calls waiting: a refusal by the servers, or `ResultsFull`. */
+  /** What keeps its calls waiting: the reason of `disconnected` after 5 s without a connection, or `ResultsFull`. */
   get problem(): { code: string; message: string } | undefined {
-    return this.#driver.connection.refusal ?? lackOfRoom(this.#driver);
+    return this.#driver.connection.lastingFailure ?? lackOfRoom(this.#driver);
   }
 
   /**

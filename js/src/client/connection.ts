@@ -50,6 +50,8 @@ export class Connection {
   /** Exists from the start on. It reads the date, which Next.js can forbid while a server renders a page. */
   #clock: Clock | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
+  /** Since when the client is not ready, and why its last attempt has failed. */
+  #outage: { since: number; reason: Goodbye } | undefined;
   #isStepQueued = false;
   #isClosed = false;
 
@@ -74,6 +76,14 @@ export class Connection {
   /** Whether the client is connected, and has caught up. */
   get isReady(): boolean {
     return !this.#isClosed && this.machine.isReady;
+  }
+
+  /** Why the last attempt has failed, if the outage is longer than a change to another server. */
+  get lastingFailure(): HamokError | undefined {
+    const outage = this.#outage;
+    return outage && outage.since + LASTING_OUTAGE <= this.now()
+      ? disconnection(outage.reason)
+      : undefined;
   }
 
   /** The length of a tick is only known once the client is connected. */
@@ -268,11 +278,13 @@ export class Connection {
         break;
       case 'Close':
         this.#transport.close();
+        this.#outage = { since: this.#outage?.since ?? this.now(), reason: output.reason };
         this.#onReport({ type: 'Disconnected', reason: output.reason });
         break;
       case 'Ready':
         this.admissions += 1;
         this.refusal = undefined;
+        this.#outage = undefined;
         this.#wake(WHOLE);
         this.#transport.tokens.forget();
         this.#onReport({ type: 'Connected' });
@@ -330,6 +342,7 @@ function drawBelow(bound: number): number {
 }
 
 const DEFAULT_TIMEOUT = 5000;
+const LASTING_OUTAGE = 5000;
 
 /** The pause before a call is repeated. It doubles up to the longest one. */
 const FIRST_PAUSE = 100;

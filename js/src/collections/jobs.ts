@@ -108,6 +108,7 @@ export interface ClaimedJob<T, R = unknown> extends Job<T> {
    * Like `completion`, and stores the result if the job is asked. A limited client cannot store one.
    *
    * While the group has no room for the result, the transaction waits, and later calls may overtake it.
+   * So hold no lock that other requests need.
    */
   completionWith(result: R): Call<boolean>;
 }

@@ -52,8 +52,15 @@ export class Room {
     return read.catch((error: HamokError) => error);
   }
 
-  /** Returns when there is room, or when the group cannot say so. A server of release 0.1.4 lacks this read. */
-  async wait(subject: RoomFor, signal: AbortSignal | undefined, until = Infinity): Promise<void> {
+  /**
+   * Returns when there is room, or when the group cannot say so. A server of release 0.1.4 lacks this read.
+   * Returns whether it has waited.
+   */
+  async wait(
+    subject: RoomFor,
+    signal: AbortSignal | undefined,
+    until = Infinity,
+  ): Promise<boolean> {
     let shortage: Shortage | undefined;
 
     try {
@@ -66,12 +73,13 @@ export class Room {
         } else if (refusal && LACKS_OF_ROOM.includes(refusal.code)) {
           shortage ??= this.#list(refusal);
         } else {
-          return;
+          return pauses > 0;
         }
 
         const pause = delay(pauses, sharedInterval(LONGEST_PAUSE, this.#shortages.size));
         await new Pause(this.driver, Math.min(pause, until - performance.now()), signal).ended;
       }
+      return true;
     } finally {
       if (shortage) this.#shortages.delete(shortage);
     }

@@ -8,7 +8,7 @@ import type { Host } from '../engine/driver.js';
 import { type ErrorCode, HamokError, messageOf } from '../error.js';
 import type { Room } from './room.js';
 import type { OnUnstored } from './storing.js';
-import { STORING_TIME, TimeLimit } from './time-limit.js';
+import { type Overdue, STORING_TIME, TimeLimit } from './time-limit.js';
 import { type Attempt, Worker } from './worker.js';
 
 /** What a server needs of its job queue. */
@@ -37,6 +37,7 @@ export class Server<Job> {
   /** The sizes of the results that wait for room. That may take minutes, so other requests get their places. */
   readonly #unstored = new Map<Worker, number>();
   #unstoredBytes = 0;
+  readonly #limits = new Set<TimeLimit>();
   /** The workers that have not ended. */
   #workers = 0;
   /** How often the latest attempts were lost. The group does not count those that a worker has released. */
@@ -61,6 +62,7 @@ export class Server<Job> {
   readonly stop = (): void => {
     this.#isStopping = true;
     for (const worker of this.#waiting) worker.stop();
+    for (const limit of this.#limits) limit.onStop();
   };
 
   /** Keeps one more waiting than running. So their number can double with each commit. */
@@ -105,6 +107,9 @@ export class Server<Job> {
     this.#enter(worker, 'Running');
 
     const limit = new TimeLimit(room, attempt.receipt);
+    this.#limits.add(limit);
+    if (this.#isStopping) limit.onStop();
+
     let phase: 'Executing' | 'Storing' | 'Ended' = 'Executing';
     const onUnstored: OnUnstored = (bytes) => {
       if (phase === 'Ended') return;
@@ -128,6 +133,7 @@ export class Server<Job> {
     } finally {
       phase = 'Ended';
       limit.end();
+      this.#limits.delete(limit);
       this.#enter(worker, 'Done');
     }
   }
@@ -172,7 +178,7 @@ export class Server<Job> {
   /** Reports a failure, and throws the error for the group. That has no text, since an untrusted user may read it. */
   async #fail(attempt: Attempt, failure: Failure): Promise<never> {
     if (failure.type === 'Late') {
-      await this.#abandon(attempt, failure.what);
+      await this.#abandon(attempt, failure.overdue);
     } else {
       const cause = failure.error;
       this.#report(attempt, 'RequestFailed', `has failed: ${messageOf(cause)}`, { cause });
@@ -181,13 +187,14 @@ export class Server<Job> {
   }
 
   /** Ends a request that has exceeded a time limit. Its function cannot be ended, so it only gets a signal. */
-  async #abandon(attempt: Attempt, what: string): Promise<void> {
+  async #abandon(attempt: Attempt, { what, isAtStop }: Overdue): Promise<void> {
     // Otherwise another worker may have the job.
     const isOwn = attempt.isHeld();
 
     attempt.abort(new HamokError('RequestAbandoned', `this attempt ${what}`, 'unknown'));
     this.#report(attempt, 'RequestAbandoned', what);
-    if (attempt.isAsked && isOwn) await this.#service.remove(attempt.id).catch(() => {});
+    if (attempt.isAsked && isOwn && !isAtStop)
+      await this.#service.remove(attempt.id).catch(() => {});
   }
 
   #report(attempt: Attempt, code: ErrorCode, what: string, details?: { cause: unknown }): void {
@@ -207,7 +214,7 @@ interface Executed<Job> {
 }
 
 type Ending<T> = { type: 'Returned'; value: T } | Failure;
-type Failure = { type: 'Threw'; error: unknown } | { type: 'Late'; what: string };
+type Failure = { type: 'Threw'; error: unknown } | { type: 'Late'; overdue: Overdue };
 
 /** With a size, the result of the worker waits for room. */
 type Stage = 'Running' | 'Done' | { bytes: number };
@@ -217,7 +224,10 @@ function within<T>(limit: TimeLimit, action: Promise<T>): Promise<Ending<T>> {
     (value): Ending<T> => ({ type: 'Returned', value }),
     (error: unknown): Ending<T> => ({ type: 'Threw', error }),
   );
-  return Promise.race([ending, limit.exceeded.then((what): Failure => ({ type: 'Late', what }))]);
+  return Promise.race([
+    ending,
+    limit.exceeded.then((overdue): Failure => ({ type: 'Late', overdue })),
+  ]);
 }
 
 /** Bounds the rate of reports. */
@@ -246,7 +256,7 @@ class Reports {
 }
 
 const MAX_UNSTORED_BYTES = 64 << 20;
-/** Bounds the number of small results, whose attempts must be extended. */
+/** Bounds the number of small results. */
 const MIN_UNSTORED_BYTES = 64 << 10;
 
 const MAX_LOSSES = 3;

@@ -1,7 +1,7 @@
 // Stores the result of a worker's job, alone or in a transaction of its function. `app/src/storing.rs` is its twin.
 //
-// A refused result joins the line of its user. The first one in that line waits for room, and is only then sent again.
-// Meanwhile the worker extends the attempt, and the group gives workers no further job of that user.
+// A refused result joins the line for its user and its size. The first one in a line waits for room, and is only then sent again.
+// Meanwhile the group gives workers no further job of that user.
 
 import type { Host } from '../engine/driver.js';
 import type { HamokError } from '../error.js';
@@ -21,6 +21,8 @@ export interface SentResult {
   readonly attempt: Attempt;
   readonly bytes: number;
   readonly onUnstored: OnUnstored | undefined;
+  /** Whether another call of its transaction also needs room for a result. */
+  readonly sharesRefusal?: boolean;
 }
 
 export const sentResults = new WeakMap<Call<unknown>, SentResult>();
@@ -37,14 +39,22 @@ export function runTransaction<Calls extends readonly Call<unknown>[]>(
   // `callOf` reports invalid arguments.
   const calls: Call<unknown>[] = Array.isArray(transaction?.calls) ? transaction.calls : [];
   const result = calls.map((part) => sentResults.get(part)).find(Boolean);
+  if (!result) return send();
+
+  const sharesRefusal = calls.filter(needsRoom).length > 1;
   // With `StateFull`, it may be refused for its other calls.
-  return result ? result.storing.store(result, send, ['ResultsFull']) : send();
+  return result.storing.store({ ...result, sharesRefusal }, send, ['ResultsFull']);
+}
+
+function needsRoom(call: Call<unknown> | undefined): boolean {
+  const [kind, , method] = call?.request ?? [];
+  return kind === 'jobs' && (method === 'answer' || method === 'ask');
 }
 
 /** The results of one queue. */
 export class Storing {
   readonly #room: Room;
-  /** By their pushers. */
+  /** By their pushers and rough sizes. A small result may have room before a large one. */
   readonly #lines = new Map<string, Places>();
 
   constructor(room: Room) {
@@ -56,24 +66,26 @@ export class Storing {
     const { driver } = this.#room;
     const { pusher, receipt, signal } = result.attempt;
     let turn: Turn | undefined;
+    let hasOtherCause = false;
 
     try {
       for (let pauses = 0; ; pauses++) {
         try {
           return await this.#sendWhenAdmitted(send, signal);
         } catch (refusal) {
-          if (!codes.includes((refusal as HamokError).code)) throw refusal;
+          if (hasOtherCause || !codes.includes((refusal as HamokError).code)) throw refusal;
 
           if (turn) {
             // Another result has taken the room, or the server cannot check for it.
             await new Pause(driver, delay(pauses, LONGEST_PAUSE), signal).ended;
           } else {
-            turn = this.#joinLine(String(pusher));
+            turn = this.#joinLine(`${Math.clz32(result.bytes)} ${String(pusher)}`);
             result.onUnstored?.(result.bytes);
             if (!turn.place.isGranted) await pauseFor(driver, turn.place, Infinity, signal);
           }
 
-          await this.#room.wait(['Result', receipt, result.bytes], signal);
+          const hasWaited = await this.#room.wait(['Result', receipt, result.bytes], signal);
+          hasOtherCause = result.sharesRefusal === true && !hasWaited;
           if (signal.aborted) throw refusal;
         }
       }
@@ -98,13 +110,13 @@ export class Storing {
     }
   }
 
-  #joinLine(pusher: string): Turn {
-    const line = this.#lines.get(pusher) ?? new Places(1);
-    this.#lines.set(pusher, line);
+  #joinLine(key: string): Turn {
+    const line = this.#lines.get(key) ?? new Places(1);
+    this.#lines.set(key, line);
 
     const place = line.join();
     const leave = (): void => {
-      if (place.isGranted && line.waiting === 0) this.#lines.delete(pusher);
+      if (place.isGranted && line.waiting === 0) this.#lines.delete(key);
       line.leave(place);
     };
     return { place, leave };

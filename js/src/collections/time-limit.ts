@@ -1,15 +1,24 @@
 // The limits of time for one request that `serve` runs.
 
 import type { Value } from '../engine/values.js';
-import type { Room } from './room.js';
+import { LACKS_OF_ROOM, type Room } from './room.js';
 import { Pause } from './waiting.js';
 
+export interface Overdue {
+  /** The text for the report. */
+  readonly what: string;
+  /** Its result could wait longer, but `serve` must return. So only the attempt fails. */
+  readonly isAtStop?: boolean;
+}
+
 export class TimeLimit {
-  /** Resolves with the text for the report. */
-  readonly exceeded: Promise<string>;
+  readonly exceeded: Promise<Overdue>;
+  /** Is set while only the end of `serve` limits the wait. */
+  #atStop: (() => void) | undefined;
+  #isStopping = false;
   readonly #room: Room;
   readonly #receipt: Value;
-  #exceed!: (what: string) => void;
+  #exceed!: (overdue: Overdue) => void;
   #pause: Pause | undefined;
   #time = 0;
   #left = 0;
@@ -35,18 +44,28 @@ export class TimeLimit {
     this.#after(STORING_TIME, async () => {
       const pause = this.#pause;
       const refusal = await this.#room.check(['LongWait', this.#receipt]);
-      if (refusal && pause === this.#pause) {
-        this.#exceed(`has had no room for its result for ${STORING_TIME} ms`);
-      }
+      if (pause !== this.#pause) return;
+
+      const what = `has had no room for its result for ${STORING_TIME} ms`;
+      const isAtStop = !REFUSALS.includes(refusal?.code);
+      const exceed = (): void => this.#exceed({ what, isAtStop });
+      if (isAtStop && !this.#isStopping) this.#atStop = exceed;
+      else exceed();
     });
   }
 
   resume(): void {
     this.#since = performance.now();
-    this.#after(this.#left, () => this.#exceed(`has not ended within ${this.#time} ms`));
+    this.#after(this.#left, () => this.#exceed({ what: `has not ended within ${this.#time} ms` }));
+  }
+
+  onStop(): void {
+    this.#isStopping = true;
+    this.#atStop?.();
   }
 
   end(): void {
+    this.#atStop = undefined;
     this.#pause?.end();
   }
 
@@ -59,3 +78,6 @@ export class TimeLimit {
 
 /** By then, the results of a caller that has crashed have expired. Its further ones must not take their room in turn. */
 export const STORING_TIME = 600_000;
+
+/** After any other error of the read, the result waits, so that it is not lost by accident. */
+const REFUSALS: unknown[] = [...LACKS_OF_ROOM, 'NotForClients'];

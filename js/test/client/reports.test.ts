@@ -267,3 +267,16 @@ test('a refusal ends the waits for results, and those of pushes', async (t) => {
   });
   assert.equal(gateway.client.problem?.code, 'Unauthorized');
 });
+
+test('a client names the cause of a lasting outage', async (t) => {
+  const gateway = new Gateway(t);
+  const jobs = gateway.client.createJobs({ jobsId: 'jobs' });
+  outcomesOf({ request: jobs.request('', { deadlineInMs: Infinity }) });
+
+  for (let seconds = 0; seconds <= 20; seconds += 2) {
+    await gateway.runTimer(2000);
+    await gateway.open();
+    await gateway.send(['Bye', ['Unavailable']]);
+  }
+  assert.equal(gateway.client.problem?.code, 'Unavailable');
+});

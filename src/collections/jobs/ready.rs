@@ -19,6 +19,14 @@ use crate::commands::{Expiry, JobClaim, JobId, JobReceipt, WORKER_LIMIT};
 use crate::tables::{CollectionMut, CollectionRef};
 use crate::types::Bytes;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Claimer {
+    /// It waits with a refused result.
+    Worker,
+    /// It may let its attempt fail after a refusal, which then does not count.
+    Manual,
+}
+
 /// Finds the claims and the jobs for one command, with a bounded effort.
 pub(super) struct Search {
     /// How many more jobs it may set aside.
@@ -100,18 +108,30 @@ pub(super) fn unlist(jobs: &mut CollectionMut<'_>, key: &Key, job: Option<&Job>)
 }
 
 /// Records that the result of an attempt waits for room.
+///
+/// A worker's attempt gets a deadline that never comes, so its wait needs no extensions. It still ends with its process.
 pub(crate) fn on_result_refused(jobs: &mut CollectionMut<'_>, receipt: JobReceipt) {
-    if let Some(job) = read::<Job>(jobs.as_ref(), &Key::Job(receipt.job)) {
-        write(jobs, &mark_of(receipt.job, &job), &(), Expiry::Never);
+    let Some(job) = read::<Job>(jobs.as_ref(), &Key::Job(receipt.job)) else { return };
+    write(jobs, &mark_of(receipt.job, &job), &(), Expiry::Never);
+
+    if refused(jobs.as_ref(), receipt, &job) == Some(Claimer::Worker) {
+        write(jobs, &Key::Job(receipt.job), &job, Expiry::After(WAITING_TICKS));
     }
 }
 
-/// Returns whether the attempt of a manual claim may have failed because its result was refused. A worker waits instead.
-pub(super) fn is_excused(jobs: CollectionRef<'_>, receipt: JobReceipt, job: &Job) -> bool {
-    jobs.job_totals().waiting_results > 0
-        && jobs.entry(&mark_of(receipt.job, job).encode()).is_some()
-        && !read::<WorkerClaim>(jobs, &Key::Claim(receipt.claim))
-            .is_some_and(|claim| claim.is_of_worker)
+/// Returns who has an attempt whose result was refused. Returns nothing for other attempts.
+pub(super) fn refused(jobs: CollectionRef<'_>, receipt: JobReceipt, job: &Job) -> Option<Claimer> {
+    if jobs.job_totals().waiting_results == 0 {
+        return None;
+    }
+    jobs.entry(&mark_of(receipt.job, job).encode())?;
+
+    let claim: Option<WorkerClaim> = read(jobs, &Key::Claim(receipt.claim));
+    Some(if claim.is_some_and(|claim| claim.is_of_worker) {
+        Claimer::Worker
+    } else {
+        Claimer::Manual
+    })
 }
 
 pub(super) fn on_attempt_ended(jobs: &mut CollectionMut<'_>, id: JobId, job: &Job) {
@@ -166,3 +186,4 @@ fn keys_aside(user: &[u8], ready: &Key) -> [Key; 2] {
 /// One large result that waits does not stop the small ones of its user.
 const MARKS_OF_PAUSE: usize = 2;
 const MAX_SET_ASIDE: u64 = 256;
+const WAITING_TICKS: u64 = 1 << 40;

@@ -57,7 +57,8 @@ use crate::types::Ticks;
 ///   a request has no room. The result of an asked job removes the oldest ones of its user, and counts 1 KiB more than its size.
 /// - **Results that wait.** Without room, a worker of a node keeps its result, and sends it again once there is room. So does
 ///   a transaction with `complete` in the worker's function, unless that call has its own timeout or session. Later calls may
-///   overtake it. While two results of a user wait, workers skip the jobs of that user in this queue, from format version 7 on.
+///   overtake it, and it is refused if only another of its calls lacks room.
+///   While two results of a user wait, workers skip the jobs of that user in this queue, from format version 7 on.
 ///   [`Jobs::claim`] still gets them, and if such an attempt fails after a refused `complete`, it does not count.
 /// - **Privacy.** A limited client can read the result of a job, or the reason of its failure, only if its own user has
 ///   pushed that job. The events of a job contain its value.
@@ -102,6 +103,8 @@ pub struct SentResult {
     pub receipt: JobReceipt,
     pub bytes: u64,
     pub is_in_transaction: bool,
+    /// Whether another call of that transaction also needs room for a result.
+    pub shares_refusal: bool,
 }
 
 /// What has become of a [request](Service::request).
@@ -168,7 +171,7 @@ impl<T, R, C> Service<T, R, C> {
     /// With 8 or fewer, the hanging requests of one limited user can delay the other users.
     ///
     /// A function whose transaction [waits for room](Service#results) does not count, unless the number is 1. So with 1, two
-    /// functions never overlap.
+    /// functions never overlap, and that wait delays all users.
     ///
     /// # Panics
     /// If the number is 0. For a constant, this is a compile-time error.
@@ -269,22 +272,34 @@ impl<R> Call<R> {
     pub fn stored_result(&self) -> Option<SentResult> {
         let request = self.request.as_ref().ok().filter(|request| request.timeout().is_none())?;
         let RequestKind::Command { operation, id: None, .. } = &*request.kind else { return None };
-        let is_in_transaction = matches!(operation, Operation::Transaction(_));
-        let result_in = |command: &CollectionCommand| {
-            let CollectionCommand::Jobs(JobsCommand::Answer { receipt, result }) = command else {
-                return None;
-            };
-            Some(SentResult { receipt: *receipt, bytes: result.len_u64(), is_in_transaction })
-        };
-
         if let Operation::Collection { command, .. } = operation {
-            result_in(command)
-        } else if let Operation::Transaction(transaction) = operation {
-            transaction.commands.iter().find_map(|(_, command)| result_in(command))
-        } else {
-            None
+            return result_in(command);
         }
+
+        let Operation::Transaction(transaction) = operation else { return None };
+        let commands = || transaction.commands.iter().map(|(_, command)| command);
+        let result = commands().find_map(result_in)?;
+        let needs_room = |command: &&CollectionCommand| {
+            matches!(
+                command,
+                CollectionCommand::Jobs(JobsCommand::Answer { .. } | JobsCommand::Ask { .. })
+            )
+        };
+        let shares_refusal = commands().filter(needs_room).count() > 1;
+        Some(SentResult { is_in_transaction: true, shares_refusal, ..result })
     }
+}
+
+fn result_in(command: &CollectionCommand) -> Option<SentResult> {
+    let CollectionCommand::Jobs(JobsCommand::Answer { receipt, result }) = command else {
+        return None;
+    };
+    Some(SentResult {
+        receipt: *receipt,
+        bytes: result.len_u64(),
+        is_in_transaction: false,
+        shares_refusal: false,
+    })
 }
 
 impl Call<JobTicket> {

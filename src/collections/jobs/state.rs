@@ -6,7 +6,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::ready::{self, Search};
+use super::ready::{self, Claimer, Search};
 use super::slots::{
     Ending, Job, Key, Request, WaitingClaim, WorkerClaim, decode, first_blocked, may_read, read,
     remove, write,
@@ -86,7 +86,9 @@ pub(crate) fn apply(
         }
         JobsCommand::Extend { receipt, ticks } => {
             let found = job_of(jobs.as_ref(), *receipt);
-            if let Some(job) = &found {
+            if let Some(job) = &found
+                && ready::refused(jobs.as_ref(), *receipt, job) != Some(Claimer::Worker)
+            {
                 write(jobs, &Key::Job(receipt.job), job, Expiry::After(*ticks));
             }
             AnswerData::Flag(found.is_some())
@@ -325,7 +327,8 @@ fn retry(
     is_excused: bool,
 ) -> bool {
     let Some(mut job) = job_of(jobs.as_ref(), receipt) else { return false };
-    let is_excused = is_excused || ready::is_excused(jobs.as_ref(), receipt, &job);
+    let is_excused =
+        is_excused || ready::refused(jobs.as_ref(), receipt, &job) == Some(Claimer::Manual);
     job.attempts = job.attempts.saturating_sub(is_excused.into());
     leave_claim(jobs, receipt.claim, receipt.job);
     end_attempt(jobs, receipt.job, job, JobFailure::Reported(String::from(reason)), delay);

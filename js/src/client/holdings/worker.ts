@@ -56,9 +56,7 @@ class Attempt {
     this.#job = job;
 
     const now = holding.connection.now();
-    const { certainty, moment, terms } = holding.connection.machine;
-    const ticksLeft = job.deadline - certainty.groupTime(now, moment, terms.tickInMs);
-    this.#setDeadlines(now, ticksLeft * terms.tickInMs);
+    this.#setDeadlines(now, this.#timeLeft(job, now));
   }
 
   /** Returns the command that ends the attempt, or nothing if the attempt does not count. */
@@ -103,6 +101,12 @@ class Attempt {
   async #extend(sentAt: number): Promise<void> {
     const holding = this.#holding;
     const time = attemptTime(holding.connection);
+
+    // The group gives an attempt years once its result waits for room.
+    const job = holding.ownRequest()?.job;
+    if (job && this.#timeLeft(job, sentAt) > 2 * LONG_ATTEMPT_TIME)
+      return this.#setDeadlines(sentAt, time);
+
     const ticks = holding.connection.toTicks(time);
     // After a move to an older server, this call shortens the attempt.
     this.#validUntil = Math.min(this.#validUntil, sentAt + time / 2);
@@ -119,6 +123,11 @@ class Attempt {
 
     this.#isExtending = false;
     holding.wake();
+  }
+
+  #timeLeft(job: HeldJob, now: number): number {
+    const { certainty, moment, terms } = this.#holding.connection.machine;
+    return (job.deadline - certainty.groupTime(now, moment, terms.tickInMs)) * terms.tickInMs;
   }
 
   /** Uses only half of the time, since the clocks of the group may be faster than this one. */
