@@ -99,7 +99,7 @@ kinds! {
     /// [`Config::max_snapshot_bytes`](crate::Config::max_snapshot_bytes).
     SnapshotTooLarge: "snapshot_too_large", Error;
     /// The node waits for other nodes, to found a group, to join one or to elect a leader. Or a client waits
-    /// for a server that accepts its token.
+    /// for a server that responds and accepts its token.
     Waiting: "waiting", Error;
     /// A seed may lead to any node, so founding a group requires the number of nodes.
     UnknownSize: "unknown_size", Error;

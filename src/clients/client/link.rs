@@ -55,6 +55,9 @@ pub(super) enum Need {
 /// What has happened since the client was last ready.
 #[derive(Debug, Default)]
 struct Outage {
+    /// The time of the first failure, and the reason for the last one.
+    begun_at: Duration,
+    last_reason: Option<Goodbye>,
     /// The lost connection, and the failed attempts.
     failures: usize,
     /// Those of them in which the server was silent.
@@ -91,6 +94,11 @@ impl Link {
 
     pub(super) fn is_current(&self, connection: ConnectionId) -> bool {
         connection == self.connection && self.stage != Stage::Waiting
+    }
+
+    /// Returns why the last attempt has failed, if the outage is longer than a change to another server.
+    pub(super) fn lasting_failure(&self, now: Duration) -> Option<&Goodbye> {
+        self.outage.last_reason.as_ref().filter(|_| self.outage.begun_at + LASTING_OUTAGE <= now)
     }
 
     /// Ends the stage `Waiting` if its pause has passed. A new call shortens a pause that has begun.
@@ -136,6 +144,10 @@ impl Link {
         debug_assert_ne!(self.stage, Stage::Waiting, "only an attempt or a connection can end");
 
         let outage = &mut self.outage;
+        if outage.failures == 0 {
+            outage.begun_at = now;
+        }
+        outage.last_reason = Some(reason.clone());
         if self.stage == Stage::Open {
             outage.lease_until = now + lease_time;
         }
@@ -221,5 +233,6 @@ const SHORTEST_OPENING: Duration = Duration::from_millis(500);
 const HURRIED_ATTEMPTS: u32 = 10;
 const PATIENT_ATTEMPT: u32 = 3;
 
+const LASTING_OUTAGE: Duration = Duration::from_secs(5);
 const FIRST_WAIT: Duration = Duration::from_millis(250);
 const LONGEST_WAIT_FOR_LEASE: Duration = Duration::from_secs(1);

@@ -1,5 +1,6 @@
 //! Local reads of a client.
 
+use alloc::format;
 use alloc::sync::Arc;
 use core::time::Duration;
 
@@ -50,18 +51,23 @@ impl Client {
             idle_ticks: Ticks::FOREVER,
             load: Load { pending_requests: self.calls.len(), ..Load::default() },
             counters: Counters::default(),
-            problem: self.problem(),
+            problem: self.problem(now),
         }
     }
 
-    fn problem(&self) -> Option<Problem> {
+    fn problem(&self, now: Duration) -> Option<Problem> {
         if self.link.has_found_other_group {
             let text =
                 "a server belongs to another group than this client; restart the client to use it";
             return Some(Problem::new(ProblemKind::WrongGroup, text));
         }
 
-        let text = "the servers refuse this client; check its token";
-        self.refusals.is_reported().then(|| Problem::new(ProblemKind::Waiting, text))
+        if self.refusals.is_reported() {
+            let text = "the servers refuse this client; check its token";
+            return Some(Problem::new(ProblemKind::Waiting, text));
+        }
+
+        let reason = self.link.lasting_failure(now)?;
+        Some(Problem::new(ProblemKind::Waiting, format!("this client cannot connect: {reason}")))
     }
 }

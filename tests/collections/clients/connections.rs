@@ -49,6 +49,25 @@ fn the_bytes_of_the_protocol_remain() {
 }
 
 #[test]
+fn a_client_names_the_cause_of_a_lasting_outage() {
+    let mut world = World::new();
+    let client = world.client(1);
+    world.holds_checks = true;
+    world.move_to(client, 1);
+    world.advance(40);
+    assert_eq!(world.view(client).status().problem, None);
+
+    world.advance(120);
+    let problem = world.view(client).status().problem.unwrap();
+    assert_eq!(problem.kind(), ProblemKind::Waiting);
+    assert!(problem.to_string().ends_with("the server cannot serve clients now"), "{problem}");
+
+    world.holds_checks = false;
+    world.until(|it| it.view(client).status().ready);
+    assert_eq!(world.view(client).status().problem, None);
+}
+
+#[test]
 fn a_connection_that_breaks_the_rules_is_closed() {
     let nested = [&b"\x84\x65Hello\x81\x01\x60"[..], &[0x81; 4_000]].concat();
     let cases: [(&[&[u8]], _); 7] = [

@@ -28,6 +28,8 @@ pub(crate) struct ClientModel {
     transfers: Transfers,
     reports: Reports,
     has_found_other_group: bool,
+    /// When the latest outage began.
+    offline_since: Option<Duration>,
     terms: Option<Terms>,
     moment: Moment,
     update: Vec<Item>,
@@ -216,7 +218,9 @@ impl ClientModel {
         let problem = if self.has_found_other_group {
             Some(ProblemKind::WrongGroup)
         } else {
-            self.reports.is_refused.then_some(ProblemKind::Waiting)
+            let offline_for = self.now - self.offline_since.unwrap_or(self.now);
+            let is_cut_off = !self.is_ready() && offline_for >= Duration::from_secs(5);
+            (self.reports.is_refused || is_cut_off).then_some(ProblemKind::Waiting)
         };
         same("its problem", status.problem.map(|problem| problem.kind()), problem)
     }
@@ -480,6 +484,9 @@ impl ClientModel {
     }
 
     fn close(&mut self, reason: &str) {
+        if self.is_ready() || self.offline_since.is_none() {
+            self.offline_since = Some(self.now);
+        }
         // A waiting call shortens the wait, too. The journeys check that.
         let longest_wait = match self.moment.lease {
             Some(_) => 5,
