@@ -17,6 +17,8 @@ pub(super) struct RelayTable {
     pub(super) pending: usize,
     /// The connections that wait for a subscription.
     pub(super) waiters: SortedSet<ConnectionId>,
+    /// Whether the group has refused the last subscription that it has applied.
+    pub(super) is_refused: bool,
 }
 
 #[derive(Debug)]
@@ -33,7 +35,7 @@ pub(super) enum RelayState {
     /// Its request has had no result. The next sweep repeats it.
     Postponed,
     Active,
-    /// The next sweep repeats the request, but no follower waits for that.
+    /// A later sweep repeats the request, but no follower waits for that.
     Refused(Outcome),
 }
 

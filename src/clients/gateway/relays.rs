@@ -94,6 +94,13 @@ impl Gateway {
             return;
         };
 
+        if matches!(outcome, Outcome::Refused { .. }) {
+            self.relays.is_refused = true;
+        } else if matches!(outcome, Outcome::Done { .. }) && self.relays.is_refused {
+            self.relays.is_refused = false;
+            self.next_sweep = self.now;
+        }
+
         relay.state = match outcome {
             Outcome::Done { .. } => RelayState::Active,
             Outcome::Refused { .. } | Outcome::NotExecuted(NotExecuted::TooLarge { .. }) => {
@@ -120,8 +127,19 @@ impl Gateway {
         });
         table.due.retain(|name| table.by_emitter.contains_key(name));
 
+        // A full state refuses all subscriptions alike, and each attempt is an entry of the log. So one probes for all.
+        let mut has_probe = false;
         for (name, relay) in table.by_emitter.iter_mut() {
             let is_active = unused.remove(name) && relay.state == RelayState::Active;
+            if table.is_refused
+                && matches!(relay.state, RelayState::Refused(Outcome::Refused { .. }))
+            {
+                if has_probe {
+                    continue;
+                }
+                has_probe = true;
+            }
+
             if !is_active && relay.state != RelayState::Subscribing {
                 relay.state = RelayState::Subscribing;
                 table.due.push(name.clone());
