@@ -24,6 +24,8 @@ import { aborted, connect, nameOf, VOTER } from './channels.js';
 import { Database } from './database.js';
 
 const REMOVAL_INTERVAL = 1000;
+/** Beyond this, messages are dropped while the database does not respond. Tabs repeat what is still needed. */
+const MAX_WAITING_BYTES = 32 << 20;
 
 /** Runs the voter until `end`, or until another tab takes over. */
 export async function runVoter(
@@ -65,14 +67,20 @@ export async function runVoter(
 /** Returns the receiver of messages for rule 2. Those that arrive during a check share the next one. */
 function afterCheck(voter: Hamok, database: Database, fail: (error: unknown) => void) {
   const waiting: Uint8Array[] = [];
+  let waitingBytes = 0;
   const drain = async () => {
     while (waiting.length > 0) {
       const count = waiting.length;
       if (!(await database.isCurrent())) throw new Error('another tab has taken over');
-      waiting.splice(0, count).forEach((message) => voter.accept(message));
+      for (const message of waiting.splice(0, count)) {
+        waitingBytes -= message.length;
+        voter.accept(message);
+      }
     }
   };
   return (message: Uint8Array): void => {
+    if (waitingBytes > MAX_WAITING_BYTES) return;
+    waitingBytes += message.length;
     if (waiting.push(message) === 1) drain().catch(fail);
   };
 }

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { joinTabs, type Hamok, type LockGuard } from 'hamok';
+import { Hamok, joinTabs, type LockGuard } from 'hamok';
 import { SimulatedBrowser, SimulatedTab } from './simulated-browser.js';
 
 /** Tabs that take a lock, write, and read what others have written. */
@@ -111,3 +111,25 @@ for (const run of [1, 2, 3, 4]) {
     assert.ok(browser.stolenLocks > 0 && shop.grants > 0);
   });
 }
+
+test('a voter keeps a bounded amount of messages while its database does not respond', async (t) => {
+  const shop = new Shop(t, true);
+  const { browser } = shop;
+  const tab = shop.open();
+  await shop.pass(3000);
+
+  const message = new Uint8Array(1 << 20);
+  const accept = t.mock.method(Hamok.prototype, 'accept');
+  tab.sources.set('database', browser.now + 2000);
+  browser.post(tab, 'test', () => {
+    const toVoter = new BroadcastChannel(JSON.stringify(['hamok shop', '1']));
+    for (let sent = 0; sent < 100; sent++) toVoter.postMessage(message);
+  });
+  await shop.pass(3000);
+  const kept = accept.mock.calls.filter((call) => call.arguments[0] === message).length;
+  assert.ok(kept > 0 && kept <= 33, `${kept} MiB have waited`);
+
+  const { reads } = shop;
+  await shop.pass(20_000);
+  assert.ok(shop.reads > reads, 'the tab continues');
+});
