@@ -11,7 +11,7 @@ import type { PageReport, RelayGreeting, WebSocketLike } from './protocol.js';
 export interface PageConfig extends Omit<HamokConfig, 'peerId' | 'metadata' | 'storage' | 'found'> {
   /** Whether the page is a learner. Default `true`: a page has no disk, and may end at any time. */
   onlyFollower?: boolean;
-  /** Receives why the relay refuses the page, or that it is silent. By default, it goes to the console. */
+  /** Receives why the relay refuses the page, or that it is silent or unreachable. By default, it goes to the console. */
   onProblem?: (problem: HamokError) => void;
 }
 
@@ -24,6 +24,7 @@ export interface PageConfig extends Omit<HamokConfig, 'peerId' | 'metadata' | 's
  *
  * - If nothing arrives from the relay for 10 to 20 seconds, the page reports `Waiting`, and connects again. It
  *   keeps its data, also with another relay of the group.
+ * - If the connection keeps failing for about 10 seconds, the page reports `Waiting`, too.
  * - On a slow network, large messages travel in pieces, so the connection remains. Calls and locks wait behind
  *   them, and can time out.
  * - A page that ends without `close()` keeps its locks for `lockTimeoutInMs`.
@@ -54,6 +55,11 @@ export function connectToRelay(
 /** The time without a message after which a socket is replaced. */
 const MAX_SILENCE = 10_000;
 const SILENT = 'Waiting: nothing has arrived from the relay for 10 seconds; connecting again';
+/** The failed attempts before a report. Their pauses take 6 to 11 seconds. */
+const QUIET_ATTEMPTS = 10;
+/** A browser hides why a handshake has failed. */
+const UNREACHABLE =
+  'Waiting: cannot connect to the relay; check its URL, and that it accepts this user';
 /** The time after which a page reports without a greeting, which may wait behind large messages. */
 const REPORT_INTERVAL = 2000;
 /** The time for which large messages are added to those that wait for the network. */
@@ -185,6 +191,7 @@ class PageNode extends Hamok {
   #reconnect(problem?: string): void {
     this.#disconnect();
     this.#timer = setTimeout(() => this.#connect(), backoff(this.#attempts++));
+    if (this.#attempts > QUIET_ATTEMPTS) problem ??= UNREACHABLE;
     if (!problem || problem === this.#lastProblem) return;
     this.#lastProblem = problem;
     const [code = '', ...text] = problem.split(': ');

@@ -162,6 +162,25 @@ describe('a relay', { concurrency: 4 }, () => {
     assert.ok(lists(leader, page), 'the page was removed');
   });
 
+  scenario('that refuses each handshake is reported by its page', [], async (world) => {
+    const [web] = await world.addresses();
+    let attempts = 0;
+    const verifyClient = () => {
+      attempts += 1;
+      return false;
+    };
+    const server = new WebSocketServer({ host: '127.0.0.1', port: portOf(web), verifyClient });
+    world.defer(() => server.close());
+    await once(server, 'listening');
+
+    const page = open(world, web);
+    assert.match((await reports(page, 'Waiting')).message, /accepts this user/);
+    assert.ok(attempts > 5, 'a restart of the relay is no problem');
+    const reportedAt = attempts;
+    await until('it has failed again', () => attempts > reportedAt + 1);
+    assert.equal(page.problems.length, 1);
+  });
+
   scenario('refuses a page of another group', [], async (world) => {
     const [address, web] = await world.addresses();
     const former = await world.local({ address });
