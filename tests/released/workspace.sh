@@ -82,8 +82,9 @@ use_todays_crates() {
         s/^\[dev-dependencies\]/[target.'cfg(all())'.dependencies]/
         s#^(hamok = .*path = )\"[^\"]*\"#\1\"$root\"#
         s#^(hamok-(app|server|sim|tokio) = .*path = )\"[^\"]*\"#\1\"$root/\2\"#
-        s/^name = \"(hamok(-app|-server|-sim|-tokio)?)\"/name = \"released-\1\"/
-    " {.,app,benches,cli,examples,js/engine,server,sim,tokio}/Cargo.toml
+        s#^(hamok-future = .*path = )\"[^\"]*\"#\1\"$root/app/future\"#
+        s/^name = \"(hamok(-app|-future|-server|-sim|-tokio)?)\"/name = \"released-\1\"/
+    " {.,app,app/future,benches,cli,examples,js/engine,server,sim,tokio}/Cargo.toml
     # Cargo would build the released commands for their tests, which use today's. As examples, they are only checked.
     sed -i 's/^\[\[bin\]\]/[[example]]/; /^\[package\]/a autobins = false' {cli,sim}/Cargo.toml
     sed -i "/^\[dependencies\]/a hamok.path = \"$root\"" Cargo.toml
@@ -105,6 +106,7 @@ write_documentation() {
     mkdir -p "$1/src"
     {
         manifest documentation
+        echo 'tracing-subscriber = "0.3"'
         echo "hamok.path = \"$root\""
         for crate in app server sim tokio; do echo "hamok-$crate.path = \"$root/$crate\""; done
     } >"$1/Cargo.toml"
@@ -141,8 +143,9 @@ write_server() {
         *) printf '%s\n' 'clients = ["hamok-tokio/clients"]' 'default = ["clients"]' ;;
         esac
     } >"$folder/Cargo.toml"
-    cp tokio/tests/released/{contents,format_3,format_4,format_5}.rs "$folder/src"
+    cp tokio/tests/released/{contents,format_3,format_4,format_5,format_6}.rs "$folder/src"
     cp tokio/tests/released/server.rs "$folder/src/main.rs"
     [ "$version" != 0.1.0 ] || cp tokio/tests/released/without_format_3.rs "$folder/src/format_3.rs"
-    [ "$version" != 0.1.2 ] || cp tokio/tests/released/without_format_5.rs "$folder/src/format_5.rs"
+    [ "$version" != 0.1.2 ] || cp tokio/tests/released/without_commands.rs "$folder/src/format_5.rs"
+    [[ $version != 0.1.[23] ]] || cp tokio/tests/released/without_commands.rs "$folder/src/format_6.rs"
 }

@@ -1,4 +1,4 @@
-//! The flags, the JSON fields, the exit codes and the metrics of release 0.1.3 remain. There may be more of each.
+//! The flags, the JSON fields, the exit codes and the metrics of release 0.1.4 remain. There may be more of each.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ const SETTINGS: &str = "--data --in-memory --address --listen --seeds --clients 
     --max-servers --election-timeout --request-timeout --lock-timeout --remove-after --lease-time \
     --max-clients --max-waiting-bytes --max-total-waiting-bytes --history-bytes --max-log-bytes \
     --max-snapshot-bytes --max-entry-bytes --max-message-bytes --snapshot-chunk-bytes \
-    --step-budget-bytes --newest-version --schema-version";
+    --step-budget-bytes --newest-version --schema-version --on-damage --log-level --log-format";
 
 #[test]
 fn flags_remain() -> Result {
@@ -24,7 +24,7 @@ fn flags_remain() -> Result {
         ("dump", "--collection", ""),
         ("backup", "--local", ACCESS),
         ("restore", "--replace --without", ""),
-        ("recover", "--reused --without", ""),
+        ("recover", "--reused --without --damaged", ""),
         ("status", "--wait --voters --only-members", ACCESS),
         ("members", "remove promote demote", ACCESS),
         ("members a:1 remove", "--alive", ACCESS),
@@ -33,21 +33,25 @@ fn flags_remain() -> Result {
         ("limit", "", ACCESS),
         ("snapshot", "", ACCESS),
         ("serve", SETTINGS, SERVER),
-        ("get", "--prefix --string --raw", CLIENT),
-        ("set", "--string --ttl --if-absent --if-value", CLIENT),
-        ("delete", "--prefix --string --if-value", CLIENT),
-        ("add", "--string", CLIENT),
-        ("expire", "--string", CLIENT),
-        ("ttl", "--string", CLIENT),
-        ("count", "--prefix --string", CLIENT),
-        ("watch", "--prefix --string", CLIENT),
-        ("push", "--string", CLIENT),
-        ("pop", "--raw", CLIENT),
-        ("publish", "--string", CLIENT),
+        ("get", "--prefix --string --literal --hex --raw --bytes --limit --keys", CLIENT),
+        ("set", "--string --literal --hex --bytes --ttl --if-absent --if-value", CLIENT),
+        ("delete", "--prefix --string --literal --hex --if-value", CLIENT),
+        ("add", "--string --literal --hex", CLIENT),
+        ("expire", "--string --literal --hex", CLIENT),
+        ("ttl", "--string --literal --hex", CLIENT),
+        ("count", "--prefix --string --literal --hex", CLIENT),
+        ("watch", "--prefix --string --literal --hex", CLIENT),
+        ("push", "--bytes --string --literal --hex", CLIENT),
+        ("pop", "--raw --bytes", CLIENT),
+        ("publish", "--bytes --string --literal --hex", CLIENT),
         ("subscribe", "", CLIENT),
         ("jobs", "--failed", CLIENT),
         ("retry", "--all", CLIENT),
-        ("lock", "--wait", CLIENT),
+        ("lock", "--wait --conflict-exit-code --daemons", CLIENT),
+        ("holder", "", CLIENT),
+        ("index", "", CLIENT),
+        ("completion", "", ""),
+        ("man", "", ""),
         ("import", "--collection --replace", CLIENT),
     ] {
         let help = hamok(&root, &format!("{command} --help")).ends(0, "").output;
@@ -137,7 +141,7 @@ fn the_json_fields_of_commands_on_files_remain() -> Result {
     recorded(3, &root.path().join("old"))?;
     recorded(3, &root.path().join("other"))?;
     let json = |line: &str, code| hamok(&root, &format!("{line} --json")).ends(code, "");
-    let contents = "server:text damage members.id:text members.address:text members.role:text \
+    let contents = "server:text damage gap:flag members.id:text members.address:text members.role:text \
         collections.collection:text collections.kind:text collections.items:number \
         collections.bytes:number collections.types:text";
     assert_fields(json("inspect old", 0), &format!("{FILE} {contents}"));
@@ -194,10 +198,12 @@ const METRICS: &str = "
     hamok_disk_free_bytes gauge
     hamok_disk_needed_bytes gauge
     hamok_disk_wait_seconds gauge
+    hamok_dropped_log_lines_total counter
     hamok_dropped_messages_total counter
     hamok_elections_total counter
     hamok_entries_total counter
     hamok_has_leader gauge
+    hamok_job_result_bytes gauge
     hamok_limit_usage_ratio gauge limit max_snapshot_bytes max_uncommitted_bytes max_sessions
     hamok_limit_usage_ratio gauge limit max_pending_requests max_pending_bytes state_limit
     hamok_log_bytes gauge

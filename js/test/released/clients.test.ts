@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import type { HamokClient } from 'hamok/client';
 import WebSocket from 'ws';
 import { PACKAGE, PATIENCE, Program, scenario, until, type World } from '../servers/support.js';
-import { program, releasedPackage, releasedServer } from '../support/needs.js';
+import { isTested, program, releasedPackage, releasedServer } from '../support/needs.js';
 
 /** The servers and clients of one version. */
 interface Version {
@@ -17,7 +17,7 @@ interface Version {
   client: typeof import('hamok/client');
 }
 
-const RELEASES = ['0.1.2', '0.1.3'];
+const RELEASES = ['0.1.2', '0.1.3', '0.1.4'].filter(isTested);
 const NEEDS = ['released_server', 'python3', 'HAMOK_RELEASED_SERVER', 'HAMOK_RELEASED_NODEJS'];
 
 for (const release of RELEASES) {

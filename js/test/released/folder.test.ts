@@ -13,32 +13,37 @@ import {
 import { releasedPackage } from '../support/needs.js';
 import { LONG, openAll, PLACES, VALUES } from './contents.js';
 
-for (const release of ['0.1.1', '0.1.2', '0.1.3']) {
+for (const release of ['0.1.1', '0.1.2', '0.1.3', '0.1.4']) {
   scenario(`the data folder of release ${release} opens whole`, [], (world) =>
     open(world, release),
   );
 }
 
-scenario(
-  'an upgrade from release 0.1.3 is undone while the group has its format version',
-  ['HAMOK_RELEASED_NODEJS'],
-  async (world) => {
-    const [[address], dataDir] = [await world.addresses(), world.folder()];
-    const script = [join(releasedPackage('0.1.3'), 'server.mjs'), address, dataDir];
-    const released = new Program(world, process.execPath, script, {});
-    await insist(released, 'set ada 1');
-    await released.kill();
+for (const [release, formatVersion] of [
+  ['0.1.3', 5],
+  ['0.1.4', 6],
+] as const) {
+  scenario(
+    `an upgrade from release ${release} is undone while the group has its format version`,
+    ['HAMOK_RELEASED_NODEJS'],
+    async (world) => {
+      const [[address], dataDir] = [await world.addresses(), world.folder()];
+      const script = [join(releasedPackage(release), 'server.mjs'), address, dataDir];
+      const released = new Program(world, process.execPath, script, {});
+      await insist(released, 'set ada 1');
+      await released.kill();
 
-    const upgraded = await world.local({ address, dataDir, formatVersion: 5 });
-    assert.equal(await insist(upgraded, 'get ada'), '1');
-    await insist(upgraded, 'set ada 2');
-    await insist(upgraded, 'set ada 3');
-    await upgraded.hamok.close();
+      const upgraded = await world.local({ address, dataDir, formatVersion });
+      assert.equal(await insist(upgraded, 'get ada'), '1');
+      await insist(upgraded, 'set ada 2');
+      await insist(upgraded, 'set ada 3');
+      await upgraded.hamok.close();
 
-    released.start();
-    assert.equal(await insist(released, 'get ada'), '3');
-  },
-);
+      released.start();
+      assert.equal(await insist(released, 'get ada'), '3');
+    },
+  );
+}
 
 async function open(world: World, release: string): Promise<void> {
   const [[address], dataDir] = [await world.addresses(), world.folder()];

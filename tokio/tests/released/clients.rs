@@ -17,12 +17,14 @@ use crate::format_4::{
 use crate::format_5::{ECHO, TICKETS, ask_and_answer, pusher_of};
 use crate::mixed_group::{STARTING, Server, common_state, spawn};
 use crate::ports::reserve_address;
-use crate::releases::{FOURTH, Release, THIRD};
+use crate::releases::{FIFTH, FOURTH, Release, THIRD};
 use crate::{in_time, pause};
 
 #[tokio::test]
 async fn recorded_clients_keep_their_results_and_leases() -> Result {
-    assert!(recorded("0.1.2/clients").exists() && recorded("0.1.3/clients").exists());
+    for release in [THIRD, FOURTH, FIFTH] {
+        assert!(recorded(release.number).join("clients").exists());
+    }
     for (recording, _) in recordings() {
         let folder = recording.join("clients");
         if folder.exists() {
@@ -64,7 +66,7 @@ async fn open(folder: &Path) -> Result {
 
 #[tokio::test]
 async fn a_recorded_lobby_keeps_its_key_and_the_results_of_its_jobs() -> Result {
-    assert!(recorded("0.1.3/lobby").exists());
+    assert!(recorded("0.1.3/lobby").exists() && recorded("0.1.4/lobby").exists());
     for (recording, _) in recordings() {
         let folder = recording.join("lobby");
         if folder.exists() {
@@ -121,6 +123,11 @@ async fn clients_continue_while_servers_of_the_third_release_are_upgraded() -> R
 #[tokio::test]
 async fn clients_continue_while_servers_of_the_fourth_release_are_upgraded() -> Result {
     in_time(upgrade(FOURTH)).await
+}
+
+#[tokio::test]
+async fn clients_continue_while_servers_of_the_fifth_release_are_upgraded() -> Result {
+    in_time(upgrade(FIFTH)).await
 }
 
 async fn upgrade(release: Release) -> Result {
@@ -209,7 +216,7 @@ impl Clients {
 }
 
 /// Waits until all servers have the same state, with this format version.
-async fn wait_for_format(servers: &mut [Server], version: u8) -> Result {
+pub(crate) async fn wait_for_format(servers: &mut [Server], version: u8) -> Result {
     while !common_state(servers).await?.starts_with(&format!("version {version},")) {
         pause().await;
     }

@@ -11,6 +11,7 @@ use tempfile::TempDir;
 use crate::contents::{Collections, LONG, PLACES, Result, player};
 use crate::format_3::{Additions, NOTES};
 use crate::ports::reserve_address;
+use crate::releases::{FIFTH, FOURTH, SECOND, THIRD};
 use crate::{in_time, pause};
 
 pub(crate) fn recorded(name: &str) -> PathBuf {
@@ -20,7 +21,7 @@ pub(crate) fn recorded(name: &str) -> PathBuf {
 /// Returns the folder of each recording, with its format version.
 pub(crate) fn recordings() -> impl Iterator<Item = (PathBuf, u8)> {
     let formats = (1..=Config::LATEST_VERSION).map(|it| (recorded(&format!("format-{it}")), it));
-    formats.chain([(recorded("0.1.1"), 3), (recorded("0.1.2"), 4), (recorded("0.1.3"), 5)])
+    formats.chain([SECOND, THIRD, FOURTH, FIFTH].map(|it| (recorded(it.number), it.format)))
 }
 
 /// The folders `format-1` to `format-3` have neither a backup nor the commands of format version 3.

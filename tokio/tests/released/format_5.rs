@@ -29,7 +29,7 @@ pub(crate) async fn run(command: &str, arguments: &[String]) -> Result {
             }
             Ok(())
         }
-        _ => Err("unknown command or arguments; see `tokio/tests/released/server.rs`".into()),
+        _ => crate::format_6::run(command, arguments).await,
     }
 }
 

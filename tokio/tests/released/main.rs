@@ -11,12 +11,16 @@ mod format_3;
 mod format_4;
 #[cfg(feature = "clients")]
 mod format_5;
+#[cfg(feature = "clients")]
+mod format_6;
 mod lobbies;
 mod mixed_group;
 mod nodejs;
 #[path = "../support/ports.rs"]
 mod ports;
 mod releases;
+#[cfg(feature = "clients")]
+mod requests;
 
 use std::time::Duration;
 

@@ -11,7 +11,7 @@ use tokio::sync::{Mutex, mpsc};
 use self::Version::{Current, Released};
 use crate::contents::{LONG, Result, execute, start};
 use crate::ports::reserve_address;
-use crate::releases::{FIRST, FOURTH, Release, SECOND, THIRD};
+use crate::releases::{FIFTH, FIRST, FOURTH, Release, SECOND, THIRD};
 use crate::{format_3, in_time, pause};
 
 /// A process that is being started shares the locks and sockets of all nodes in this one.
@@ -38,8 +38,13 @@ async fn a_group_of_the_fourth_release_is_upgraded_one_server_at_a_time() -> Res
 }
 
 #[tokio::test]
+async fn a_group_of_the_fifth_release_is_upgraded_one_server_at_a_time() -> Result {
+    upgrade_with_disks(FIFTH).await
+}
+
+#[tokio::test]
 async fn an_upgrade_is_undone_without_a_loss_before_the_group_has_switched() -> Result {
-    for release in [THIRD, FOURTH] {
+    for release in [THIRD, FOURTH, FIFTH] {
         if release.is_tested() {
             in_time(undo_upgrade(release)).await?;
         }
@@ -161,13 +166,18 @@ async fn early_releases_found_a_group_and_replace_each_other_without_disks() -> 
 
 #[tokio::test]
 async fn recent_releases_found_a_group_and_replace_each_other_without_disks() -> Result {
-    if !THIRD.is_tested() {
+    replace_without_disks(THIRD, FOURTH).await?;
+    replace_without_disks(FOURTH, FIFTH).await
+}
+
+async fn replace_without_disks(older: Release, newer: Release) -> Result {
+    if !older.is_tested() {
         return Ok(());
     }
-    let [third, fourth] = [THIRD, FOURTH].map(Released);
+    let [older, newer] = [older, newer].map(Released);
     // The group raises its format version at the second and the last restart.
-    let restarts = [(0, fourth), (1, Current), (2, Current), (0, Current)];
-    in_time(upgrade(["-"; 3].map(String::from), [Current, third, fourth], &restarts)).await
+    let restarts = [(0, newer), (1, Current), (2, Current), (0, Current)];
+    in_time(upgrade(["-"; 3].map(String::from), [Current, older, newer], &restarts)).await
 }
 
 #[derive(Clone, Copy)]

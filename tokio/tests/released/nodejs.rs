@@ -20,7 +20,7 @@ struct Player {
 
 #[tokio::test]
 async fn folders_of_nodejs_open_whole() -> Result {
-    for release in ["0.1.1", "0.1.2", "0.1.3"] {
+    for release in ["0.1.1", "0.1.2", "0.1.3", "0.1.4"] {
         open(release).await?;
     }
     Ok(())
