@@ -11,11 +11,12 @@ use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use hamok::clients::ClientEvent;
-use hamok::{Event, Failure, Index, Reply, Request, RequestId, Unknown};
+use hamok::{Event, Failure, Index, NotExecuted, Reply, Request, RequestId, Unknown};
 
 use crate::caller::Caller;
 use crate::calls::Calls;
 use crate::client_log::ClientLog;
+use crate::consumers::end_waits;
 use crate::ending::{RELEASE_TIME, on_unused, watch_application};
 use crate::holding::End;
 use crate::host::{Host, Settings};
@@ -134,6 +135,13 @@ impl Backend {
         {
             self.on_granted(index);
         }
+
+        // A process cannot use a grant until it is confirmed, and a snapshot reports no grants.
+        if let Event::LocksConfirmed | Event::SnapshotLoaded { .. } = event {
+            for holding in self.shared.holdings().iter().filter(|it| it.is_awaited()) {
+                holding.state.wake();
+            }
+        }
     }
 
     fn on_client_event(&mut self, event: &ClientEvent) {
@@ -146,10 +154,11 @@ impl Backend {
 
         let Some(interruption) = Interruption::of_event(event) else { return };
 
-        // What the application begins after its first failure must not fail, too. So take both lists first.
+        // What the application begins after its first failure must not fail, too. So take all lists first.
         let holdings = self.shared.holdings();
         let new = mem::take(&mut locked(&self.shared.inbox).calls);
         self.shared.waits.interruptions.add(interruption);
+        end_waits(&self.shared, &interruption.not_executed(), &interruption.unknown());
         for holding in holdings {
             holding.interrupt(interruption);
         }
@@ -206,6 +215,8 @@ impl Backend {
         });
         let closed = Inbox { is_closed: true, ..Inbox::default() };
         let inbox = mem::replace(&mut *locked(&self.shared.inbox), closed);
+        let not_executed = Failure::NotExecuted(NotExecuted::Stopped);
+        end_waits(&self.shared, &not_executed, &Failure::Unknown(Unknown::Stopped));
         locked(&self.tasks).clear();
         self.calls.stop(inbox.calls);
         for holding in holdings.into_values() {

@@ -2,10 +2,12 @@
 //!
 //! None of this needs the task of the caller. So a caller whose thread is blocked delays no other.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::mem;
+mod waiting;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{iter, mem};
 
 use futures_channel::oneshot;
 use hamok::{
@@ -13,8 +15,10 @@ use hamok::{
     WaitsFor, cancel,
 };
 
+use self::waiting::Waiting;
 use crate::inbox::Submitted;
 use crate::interruption::Interruption;
+use crate::pops::PopPermit;
 use crate::retry::{Persistence, delay, is_temporary};
 use crate::shared::Shared;
 
@@ -23,7 +27,7 @@ pub(crate) struct Calls {
     now: Duration,
     /// A copy of that of the process, which saves a lock for each call.
     pub(crate) is_client: bool,
-    lanes: [Lane; 4],
+    lanes: [Lane; 5],
     /// The requests for the next step of the node.
     pub(crate) outgoing: Vec<(RequestId, Request)>,
     sent: RecentMap<RequestId, Pending>,
@@ -34,13 +38,14 @@ pub(crate) struct Calls {
     /// When to look for commands without a timeout that must be cancelled.
     next_review: Option<Duration>,
     last_id: u64,
+    /// When the latest pop has arrived that a shutdown waits for.
+    last_pop: Option<Duration>,
 }
 
 /// The calls that wait for the same party. If it does not respond, the other lanes continue.
 #[derive(Default)]
 struct Lane {
-    waiting: VecDeque<Pending>,
-    waiting_bytes: u64,
+    waiting: Waiting,
     /// The number and the size of the calls whose turn it is.
     calls: u64,
     bytes: u64,
@@ -57,6 +62,10 @@ struct Pending {
     caller: oneshot::Sender<Result<Reply, Failure>>,
     demand: Demand,
     since: Duration,
+    /// The end of its timeout, unless that is the default one.
+    deadline: Option<Duration>,
+    /// A pop is only sent once it has one.
+    permit: Option<PopPermit>,
     /// When to check whether a command without a timeout must be cancelled.
     review_at: Option<Duration>,
     /// The failure to report if it was cancelled in time.
@@ -68,6 +77,8 @@ struct Pending {
 }
 
 const GROUP_LANE: usize = 0;
+/// For the pops that begin during a shutdown. It admits none.
+const HELD_LANE: usize = 4;
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// What a waiting call counts besides its keys and values.
 const CALL_BYTES: u64 = 128;
@@ -84,6 +95,7 @@ impl Pending {
 
     fn lane(&self) -> usize {
         match self.demand.waits_for {
+            _ if self.demand.pops && self.permit.is_none() => HELD_LANE,
             Some(WaitsFor::Group) => GROUP_LANE,
             Some(WaitsFor::ExternalStore) => 1,
             Some(WaitsFor::Subscribers) => 2,
@@ -95,12 +107,12 @@ impl Pending {
 impl Lane {
     /// Returns the first call if the node has room for it.
     fn admit(&mut self) -> Option<Pending> {
-        let bytes = self.bytes + self.waiting.front()?.demand.bytes;
+        let bytes = self.bytes + self.waiting.iter().next()?.demand.bytes;
         if self.calls >= self.max_calls || self.calls > 0 && bytes > self.max_bytes {
             return None;
         }
         (self.calls, self.bytes) = (self.calls + 1, bytes);
-        self.waiting.pop_front().inspect(|it| self.waiting_bytes -= it.waiting_bytes())
+        self.waiting.pop()
     }
 }
 
@@ -109,7 +121,7 @@ impl Calls {
         let config = &shared.settings.config;
         let requests = (config.max_pending_requests, config.max_pending_bytes);
         let events = (config.max_pending_events, config.max_pending_event_bytes);
-        let limits = [requests, requests, events, (u64::MAX, u64::MAX)];
+        let limits = [requests, requests, events, (u64::MAX, u64::MAX), (0, 0)];
         Self {
             now: Duration::ZERO,
             is_client: false,
@@ -124,6 +136,7 @@ impl Calls {
             next_check: None,
             next_review: None,
             last_id: 0,
+            last_pop: None,
             shared,
         }
     }
@@ -131,6 +144,7 @@ impl Calls {
     /// Adds new calls, and sends all whose time or turn has come.
     pub(crate) fn advance(&mut self, now: Duration, new: impl Iterator<Item = Submitted>) {
         self.now = now;
+        self.resume_pops();
         new.for_each(|call| self.add(call));
         while let Some(due) = self.paused.first_entry().filter(|it| it.key().0 <= now) {
             let pending = due.remove();
@@ -153,6 +167,12 @@ impl Calls {
                 self.end_late(lane);
             }
             while let Some(mut pending) = self.lanes[lane].admit() {
+                // The search for dropped calls may not have reached it.
+                if now >= pending.since + CHECK_INTERVAL && pending.caller.is_canceled() {
+                    self.finish(pending, Err(Failure::NotExecuted(NotExecuted::TimedOut)));
+                    continue;
+                }
+
                 let begin = || self.shared.acquisitions.get().begin_call();
                 pending.acquisition = pending.demand.acquires.then(begin);
                 self.send(pending);
@@ -171,7 +191,7 @@ impl Calls {
     fn assert_sums(&self) {
         // A check of a long backlog in each step would take quadratic time.
         const MOST_CHECKED: usize = 64;
-        let waiting = self.lanes.iter().flat_map(|lane| &lane.waiting);
+        let waiting = self.lanes.iter().flat_map(|lane| lane.waiting.iter());
         let admitted = || self.sent.iter().map(|(_, call)| call).chain(self.paused.values());
         if waiting.chain(admitted()).nth(MOST_CHECKED).is_some() {
             return;
@@ -182,7 +202,7 @@ impl Calls {
             let waiting_bytes: u64 = lane.waiting.iter().map(|call| call.waiting_bytes()).sum();
             assert_eq!(lane.calls, own().count() as u64);
             assert_eq!(lane.bytes, own().map(|call| call.demand.bytes).sum::<u64>());
-            assert_eq!(lane.waiting_bytes, waiting_bytes);
+            assert_eq!(lane.waiting.bytes, waiting_bytes);
         }
 
         let acquiring = admitted().filter(|call| call.demand.acquires).count();
@@ -194,9 +214,16 @@ impl Calls {
         [paused, self.next_check, self.next_review].into_iter().flatten().min()
     }
 
-    fn add(&mut self, Submitted { request, persistence, caller }: Submitted) {
+    fn add(&mut self, Submitted { request, demand, permit, persistence, caller }: Submitted) {
+        if permit.is_some() {
+            self.last_pop = Some(self.now);
+        }
+
+        let timeout = demand.timeout.filter(|_| persistence == Persistence::Once);
         let pending = Pending {
-            demand: request.demand(),
+            demand,
+            deadline: timeout.map(|it| self.now.saturating_add(self.shared.settings.duration(it))),
+            permit,
             request: Some(request),
             persistence,
             caller,
@@ -207,33 +234,39 @@ impl Calls {
             may_have_run: false,
             acquisition: None,
         };
-        let Lane { waiting, waiting_bytes, max_bytes, bytes, .. } = &mut self.lanes[pending.lane()];
+        let Lane { waiting, max_bytes, bytes, .. } = &mut self.lanes[pending.lane()];
         let is_urgent = pending.persistence == Persistence::Always;
         // Those for which the node has room do not wait.
         let limit =
             self.shared.settings.waiting_bytes.saturating_add(max_bytes.saturating_sub(*bytes));
-        if !is_urgent && !waiting.is_empty() && *waiting_bytes + pending.waiting_bytes() > limit {
+        if !is_urgent && !waiting.is_empty() && waiting.bytes + pending.waiting_bytes() > limit {
             return drop(pending.caller.send(Err(Failure::NotExecuted(NotExecuted::Busy))));
         }
-        *waiting_bytes += pending.waiting_bytes();
-        if is_urgent {
-            let urgent = waiting.partition_point(|it| it.persistence == Persistence::Always);
-            waiting.insert(urgent, pending);
-        } else {
-            waiting.push_back(pending);
+        waiting.push(pending);
+    }
+
+    /// Lets the held pops continue if the node has not stopped after all.
+    fn resume_pops(&mut self) {
+        while !self.lanes[HELD_LANE].waiting.is_empty()
+            && let Some(permit) = PopPermit::new(&self.shared)
+        {
+            let mut pending = self.lanes[HELD_LANE].waiting.pop().expect("it is not empty");
+            pending.permit = Some(permit);
+            self.last_pop = Some(self.now);
+            self.lanes[pending.lane()].waiting.push(pending);
         }
     }
 
     /// Ends the waiting calls that have timed out, or that no caller awaits.
     fn end_late(&mut self, lane: usize) {
-        for pending in mem::take(&mut self.lanes[lane].waiting) {
-            if self.time_left(&pending) == Some(Ticks::ZERO) || pending.caller.is_canceled() {
-                self.lanes[lane].waiting_bytes -= pending.waiting_bytes();
-                drop(pending.caller.send(Err(Failure::NotExecuted(NotExecuted::TimedOut))));
-            } else {
-                self.lanes[lane].waiting.push_back(pending);
-            }
+        let mut waiting = mem::take(&mut self.lanes[lane].waiting);
+        let is_late = |pending: &Pending| self.time_left(pending) == Some(Ticks::ZERO);
+        while let Some(late) = waiting.pop_late(self.now, is_late) {
+            drop(late.caller.send(Err(Failure::NotExecuted(NotExecuted::TimedOut))));
         }
+
+        waiting.remove_dropped();
+        self.lanes[lane].waiting = waiting;
     }
 
     /// Returns the time until a call times out. The default timeout does not pass while the calls before
@@ -281,6 +314,8 @@ impl Calls {
 
     /// Cancels the commands that have waited for a timeout, if their caller is gone or the node cannot
     /// complete them. Until then, a dropped call may take effect, and a removed node may be added again.
+    ///
+    /// It only visits the calls that the node has got, which the limits of the lanes bound.
     fn review(&mut self) {
         let (mut cancelled, mut next) = (Vec::new(), None::<Duration>);
         let mut obstacles = None;
@@ -403,6 +438,9 @@ impl Calls {
         let mut executed_at = None;
         if let Ok(Outcome::Done { index, .. }) = result.as_ref().map(Reply::outcome) {
             (lane.progress, executed_at) = (self.now, Some(*index));
+            if Some(pending.since) <= self.last_pop {
+                self.shared.pops.wake();
+            }
         }
         if let Some(call) = pending.acquisition {
             self.shared.acquisitions.update(|all| all.end_call(call, executed_at));
@@ -418,8 +456,7 @@ impl Calls {
         }
 
         for lane in &mut self.lanes {
-            lane.waiting_bytes = 0;
-            for pending in lane.waiting.drain(..) {
+            while let Some(pending) = lane.waiting.pop() {
                 drop(pending.caller.send(Err(interruption.not_executed())));
             }
         }
@@ -431,7 +468,8 @@ impl Calls {
     /// Ends all calls. A caller without a result reports an unknown outcome.
     pub(crate) fn stop(&mut self, new: Vec<Submitted>) {
         let ended = mem::replace(self, Self::new(Arc::clone(&self.shared)));
-        let waiting = ended.lanes.into_iter().flat_map(|lane| lane.waiting);
+        let waiting =
+            ended.lanes.into_iter().flat_map(|mut lane| iter::from_fn(move || lane.waiting.pop()));
         let unsent = waiting.chain(ended.paused.into_values()).filter(|it| !it.may_have_run);
         for caller in unsent.map(|it| it.caller).chain(new.into_iter().map(|it| it.caller)) {
             drop(caller.send(Err(Failure::NotExecuted(NotExecuted::Stopped))));

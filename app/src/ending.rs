@@ -8,14 +8,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures_util::future::join;
+use futures_util::future::join3;
 use hamok::{CollectionKind, Failure, end_process, remove_owned_entries};
 
 use crate::holding::{End, Holding};
+use crate::pops::await_pops;
 use crate::retry::Persistence::{Always, Retry};
 use crate::shared::Shared;
 
-/// Keeps a process from taking jobs and locks, until it is dropped. Returned by
+/// Keeps a process from taking jobs, locks and values of queues, until it is dropped. Returned by
 /// [`AppNode::wind_down`](crate::AppNode::wind_down).
 #[derive(Debug)]
 #[must_use = "the workers continue when it is dropped"]
@@ -49,7 +50,8 @@ pub(crate) async fn wind_down(shared: &Arc<Shared>, patience: Duration) -> Wound
     let task = shared.host.task();
     let is_own = |it: &Arc<Holding>| !it.is_claim() && task.is_some() && it.is_used_by(task);
     let (own, others): (Vec<_>, Vec<_>) = holdings.into_iter().partition(is_own);
-    join(
+    join3(
+        await_pops(shared, patience.max(RELEASE_TIME)),
         shared.timeout(patience, unused(&others)),
         shared.timeout(patience.min(OWN_PATIENCE), unused(&own)),
     )

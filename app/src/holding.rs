@@ -79,6 +79,12 @@ impl Holding {
         state.is_taken && state.end.is_none() && state.task == task
     }
 
+    /// Whether a task waits for its lock or its job.
+    pub(crate) fn is_awaited(&self) -> bool {
+        let state = self.state.get();
+        !state.is_taken && !state.is_revoked
+    }
+
     /// Lets the keeper remove it. The first end counts.
     pub(crate) fn end(&self, end: End) {
         self.update(|state| state.end_with(end));
@@ -128,13 +134,6 @@ impl Holding {
         });
     }
 
-    /// Takes it for the application. Returns false if it is too late.
-    pub(crate) fn take(&self) -> bool {
-        let mut state = self.state.get();
-        state.is_taken = !state.is_revoked;
-        state.is_taken
-    }
-
     /// Waits until the group has removed it.
     pub(crate) async fn removed(&self) -> Result<(), Failure> {
         self.state.wait_for(|state| state.is_over || state.failure.is_some()).await;
@@ -169,6 +168,13 @@ impl Subject {
                 let (jobs, claim) = (node.jobs(jobs), JobClaim::at(index));
                 jobs.is_waiting(claim) || jobs.attempt(claim).is_some()
             }
+        }
+    }
+
+    pub(crate) fn is_granted(&self, node: &Node, index: Index) -> bool {
+        match self {
+            Self::Lock(lock, _) => node.lock(lock).fence(LockRequest::at(index)).is_some(),
+            Self::Jobs(jobs) => node.jobs(jobs).attempt(JobClaim::at(index)).is_some(),
         }
     }
 

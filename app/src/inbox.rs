@@ -2,8 +2,9 @@
 
 use futures_channel::oneshot;
 use futures_util::future::BoxFuture;
-use hamok::{Failure, Reply, Request};
+use hamok::{Demand, Failure, Reply, Request};
 
+use crate::pops::PopPermit;
 use crate::retry::Persistence;
 
 #[derive(Default)]
@@ -15,6 +16,8 @@ pub(crate) struct Inbox {
 
 pub(crate) struct Submitted {
     pub(crate) request: Request,
+    pub(crate) demand: Demand,
+    pub(crate) permit: Option<PopPermit>,
     pub(crate) persistence: Persistence,
     pub(crate) caller: oneshot::Sender<Result<Reply, Failure>>,
 }

@@ -4,7 +4,7 @@
 
 use std::ops::Deref;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hamok::{
@@ -13,8 +13,9 @@ use hamok::{
 
 use crate::holding::{End, Holding, Subject};
 use crate::interruption::is_interruption;
+use crate::polls::Condition;
 use crate::retry::Persistence::Always;
-use crate::shared::Shared;
+use crate::shared::{Shared, User};
 use crate::watch::{Watch, locked, unless, yield_now};
 
 /// The application's side of a holding. The holding is released when this is dropped.
@@ -22,6 +23,8 @@ use crate::watch::{Watch, locked, unless, yield_now};
 pub(crate) struct Held {
     holding: Arc<Holding>,
     pub(crate) shared: Arc<Shared>,
+    /// The task under which the process lists it, once it is taken.
+    listed_under: Mutex<Option<u64>>,
 }
 
 struct Keeper {
@@ -29,10 +32,10 @@ struct Keeper {
     shared: Arc<Shared>,
 }
 
-/// The longest time between two checks of a request that waits. Usually, an event comes first.
-pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The time between two checks whether the group has confirmed this process.
-pub(crate) const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(100);
+/// The pause after the removal of a request has failed.
+const REMOVAL_PAUSE: Duration = Duration::from_secs(1);
+/// The pause after a request that the group will accept soon.
+const REQUEST_PAUSE: Duration = Duration::from_millis(100);
 /// Workers that stop within this time count as stopping together.
 const TOGETHER: Duration = Duration::from_millis(20);
 
@@ -56,7 +59,7 @@ impl Held {
             keeper.shared.process.get().holdings.remove(&keeper.holding.id);
             keeper.holding.finish();
         });
-        Ok(Self { holding, shared: Arc::clone(shared) })
+        Ok(Self { holding, shared: Arc::clone(shared), listed_under: Mutex::default() })
     }
 
     /// Records that the application uses the holding. Returns whether it may.
@@ -64,8 +67,41 @@ impl Held {
         self.shared.keep_alive();
         let task = self.shared.host.task();
         let mut state = self.state.get();
+        let has_moved = state.is_taken && state.task != task;
         (state.task, state.silent_rounds) = (task, 0);
-        !state.is_revoked
+        let may_use = !state.is_revoked;
+        drop(state);
+
+        if has_moved {
+            self.list_under(task);
+        }
+        may_use
+    }
+
+    /// Takes it for the task that has last touched it. Returns false if it is too late.
+    pub(crate) fn take(&self) -> bool {
+        let mut state = self.state.get();
+        if state.is_revoked {
+            return false;
+        }
+        state.is_taken = true;
+        let task = state.task;
+        drop(state);
+
+        self.list_under(task);
+        true
+    }
+
+    fn list_under(&self, task: Option<u64>) {
+        let mut listed = locked(&self.listed_under);
+        let mut process = self.shared.process.get();
+        process.by_user.remove(&self.user(*listed));
+        process.by_user.insert(self.user(task), Arc::clone(&self.holding));
+        *listed = task;
+    }
+
+    fn user(&self, task: Option<u64>) -> User {
+        User { task, collection: self.subject.name().to_owned(), holding: self.id }
     }
 }
 
@@ -74,9 +110,8 @@ impl Held {
 /// The caller waits for the end of a shutdown, since a program that ends with its failure would interrupt
 /// the shutdown. A job or a holder of a lock fails at once, since the shutdown waits for it.
 async fn register(shared: &Shared, subject: Subject) -> Option<Arc<Holding>> {
-    let task = shared.host.task();
     let is_lock = matches!(subject, Subject::Lock(..));
-    let is_awaited = || is_lock && shared.holdings().iter().any(|it| it.is_used_by(task));
+    let is_awaited = || is_lock && shared.used_by_caller(None).is_some();
     loop {
         let changed = shared.process.changed();
         let is_closing = {
@@ -112,6 +147,9 @@ impl Deref for Held {
 impl Drop for Held {
     fn drop(&mut self) {
         self.end(End::Release);
+
+        let user = self.user(*locked(&self.listed_under));
+        self.shared.process.get().by_user.remove(&user);
     }
 }
 
@@ -135,7 +173,7 @@ impl Keeper {
                 Err(Failure::Unknown(Unknown::SessionExpired | Unknown::ResultUnavailable)) => {}
                 // The group is still removing what the process has owned.
                 Err(Failure::Refused(Refusal::ProcessEnded)) => {
-                    self.shared.sleep(CONFIRMATION_INTERVAL).await
+                    self.shared.sleep(REQUEST_PAUSE).await
                 }
                 Err(failure) if is_interruption(&failure) => return None,
                 Err(failure) => self.fail(failure),
@@ -220,15 +258,16 @@ impl Keeper {
                 let jobs = node.jobs(jobs);
                 jobs.attempt(claim).ok_or_else(|| jobs.is_waiting(claim))
             });
-            let interval = match found {
+            match found {
                 Ok((receipt, left)) if is_confirmed => {
                     return Some((receipt, shared.settings.duration(left)));
                 }
-                Ok(_) => CONFIRMATION_INTERVAL,
-                Err(true) => CHECK_INTERVAL,
+                Ok(_) | Err(true) => {}
                 Err(false) => return None,
-            };
-            if shared.timeout(interval, changed).await.is_none() && shared.is_removed() {
+            }
+            if unless(Condition::ClaimsEnded.polled(shared), changed).await.is_none()
+                && shared.is_removed()
+            {
                 return None;
             }
         }
@@ -263,7 +302,7 @@ impl Keeper {
             match (self.call(self.last_call(index, &end)).await, &mut end) {
                 (Ok(_) | Err(Failure::Refused(Refusal::ProcessEnded)), _) => return,
                 (Err(failure), _) if is_interruption(&failure) => {
-                    self.shared.sleep(CHECK_INTERVAL).await
+                    Condition::Admitted.polled(&self.shared).await;
                 }
                 (Err(Failure::Unknown(_)), _) => {}
                 (
@@ -274,7 +313,7 @@ impl Keeper {
                 }
                 (Err(failure), _) => {
                     self.fail(failure);
-                    self.shared.sleep(CHECK_INTERVAL).await;
+                    self.shared.sleep(REMOVAL_PAUSE).await;
                 }
             }
         }
@@ -302,7 +341,7 @@ impl Keeper {
                 result => return result,
             }
 
-            self.shared.sleep(RATE_PAUSE).await;
+            self.shared.sleep(REQUEST_PAUSE).await;
             if let Some(failure) = self.holding.state.get().failure.clone().filter(is_interruption)
             {
                 return Err(failure);
@@ -319,15 +358,18 @@ impl Keeper {
     async fn complete<R>(&self, call: Call<R>) -> Result<R, Failure> {
         let shared = &self.shared;
         let mut call = pin!(shared.call(call, Always));
-        let timeout = shared.settings.duration(shared.settings.config.request_timeout);
+        if let Some(result) = shared.timeout(Condition::Excluded.interval(shared), &mut call).await
+        {
+            return result;
+        }
+
         loop {
-            if let Some(result) = shared.timeout(timeout, &mut call).await {
-                return result;
+            if let Some(failure) = shared.exclusion() {
+                self.fail(failure);
+                return call.await;
             }
-            if shared.is_removed() {
-                self.fail(Failure::NotExecuted(NotExecuted::Removed));
-            } else if let Some(refusal) = shared.refusal() {
-                self.fail(refusal);
+            if let Some(result) = unless(Condition::Excluded.polled(shared), &mut call).await {
+                return result;
             }
         }
     }
@@ -337,5 +379,3 @@ impl Keeper {
         self.holding.withdraw();
     }
 }
-
-const RATE_PAUSE: Duration = Duration::from_millis(100);

@@ -8,9 +8,11 @@ use hamok::describe::UntypedCall;
 use hamok::{Call, Collection, Failure, Fence, Index, Lock, LockRequest, Unknown};
 
 use crate::holding::{End, Subject};
-use crate::keeper::{CONFIRMATION_INTERVAL, Held};
+use crate::keeper::Held;
 use crate::observation::{Activity, Observed, Progress};
+use crate::polls::Condition;
 use crate::shared::InUse;
+use crate::watch::unless;
 
 /// A lock that this process holds. Returned by [`lock`](crate::AppNode::lock).
 ///
@@ -95,34 +97,41 @@ impl Wanted {
                 }
                 state => state.index,
             };
-            if let Some(index) = index {
-                let request = LockRequest::at(index);
-                if fence(held, &self.lock, request).is_some() {
-                    return Ok(Some(request));
-                }
-                if !shared.inspect(|node| held.subject.contains(node, index)) || shared.is_removed()
-                {
-                    return Ok(None);
-                }
-                if warn_at.take_if(|at| *at <= shared.host.now()).is_some() {
-                    self.warn_if_held(held);
-                }
+            let Some(index) = index else {
+                changed.await;
+                continue;
+            };
+
+            let request = LockRequest::at(index);
+            if fence(held, &self.lock, request).is_some() {
+                return Ok(Some(request));
             }
-            shared.timeout(CONFIRMATION_INTERVAL, changed).await;
+            if !shared.inspect(|node| held.subject.contains(node, index)) || shared.is_removed() {
+                return Ok(None);
+            }
+
+            let now = shared.host.now();
+            if warn_at.take_if(|at| *at <= now).is_some() {
+                self.warn_if_held(held);
+            }
+            let woken = unless(Condition::RequestsEnded.polled(shared), changed);
+            match warn_at {
+                Some(at) => _ = shared.timeout(at - now, woken).await,
+                None => _ = woken.await,
+            }
         }
     }
 
     fn warn_if_held(&self, waiting: &Held) {
         let (name, here) = (self.lock.name(), self.place);
-        let Some(task) = waiting.shared.host.task() else { return };
-        for other in waiting.shared.holdings().iter().filter(|other| other.subject.name() == name) {
-            if let (Subject::Lock(_, there), true) = (&other.subject, other.is_used_by(Some(task)))
-            {
-                tracing::warn!(
-                    "a task waits at {here} for the lock {name:?}, which it has locked at {there}; \
-                     release the first guard"
-                );
-            }
+        if waiting.shared.host.task().is_some()
+            && let Some(other) = waiting.shared.used_by_caller(Some(name))
+            && let Subject::Lock(_, there) = &other.subject
+        {
+            tracing::warn!(
+                "a task waits at {here} for the lock {name:?}, which it has locked at {there}; \
+                 release the first guard"
+            );
         }
     }
 }

@@ -10,11 +10,12 @@ use futures_util::future::Either;
 use hamok::describe::UntypedCall;
 use hamok::{
     Call, Codec, Collection, Emitter, EncodeAs, EncodeError, Failure, Jobs, Lock, LockRequest, Map,
-    MapRange, Reply, Request, RunningNode, Status, Ticks,
+    MapRange, Queue, Reply, Request, RunningNode, Status, Ticks,
 };
 use hamok_future::future;
 
 use crate::changes::{Changes, EmittedEvents, Events, Observe};
+use crate::consumers;
 use crate::ending::{self, WoundDown};
 use crate::locks::{LockGuard, Wanted};
 use crate::observation::{self, Activity, Observed, Progress};
@@ -212,6 +213,45 @@ impl AppNode {
     /// ```
     pub fn read<R>(&self, read: impl FnOnce(&hamok::Node) -> R) -> R {
         observation::read(&self.shared().view(), read)
+    }
+
+    /// Waits until a queue has a value, and pops it. Cancel-safe.
+    ///
+    /// The waits of a process get values in the order in which they began. Waiting writes nothing to the log, and a
+    /// value costs at most one pop in each process that waits.
+    ///
+    /// If the future is dropped while its pop is under way, the value goes to the next wait of this process whose handle
+    /// has the same name and types. It is never pushed back, so **it is lost if no such wait follows**, or if the user
+    /// of a client changes first. A wait returns such a value even after the node has stopped. The manual lists
+    /// [all losses](hamok::manual::queues#when-a-value-is-lost).
+    ///
+    /// A [shutdown](AppNode::wind_down) delivers the pops that are under way. The other waits fail once the node has
+    /// stopped.
+    ///
+    /// A client [follows](Collection::follow) the queue once it finds it empty, until you call `unfollow`. A limited
+    /// client therefore needs the rights to `read` and to `pop`.
+    ///
+    /// ```
+    /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
+    /// use hamok::Queue;
+    ///
+    /// const CHORES: Queue<String> = Queue::new("chores");
+    ///
+    /// loop {
+    ///     println!("{}", node.next_value(&CHORES).await?);
+    /// }
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Like [`retry`](AppNode::retry). After [`Failure::Unknown`], one value may be lost. A value that cannot be decoded
+    /// fails one wait, with its bytes in [`ValueError::Removed`](hamok::ValueError::Removed).
+    #[doc(alias = "recv", alias = "blpop")]
+    pub fn next_value<'a, T: 'a, C: Codec<T> + 'a>(
+        &'a self,
+        queue: &Queue<T, C>,
+    ) -> future!('a, Result<T, Failure>) {
+        consumers::next_value(self.shared(), queue.clone())
     }
 
     /// Requests a lock, and waits until this process holds it.
@@ -521,15 +561,19 @@ impl AppNode {
     /// Gives up what this process holds, before its node stops. `shutdown` and `leave` of `hamok-tokio`
     /// call this.
     ///
-    /// 1. Guards and fences become invalid. The process takes no new jobs or locks.
+    /// 1. Guards and fences become invalid. The process takes no new jobs or locks, and begins no pop.
     /// 2. It waits up to `patience` for running jobs, and until other tasks drop their guards. A job that
-    ///    returns an error meanwhile returns to its queue, and its attempt does not count.
+    ///    returns an error meanwhile returns to its queue, and its attempt does not count. It also waits for the pops
+    ///    that are under way, until they have made no progress for `patience`, or for two seconds if that is longer.
     /// 3. The group releases the locks and the owned entries at once. A job that still runs and a guard
     ///    that another task still has are left to their timeout. [Leases](hamok::Leases) stay open.
     ///
     /// **Guards of the calling task are released after half a second**, even if they still exist. A guard
     /// belongs to the task that has last called `lock`, `fence` or `lost`; outside tokio, to that thread.
     /// So call `fence` after you move a guard to another task.
+    ///
+    /// A later call that pops waits, and other calls overtake it. It fails with `Stopped` when the node stops, and
+    /// continues if the returned value is dropped first. In a task with a job or a guard, it fails at once.
     ///
     /// Step 3 waits up to two seconds for the group. Locks and claims without a guard or a worker are left
     /// to their timeout, and so are owned entries before format version 3. A job that calls this method

@@ -1,38 +1,44 @@
 //! Waits until a node can serve.
 
 use std::pin::pin;
-use std::time::Duration;
+use std::sync::Arc;
 
 use hamok::{Failure, MemberRole, Problem, ProblemKind, Status};
 
+use crate::polls::Condition;
 use crate::retry::Persistence;
 use crate::shared::Shared;
+use crate::watch::unless;
 
-/// The time before a node that will vote is checked again.
-const VOTER_INTERVAL: Duration = Duration::from_millis(20);
-const PROBLEM_INTERVAL: Duration = Duration::from_millis(250);
-
-pub(crate) async fn ready(shared: &Shared) -> Result<(), Failure> {
+pub(crate) async fn ready(shared: &Arc<Shared>) -> Result<(), Failure> {
     let mut ready = pin!(become_ready(shared));
+    let mut result = shared.timeout(Condition::Obstructed.interval(shared), &mut ready).await;
     loop {
-        if let Some(result) = shared.timeout(PROBLEM_INTERVAL, &mut ready).await {
+        if let Some(result) = result {
             return result;
         }
         if let Some(problem) = obstacle(shared.host.status()) {
             return Err(Failure::Problem(Box::new(problem)));
         }
+        result = unless(Condition::Obstructed.polled(shared), &mut ready).await;
     }
 }
 
-async fn become_ready(shared: &Shared) -> Result<(), Failure> {
+async fn become_ready(shared: &Arc<Shared>) -> Result<(), Failure> {
     loop {
         shared.call(hamok::ready(), Persistence::Retry).await?;
-        // A node that has lost its data does not vote until the group has replaced it.
-        if !will_vote(&shared.host.status()) || shared.host.gets_no_vote() {
+        if is_vote_decided(shared) {
             return Ok(());
         }
-        shared.sleep(VOTER_INTERVAL).await;
+
+        let stopped = shared.process.wait_for(|process| process.is_stopped);
+        unless(stopped, Condition::VoteDecided.polled(shared)).await;
     }
+}
+
+/// A node that has lost its data does not vote until the group has replaced it.
+pub(crate) fn is_vote_decided(shared: &Shared) -> bool {
+    !will_vote(&shared.host.status()) || shared.host.gets_no_vote()
 }
 
 /// Whether the group is about to make the node a voter.
@@ -43,7 +49,7 @@ fn will_vote(status: &Status) -> bool {
 }
 
 /// Returns the problem of a node if waiting cannot make it ready.
-fn obstacle(status: Status) -> Option<Problem> {
+pub(crate) fn obstacle(status: Status) -> Option<Problem> {
     use ProblemKind::{
         DiskSlow, MessageTooLarge, Removed, SecondGroup, SlowNetwork, SnapshotTooLarge, Waiting,
     };

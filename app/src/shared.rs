@@ -18,10 +18,13 @@ use hamok::{
 };
 
 use crate::acquisitions::Acquisitions;
+use crate::consumers::Lines;
 use crate::holding::{Holding, StoppedWorkers};
 use crate::host::{Host, Settings};
 use crate::inbox::{Inbox, Submitted};
 use crate::places::Waits;
+use crate::polls::Polls;
+use crate::pops::{PopCount, PopPermit};
 use crate::retry::Persistence;
 use crate::subscribers::Subscribers;
 use crate::timers::Timers;
@@ -35,6 +38,9 @@ pub(crate) struct Shared {
     pub(crate) inbox: Mutex<Inbox>,
     pub(crate) backend: AssertUnwindSafe<AtomicWaker>,
     pub(crate) timers: Timers,
+    pub(crate) polls: Polls,
+    pub(crate) pops: Arc<PopCount>,
+    pub(crate) lines: Mutex<Lines>,
     pub(crate) subscribers: Mutex<Subscribers>,
     pub(crate) acquisitions: Watch<Acquisitions>,
     pub(crate) process: Watch<Process>,
@@ -52,6 +58,8 @@ pub(crate) struct Process {
     pub(crate) last_holding: u64,
     /// Those whose log entry is known.
     pub(crate) by_index: BTreeMap<Index, Arc<Holding>>,
+    /// Those that the application has taken.
+    pub(crate) by_user: BTreeMap<User, Arc<Holding>>,
     /// The number of callers that are about to stop the node.
     pub(crate) closing: u32,
     /// The number of pending calls that remove everything that the process owns.
@@ -61,6 +69,14 @@ pub(crate) struct Process {
     pub(crate) is_client: bool,
     /// Whether a client without handles waits for that.
     pub(crate) is_closing_session: bool,
+}
+
+/// Who uses a holding. The order of the fields lets a task find its holdings, also those of one collection.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct User {
+    pub(crate) task: Option<u64>,
+    pub(crate) collection: String,
+    pub(crate) holding: u64,
 }
 
 /// Keeps the node running. Handles and guards share it.
@@ -96,6 +112,9 @@ impl Shared {
             inbox: Mutex::default(),
             backend: AssertUnwindSafe(AtomicWaker::new()),
             timers: Timers::default(),
+            polls: Polls::default(),
+            pops: Arc::default(),
+            lines: Mutex::default(),
             acquisitions: Watch::default(),
             process: Watch::default(),
             stopped_workers: Arc::default(),
@@ -123,9 +142,27 @@ impl Shared {
         request: Request,
         persistence: Persistence,
     ) -> impl Future<Output = Result<Reply, Failure>> + use<> {
+        self.request_with(request, persistence, None)
+    }
+
+    /// Like [`request`](Self::request), for a caller that may already have the permit for a pop.
+    pub(crate) fn request_with(
+        &self,
+        request: Request,
+        persistence: Persistence,
+        mut permit: Option<PopPermit>,
+    ) -> impl Future<Output = Result<Reply, Failure>> + use<> {
+        let demand = request.demand();
+        let mut is_rejected = false;
+        if demand.pops && permit.is_none() {
+            permit = PopPermit::new(self);
+            // A pop without a permit waits for the end of the shutdown, as a request for a lock does.
+            is_rejected = permit.is_none() && self.used_by_caller(None).is_some();
+        }
+
         let (caller, reply) = oneshot::channel();
-        let is_posted =
-            self.post(|inbox| inbox.calls.push(Submitted { request, persistence, caller }));
+        let call = Submitted { request, demand, permit, persistence, caller };
+        let is_posted = !is_rejected && self.post(|inbox| inbox.calls.push(call));
 
         async move {
             if !is_posted {
@@ -213,6 +250,30 @@ impl Shared {
     pub(crate) fn refusal(&self) -> Option<Failure> {
         let problem = self.host.status().problem?;
         problem.kind().is_refusal().then(|| Failure::Problem(Box::new(problem)))
+    }
+
+    /// Returns the failure of waiting work, if the node was removed or a lobby refuses it.
+    pub(crate) fn exclusion(&self) -> Option<Failure> {
+        if self.is_removed() {
+            return Some(Failure::NotExecuted(NotExecuted::Removed));
+        }
+        self.refusal()
+    }
+
+    /// Returns a guard or a job that the calling task uses, of this collection or of any.
+    pub(crate) fn used_by_caller(&self, collection: Option<&str>) -> Option<Arc<Holding>> {
+        let task = self.host.task();
+        let first = User { task, collection: collection.unwrap_or("").to_owned(), holding: 0 };
+
+        for (user, holding) in self.process.get().by_user.range(first..) {
+            if user.task != task || collection.is_some_and(|name| name != user.collection) {
+                break;
+            }
+            if holding.is_used_by(task) {
+                return Some(Arc::clone(holding));
+            }
+        }
+        None
     }
 
     /// Returns the time for which a worker claims a job, and to which it extends the attempt.

@@ -18,6 +18,8 @@ pub struct Demand {
     pub is_command: bool,
     /// Whether it requests a lock or claims jobs.
     pub acquires: bool,
+    /// Whether it removes values from a queue, so that its result has their only copy.
+    pub pops: bool,
     /// Whether the node accepts it above the limits, since it [waits for room](Request::while_busy).
     pub waits_while_busy: bool,
 }
@@ -65,6 +67,8 @@ impl Request {
                     | CollectionCommand::Jobs(JobsCommand::Claim { .. })
             )
         );
-        Demand { waits_for, bytes, timeout, is_command, acquires, waits_while_busy }
+        let pops =
+            matches!(&*self.kind, RequestKind::Command { operation, .. } if operation.pops());
+        Demand { waits_for, bytes, timeout, is_command, acquires, pops, waits_while_busy }
     }
 }

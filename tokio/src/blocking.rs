@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::future::ready;
 
-use hamok::{Call, Codec, EncodeAs, Failure, Jobs, Lock};
+use hamok::{Call, Codec, EncodeAs, Failure, Jobs, Lock, Queue};
 use hamok_app::{Job, LockGuard};
 use hamok_server::{LobbyError, Quit};
 use tokio::task::unconstrained;
@@ -53,6 +53,11 @@ impl Node {
     /// Like [`retry`](Self::retry), but blocks the thread.
     pub fn blocking_retry<R>(&self, call: Call<R>) -> Result<R, Failure> {
         block_on(self.retry(call))
+    }
+
+    /// Like [`next_value`](crate::AppNode::next_value), but blocks the thread.
+    pub fn blocking_next_value<T, C: Codec<T>>(&self, queue: &Queue<T, C>) -> Result<T, Failure> {
+        block_on(self.next_value(queue))
     }
 
     /// Like [`lock`](Self::lock), but blocks the thread.

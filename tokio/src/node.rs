@@ -304,8 +304,8 @@ impl Node {
     ///
     /// The process first [winds down](AppNode::wind_down): its guards become invalid, running jobs get
     /// [time to end](Builder::shutdown_timeout), and its locks and owned entries are released. A leader
-    /// then transfers its leadership, so that the group continues without an election timeout. Pending
-    /// calls fail.
+    /// then transfers its leadership, so that the group continues without an election timeout. Pops that are
+    /// under way get their values while the group responds. Other pending calls fail.
     ///
     /// Await it before `main` returns. [`LockGuard::lost`] returns when the shutdown begins.
     ///

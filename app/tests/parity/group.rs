@@ -46,9 +46,11 @@ pub(crate) struct Process {
     connection: u64,
 }
 
-/// In milliseconds.
 #[derive(Default)]
-struct Clock(AtomicU64);
+struct Clock {
+    milliseconds: AtomicU64,
+    readings: AtomicU64,
+}
 
 impl Group {
     pub(crate) fn new(history_bytes: u64) -> Self {
@@ -130,18 +132,22 @@ impl Group {
                 return result;
             }
             if !self.settle() {
-                self.clock.0.fetch_add(5, Ordering::Relaxed);
+                self.clock.milliseconds.fetch_add(5, Ordering::Relaxed);
             }
         }
         panic!("it waits for ever");
+    }
+
+    pub(crate) fn clock_readings(&self) -> u64 {
+        self.clock.readings.load(Ordering::Relaxed)
     }
 
     /// Continues until the beginning of a later tick.
     pub(crate) fn pass(&mut self, ticks: u64) {
         let tick = u64::try_from(TICK.as_millis()).unwrap();
         for _ in 0..ticks {
-            let now = self.clock.0.load(Ordering::Relaxed);
-            self.clock.0.store((now + 1).next_multiple_of(tick), Ordering::Relaxed);
+            let now = self.clock.milliseconds.load(Ordering::Relaxed);
+            self.clock.milliseconds.store((now + 1).next_multiple_of(tick), Ordering::Relaxed);
             self.settle();
         }
     }
@@ -259,7 +265,8 @@ impl Group {
 
 impl Platform for Clock {
     fn now(&self) -> Duration {
-        Duration::from_millis(self.0.load(Ordering::Relaxed))
+        self.readings.fetch_add(1, Ordering::Relaxed);
+        Duration::from_millis(self.milliseconds.load(Ordering::Relaxed))
     }
 }
 

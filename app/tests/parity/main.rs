@@ -4,6 +4,7 @@
 
 mod calls;
 mod cases;
+mod consumers;
 mod data;
 mod group;
 mod program;
@@ -13,3 +14,4 @@ mod services;
 #[expect(dead_code, reason = "the tests of the core use the rest")]
 #[path = "../../../tests/support/store.rs"]
 mod store;
+mod waiters;

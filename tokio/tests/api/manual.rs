@@ -17,7 +17,9 @@ type Result = std::result::Result<(), Box<dyn std::error::Error>>;
 #[test]
 fn the_manual_shows_these_programs() -> Result {
     let tested = include_str!("manual.rs").replace("\n    ", "\n");
-    for chapter in ["failures", "maps", "jobs", "emitters", "locks", "embedding", "lobbies"] {
+    for chapter in
+        ["failures", "maps", "queues", "jobs", "emitters", "locks", "embedding", "lobbies"]
+    {
         let path = format!("{}/../docs/{chapter}.md", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path)?;
         let programs = text.split("```").filter_map(|block| block.strip_prefix("rust,ignore"));
@@ -58,6 +60,31 @@ async fn maps() -> Result {
     let is_allowed = count.is_some_and(|count| count <= 100);
     assert!(is_allowed);
     Ok(())
+}
+
+#[tokio::test]
+async fn queues() -> Result {
+    let node = start_in_a_task().await;
+    node.retry(CHORES.push_all(["wash", "dry", "iron"])).await?;
+    assert_eq!(node.blocking_next_value(&CHORES)?, "wash");
+
+    let error = consume(&node).await.expect_err("the node stops");
+    let stopped = hamok::Failure::NotExecuted(hamok::NotExecuted::Stopped);
+    assert_eq!(error.downcast_ref(), Some(&stopped));
+    Ok(())
+}
+
+const CHORES: Queue<String> = Queue::new("chores");
+
+async fn consume(node: &Node) -> Result {
+    let perform = async |chore: String| {
+        assert_eq!(chore, "dry");
+        node.shutdown().await
+    };
+    loop {
+        let chore = node.next_value(&CHORES).await?;
+        perform(chore).await?;
+    }
 }
 
 #[tokio::test]

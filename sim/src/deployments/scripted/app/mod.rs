@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `bench.rs`, `executor.rs`, `probe.rs`, `client.rs`, `worker.rs` | the node, its tasks, its platform, a client, and a worker that a test controls |
 //! | `turns.rs`, `retries.rs` | when a call reaches the node, when it is repeated, and how it ends |
-//! | `guards.rs`, `jobs.rs`, `streams.rs` | locks, workers and streams |
+//! | `guards.rs`, `jobs.rs`, `queues.rs`, `streams.rs` | locks, workers, consumers and streams |
 //! | `every_change.rs`, `sources.rs`, `writer.rs` | each kind of stream returns every change, or a gap |
 //! | `ending.rs` | shutdowns, dropped handles and stuck applications |
 //! | `running.rs` | timers, readiness, the runner and its platform |
@@ -20,6 +20,7 @@ mod executor;
 mod guards;
 mod jobs;
 mod probe;
+mod queues;
 mod retries;
 mod running;
 mod sources;

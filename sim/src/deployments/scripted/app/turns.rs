@@ -16,6 +16,7 @@ tests! {
     limits,
     urgent_calls,
     waiting_calls_time_out,
+    calls_end_behind_a_long_backlog,
     the_node_gets_the_time_that_is_left,
 }
 
@@ -126,6 +127,22 @@ fn waiting_calls_time_out(rng: &mut Rng) {
         assert_eq!(bench.execute(NUMBERS.read(key)), None);
     }
     bench.assert_at_rest();
+}
+
+/// A check visits only a few of the calls, but it misses no timeout, and no dropped call is sent.
+fn calls_end_behind_a_long_backlog(rng: &mut Rng) {
+    let mut bench = one_at_a_time(rng, u64::MAX);
+    let _backlog = Vec::from_iter((0..200).map(|_| bench.retry(NUMBERS.set(1, 1))));
+    let dropped = bench.retry(NUMBERS.set(2, 1));
+    let default = bench.call(NUMBERS.set(2, 1));
+    let limited = bench.call(NUMBERS.set(2, 1).with_timeout(Ticks::new(10)));
+
+    assert_eq!(bench.wait(&limited), 10 * TICK);
+    assert_eq!(bench.wait(&default), bench.request_timeout() - 10 * TICK);
+
+    drop(dropped);
+    bench.pass_all();
+    assert_eq!(bench.execute(NUMBERS.read(2)), None);
 }
 
 fn the_node_gets_the_time_that_is_left(rng: &mut Rng) {

@@ -1,0 +1,340 @@
+//! Waits for the next value of a queue.
+//!
+//! The waits for one queue form a *line*. One task of the backend pops for all of them, so a dropped wait drops no pop.
+//! That task works in rounds. A round pops no more values than the process has seen in the queue, and the next round
+//! sees the effects of those pops. So each value causes at most one pop.
+
+use std::any::type_name;
+use std::collections::{BTreeMap, VecDeque};
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::{iter, mem};
+
+use futures_channel::oneshot;
+use futures_util::future::select;
+use hamok::describe::UntypedCall;
+use hamok::{
+    Codec, Collection, Denial, Failure, Index, KeySpan, NotExecuted, Outcome, Queue, Reply,
+    Request, Unknown, ViewError,
+};
+
+use crate::feed::Gap;
+use crate::interruption::is_interruption;
+use crate::observation::{Activity, Observed, Progress};
+use crate::polls::Condition;
+use crate::pops::PopPermit;
+use crate::retry::Persistence::Retry;
+use crate::retry::delay;
+use crate::shared::Shared;
+use crate::watch::{Watch, locked, unless, yield_now};
+
+/// A line is listed while it has a task, a wait or a value.
+pub(crate) type Lines = BTreeMap<Key, Arc<Watch<Line>>>;
+
+/// The name of a queue, and the types of its handle. The group checks those types for each pop.
+type Key = (String, &'static str);
+
+/// It reports a change when its last wait has ended.
+#[derive(Default)]
+pub(crate) struct Line {
+    /// The waits without a result, by their numbers.
+    waits: BTreeMap<u64, oneshot::Sender<Result<Popped, Failure>>>,
+    last_wait: u64,
+    /// The values whose waits were dropped, in the order of their pops.
+    spare: VecDeque<Popped>,
+    pops_under_way: usize,
+    has_task: bool,
+}
+
+/// The reply to a pop that has removed a value.
+struct Popped {
+    index: Index,
+    reply: Reply,
+}
+
+/// Keeps a line listed.
+struct LineRef {
+    shared: Arc<Shared>,
+    key: Key,
+    /// Only `None` while this is dropped.
+    line: Option<Arc<Watch<Line>>>,
+}
+
+/// A place in a line. If it is dropped with a value, it passes that on.
+struct Wait {
+    line: LineRef,
+    number: u64,
+    result: oneshot::Receiver<Result<Popped, Failure>>,
+}
+
+/// The task of a line. It decodes no value, since a codec is code of the application.
+struct Consumer {
+    line: LineRef,
+    queue: Queue<()>,
+    pop: Request,
+}
+
+pub(crate) async fn next_value<T, C: Codec<T>>(
+    shared: &Arc<Shared>,
+    queue: Queue<T, C>,
+) -> Result<T, Failure> {
+    shared.keep_alive();
+    let observed = Observed::begin(|| Activity::Call(UntypedCall::of(&queue.pop())));
+    let (pop, ticket) = queue.pop().into_parts()?;
+    let key = (queue.name().to_owned(), type_name::<(T, C)>());
+
+    let result = next_reply(shared, key, pop).await.and_then(|reply| {
+        observed.report(|| Progress::Replied(reply.outcome().clone()));
+        Ok(ticket.redeem(reply)?.expect("the pop has removed a value"))
+    });
+    result.inspect_err(|failure| observed.fail(failure))
+}
+
+async fn next_reply(shared: &Arc<Shared>, key: Key, pop: Request) -> Result<Reply, Failure> {
+    let line = LineRef::new(shared, key);
+    let (sender, result) = oneshot::channel();
+    let (number, has_task) = {
+        let mut line = line.watch().get();
+        if let Some(popped) = line.spare.pop_front() {
+            return Ok(popped.reply);
+        }
+
+        line.last_wait += 1;
+        let number = line.last_wait;
+        line.waits.insert(number, sender);
+        (number, mem::replace(&mut line.has_task, true))
+    };
+
+    let mut wait = Wait { line, number, result };
+    // A later stop finds this wait in its line.
+    if shared.process.get().is_stopped {
+        yield_now().await;
+        return Err(STOPPED);
+    }
+
+    if !has_task {
+        let line = LineRef::new(shared, wait.line.key.clone());
+        let queue = Queue::named(line.key.0.clone()).expect("the name has the right length");
+        shared.spawn(Consumer { line, queue, pop }.run());
+    }
+    Ok((&mut wait.result).await.unwrap_or(Err(STOPPED))?.reply)
+}
+
+/// Fails all waits. For each pop that is under way, one of them gets `unknown`.
+pub(crate) fn end_waits(shared: &Shared, not_executed: &Failure, unknown: &Failure) {
+    let mut ended = Vec::new();
+    for line in locked(&shared.lines).values() {
+        let mut line = line.get();
+        for (position, wait) in mem::take(&mut line.waits).into_values().enumerate() {
+            let failure = if position < line.pops_under_way { unknown } else { not_executed };
+            ended.push((wait, failure.clone()));
+        }
+
+        // The new user may have no right to these values.
+        if *unknown == Failure::Unknown(Unknown::UserChanged) {
+            line.spare.clear();
+        }
+    }
+
+    for (wait, failure) in ended {
+        drop(wait.send(Err(failure)));
+    }
+}
+
+impl Consumer {
+    async fn run(self) {
+        let mut pauses = 0;
+        while self.continues() {
+            match self.round().await {
+                Ok(()) => pauses = 0,
+                // The backend has ended the waits that an interruption concerns.
+                Err(failure) if failure == TOO_FAST || is_interruption(&failure) => {
+                    self.line.shared.sleep(delay(pauses)).await;
+                    pauses = pauses.saturating_add(1);
+                }
+                Err(failure) => self.line.fail(usize::MAX, &failure),
+            }
+        }
+    }
+
+    /// Returns whether the line has a wait. Otherwise its next wait starts another task.
+    fn continues(&self) -> bool {
+        let mut line = self.line.watch().get();
+        line.has_task = !line.waits.is_empty();
+        line.has_task
+    }
+
+    async fn round(&self) -> Result<(), Failure> {
+        let shared = &self.line.shared;
+        let len = match self.local_len() {
+            Some(0) => return self.await_change().await,
+            Some(len) => len,
+            // A client only follows an empty queue, since a backlog may exceed the limit of a follow.
+            None => match shared.call(self.queue.read_len(), Retry).await? {
+                0 => return self.follow().await,
+                len => usize::try_from(len).unwrap_or(usize::MAX),
+            },
+        };
+
+        let Some(permit) = PopPermit::new(shared) else {
+            shared.process.wait_for(|process| process.closing == 0).await;
+            return Ok(());
+        };
+        self.pop(len, permit).await
+    }
+
+    async fn follow(&self) -> Result<(), Failure> {
+        match self.line.shared.call(self.queue.follow(), Retry).await {
+            // The queue has filled meanwhile.
+            Err(Failure::NotExecuted(NotExecuted::TooLarge { .. })) => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Returns `None` on a client that does not follow the queue.
+    fn local_len(&self) -> Option<usize> {
+        self.line.shared.inspect(|node| {
+            let view = node.queue(&self.queue);
+            // A pop then gets the refusal of the group.
+            if view.is_empty() && matches!(view.peek(), Err(ViewError::WrongKind { .. })) {
+                return Some(1);
+            }
+            node.follows(&self.queue).then(|| view.len())
+        })
+    }
+
+    /// Waits until the queue may have a value, or the line has no wait.
+    async fn await_change(&self) -> Result<(), Failure> {
+        let shared = &self.line.shared;
+        // The backend passes on no event while its tasks run, so none is missed since the length was read.
+        let feed = locked(&shared.subscribers).changes(self.queue.name(), KeySpan::default());
+        let changed = async {
+            loop {
+                match poll_fn(|context| feed.poll(context)).await {
+                    // The backend ends the waits at each refusal, as it ends calls.
+                    Some(Err(Gap::Refused(_))) => {}
+                    Some(Err(Gap::Closed)) => {
+                        return Err(Failure::NotExecuted(NotExecuted::Closed));
+                    }
+                    Some(_) => return Ok(()),
+                    None => return Err(STOPPED),
+                }
+            }
+        };
+
+        let deserted = pin!(self.line.watch().wait_for(|line| line.waits.is_empty()));
+        let result = unless(select(deserted, Condition::Excluded.polled(shared)), changed).await;
+        result.unwrap_or_else(|| shared.exclusion().map_or(Ok(()), Err))
+    }
+
+    /// Pops up to `len` values. It keeps the permit until the waits have them.
+    async fn pop(&self, len: usize, permit: PopPermit) -> Result<(), Failure> {
+        let Self { line, queue, pop } = self;
+        let count = {
+            let mut line = line.watch().get();
+            line.pops_under_way = line.waits.len().min(len).min(MAX_POPS);
+            line.pops_under_way
+        };
+        let submit = |_| line.shared.request_with(pop.clone(), Retry, Some(permit.clone()));
+        let replies: Vec<_> = (0..count).map(submit).collect();
+
+        let mut result = Ok(());
+        for reply in replies {
+            match reply.await.and_then(|reply| Popped::of(queue, reply)) {
+                Ok(Some(popped)) => line.deliver(popped),
+                // Another process was faster.
+                Ok(None) => {}
+                Err(failure @ Failure::Unknown(_)) if !is_interruption(&failure) => {
+                    line.fail(1, &failure)
+                }
+                Err(failure) => result = Err(failure),
+            }
+            line.watch().get().pops_under_way -= 1;
+        }
+        result
+    }
+}
+
+impl Popped {
+    fn of(queue: &Queue<()>, reply: Reply) -> Result<Option<Self>, Failure> {
+        let (_, ticket) = queue.pop().into_parts()?;
+        match (ticket.redeem(reply.clone()), reply.outcome()) {
+            (Ok(Some(())) | Err(Failure::Value(_)), &Outcome::Done { index, .. }) => {
+                Ok(Some(Self { index, reply }))
+            }
+            (result, _) => result.map(|_| None),
+        }
+    }
+}
+
+// A waker may drop its task, and with it a wait. So results are sent while nothing is locked.
+impl LineRef {
+    fn new(shared: &Arc<Shared>, key: Key) -> Self {
+        let line = Arc::clone(locked(&shared.lines).entry(key.clone()).or_default());
+        Self { shared: Arc::clone(shared), key, line: Some(line) }
+    }
+
+    fn watch(&self) -> &Watch<Line> {
+        self.line.as_ref().expect("it is not being dropped")
+    }
+
+    /// Gives a value to the first wait, or keeps it for the next one.
+    fn deliver(&self, mut popped: Popped) {
+        loop {
+            let mut line = self.watch().get();
+            let Some((_, wait)) = line.waits.pop_first() else {
+                let position = line.spare.partition_point(|other| other.index < popped.index);
+                return line.spare.insert(position, popped);
+            };
+            drop(line);
+
+            let Err(Ok(returned)) = wait.send(Ok(popped)) else { return };
+            popped = returned;
+        }
+    }
+
+    /// Fails the first `count` waits.
+    fn fail(&self, count: usize, failure: &Failure) {
+        let mut line = self.watch().get();
+        let waits: Vec<_> = iter::from_fn(|| line.waits.pop_first()).take(count).collect();
+        drop(line);
+
+        for (_, wait) in waits {
+            drop(wait.send(Err(failure.clone())));
+        }
+    }
+}
+
+impl Drop for LineRef {
+    fn drop(&mut self) {
+        // References are only created and dropped under this lock, so their count is exact.
+        let mut lines = locked(&self.shared.lines);
+        self.line = None;
+
+        let line = &lines[&self.key];
+        if Arc::strong_count(line) == 1 && line.get().spare.is_empty() {
+            lines.remove(&self.key);
+        }
+    }
+}
+
+impl Drop for Wait {
+    fn drop(&mut self) {
+        self.result.close();
+        let sender = self.line.watch().get().waits.remove(&self.number);
+        drop(sender);
+
+        if let Ok(Some(Ok(popped))) = self.result.try_recv() {
+            self.line.deliver(popped);
+        }
+        if self.line.watch().get().waits.is_empty() {
+            self.line.watch().wake();
+        }
+    }
+}
+
+/// The most pops of a round. More would delay the other calls of a limited client.
+const MAX_POPS: usize = 32;
+const STOPPED: Failure = Failure::NotExecuted(NotExecuted::Stopped);
+const TOO_FAST: Failure = Failure::NotExecuted(NotExecuted::Denied(Denial::TooFast));
