@@ -200,7 +200,7 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
    * The node remains a member, with its subscriptions; call {@link leave} first unless it will return
    * with its storage. A node that {@link join} has started and that has no storage leaves by itself.
    *
-   * Calls that are made after it may fail with `Closed`.
+   * Calls that are made after it may fail with `Closed`, and no further pop begins.
    */
   close(): Promise<void> {
     return (this.#closing ??= this.#close());

@@ -14,6 +14,13 @@ export function run<R>(
   return new Promise((resolve, failed) => {
     // The closures must not keep the request, since very many calls may wait.
     const { request, decode, prepare } = make();
+    if (driver.isWindingDown && pops(request)) {
+      driver.requireOpen();
+      // A loop around this failure must not keep the closing from running.
+      setTimeout(() => failed(new HamokError('Closed', 'no pop begins after close()')), 0);
+      return;
+    }
+
     const done = (result: Value) => {
       try {
         resolve(decode(result));
@@ -26,6 +33,12 @@ export function run<R>(
     after?.catch(() => {});
     driver.begin('call', [timeout, request], { done, failed, after, ...options });
   });
+}
+
+/** Returns whether a request removes values from a queue, so that its result has their only copy. */
+export function pops([kind, , method, , calls]: readonly Value[]): boolean {
+  if (method === 'transaction') return (calls as Value[][]).some(pops);
+  return kind === 'queue' && (method === 'pop' || method === 'popMany');
 }
 
 /** The error keeps the whole result, since it may be the last copy of a value. */

@@ -98,7 +98,7 @@ export interface HamokClientEvents {
    * The servers have only refused the client for 10 s. It keeps trying, and reports each further refusal.
    *
    * Waiting calls fail with `ClientRefused`, unless their timeout is `Infinity`. So do `acquire`, `withLock`, `work`,
-   * `request`, `ask` and `resultOf`, unless the client's timeout is `Infinity`.
+   * `nextValue`, `request`, `ask` and `resultOf`, unless the client's timeout is `Infinity`.
    * `follow`, `subscribe` and stores keep waiting, since they
    * have no timeout. A `watch` without data shows the refusal.
    */
@@ -334,8 +334,9 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   /**
    * Closes the client and its collections for good.
    *
-   * It aborts the signals of guards, and waits up to five seconds for calls, jobs and `withLock`. Then it asks
-   * the group to release its locks and owned entries.
+   * It aborts the signals of guards, and waits up to five seconds for calls, jobs and `withLock`. It begins no
+   * further pop, and waits for earlier ones while the group responds. Then it asks the group to release its locks and
+   * owned entries.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();

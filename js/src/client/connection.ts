@@ -26,7 +26,7 @@ import { type Span, WHOLE } from './protocol/spans.js';
 import { type Index, deferred } from './protocol/wire.js';
 import { type ToTicks, type TypedRequest, decodeAnswer } from './requests/typed.js';
 import { type Endpoints, Transport } from './transport.js';
-import { type Watcher, Watchers } from './watchers.js';
+import { type Trigger, type Watcher, Watchers } from './watchers.js';
 
 /** What the application learns of a connection, apart from replies. */
 export type Report =
@@ -130,39 +130,36 @@ export class Connection {
   /**
    * Waits for a step after which the condition holds, or for the time. It fails once the client is closed.
    *
-   * With a request, the condition is only checked after a change of that request or of the certainty, or after `wakeRequest`.
+   * With a request as its trigger, the condition is only checked after a change of that request or of the certainty, or after `wakeRequest`.
    */
-  until(holds: () => boolean, milliseconds = Infinity, request?: Index): Promise<void> {
+  until(holds: () => boolean, milliseconds = Infinity, trigger: Trigger = 'Step'): Promise<void> {
     if (this.#isClosed) return Promise.reject(closed());
 
     const deadline = this.now() + milliseconds;
     return new Promise((resolve, reject) => {
       const watcher: Watcher = () => {
         if (this.#isClosed) {
-          this.#watchers.delete(watcher, request);
+          remove();
           reject(closed());
         } else if (holds() || this.now() >= deadline) {
-          this.#watchers.delete(watcher, request);
+          remove();
           resolve();
         }
       };
 
-      this.#watchers.add(watcher, deadline, request);
+      const remove = this.#watchers.add(watcher, trigger, deadline);
       this.stepSoon();
     });
   }
 
   /** Waits for the first step after this time. It fails once the client is closed. */
   sleep(milliseconds: number): Promise<void> {
-    return this.until(() => false, milliseconds);
+    return this.until(() => false, milliseconds, 'Nothing');
   }
 
-  watch(watcher: Watcher, deadline = Infinity): void {
-    this.#watchers.add(watcher, deadline);
-  }
-
-  unwatch(watcher: Watcher): void {
-    this.#watchers.delete(watcher);
+  /** Calls a watcher after each step. Returns a function that ends that. */
+  watch(watcher: Watcher): () => void {
+    return this.#watchers.add(watcher, 'Step');
   }
 
   /** Calls a watcher after the next step, and then after those that concern these keys. Returns a function that ends that. */

@@ -2,22 +2,25 @@
 
 import { utf8 } from '../bytes.js';
 import { nothing } from '../collections/collection.js';
+import { Consumers } from '../collections/consumers.js';
 import { aborted } from '../collections/waiting.js';
 import type { ExpectedValue, Host, Receiver } from '../engine/driver.js';
 import type { Task } from '../engine/task.js';
 import type { Value } from '../engine/values.js';
 import { type HamokError, requireTime } from '../error.js';
 import { Places } from '../places.js';
+import { pops } from '../run.js';
 import { Connection, type Report } from './connection.js';
-import { closed, notForClients } from './errors.js';
-import { Follows, type Subject } from './follows.js';
+import { closed, errorOf, notForClients } from './errors.js';
+import { Follows, StoreUser, type Subject } from './follows.js';
 import { Holding, type JobResult } from './holdings/holding.js';
 import { Keeper } from './holdings/keeper.js';
 import { type LockOptions, runLock } from './holdings/lock.js';
 import { runWorker } from './holdings/worker.js';
 import { type Timeout, classOf } from './machine/request.js';
 import type { PresenceState } from './presence.js';
-import { keyOf } from './protocol/keys.js';
+import { ALL_KEYS, keyOf } from './protocol/keys.js';
+import { notExecuted, unknown } from './protocol/outcome.js';
 import type { WireVariant } from './protocol/wire.js';
 import { read } from './reads.js';
 import { type ClientListener, type Recipients, deliver } from './reports.js';
@@ -46,6 +49,7 @@ export class ClientDriver implements Host, Recipients {
   readonly refusalListeners = new Set<() => void>();
   readonly listener: ClientListener;
   readonly receivers = new Map<string, Receiver>();
+  readonly consumers = new Consumers();
   readonly connection: Connection;
   readonly follows: Follows;
   readonly unsaved: UnsavedChanges;
@@ -58,6 +62,11 @@ export class ClientDriver implements Host, Recipients {
   readonly #timeout: number | undefined = DEFAULT_TIMEOUT;
   /** The last call that waits for the initial contents of a collection. Later ones wait, too. */
   #lastWaiting: Promise<void> | undefined;
+  /** The user of the follows for consumers. Their waits report its failures. */
+  readonly #consumer = new StoreUser(true, nothing);
+  readonly #popsUnderWay = new Set<Task>();
+  /** The number of calls that have begun before `close`, and have succeeded. */
+  #successes = 0;
 
   constructor(endpoints: Endpoints, timeout: number | undefined, listener: ClientListener) {
     this.#timeout = this.timeout(timeout);
@@ -98,6 +107,12 @@ export class ClientDriver implements Host, Recipients {
 
   expectUnfollowed(value: ExpectedValue): void {
     this.#comparisons.add(value);
+  }
+
+  followQueue(name: string, isWanted: boolean): Promise<void> {
+    const subject: Subject = { kind: 'queue', name, prefix: ALL_KEYS };
+    if (isWanted) return this.follows.add(subject, this.#consumer);
+    return this.follows.delete(subject, this.#consumer);
   }
 
   ask(question: Value, ...args: Value[]): Value {
@@ -183,7 +198,9 @@ export class ClientDriver implements Host, Recipients {
 
     this.#keeper.windDown();
     const isIdle = (): boolean => !this.#lastWaiting && calls.isIdle() && holdings.size === 0;
-    if (this.connection.isStarted) await this.connection.until(isIdle, PATIENCE);
+    if (this.connection.isStarted) {
+      await Promise.all([this.connection.until(isIdle, PATIENCE), this.#awaitPops()]);
+    }
 
     if (mirror.ownsSomething()) {
       // A lock or a job that is still in use is left to the time of the lease.
@@ -198,13 +215,31 @@ export class ClientDriver implements Host, Recipients {
     this.#sleeps.cancelAll(closed());
   }
 
+  /** Waits until no pop is under way, or the earlier calls have made no progress for a while. */
+  async #awaitPops(): Promise<void> {
+    while (this.#popsUnderWay.size > 0) {
+      const before = this.#successes;
+      const hasProgress = (): boolean => this.#popsUnderWay.size === 0 || this.#successes > before;
+      await this.connection.until(hasProgress, PATIENCE);
+      if (!hasProgress()) return;
+    }
+  }
+
   #onReport(report: Report): void {
     if (report.type === 'Connected') this.#keeper.onConnected();
     if (report.type === 'Disconnected') this.#keeper.onDisconnected();
-    if (report.type === 'UserChanged') this.#keeper.onUserChanged();
+    if (report.type === 'Unfollowed') this.consumers.lines.get(report.follow.name)?.wake();
+    if (report.type === 'UserChanged') {
+      this.#keeper.onUserChanged();
+      this.consumers.endWaits(errorOf(notExecuted('UserChanged')), errorOf(unknown('UserChanged')));
+    }
     if (report.type === 'Refused' && this.#timeout !== undefined) {
       this.#keeper.onRefused();
       for (const listener of [...this.refusalListeners]) listener();
+      this.consumers.endWaits(
+        errorOf(notExecuted('ClientRefused')),
+        errorOf(unknown('ClientRefused')),
+      );
     }
 
     for (const presence of this.presences) {
@@ -217,11 +252,12 @@ export class ClientDriver implements Host, Recipients {
 
   #beginCall(args: Arguments, caller: Task): void {
     const timeout = timeoutOf(args.optional());
-    const { start, isChange } = this.#prepare(collectionCall(args.list()), timeout, caller);
+    const request = args.list();
+    const { start, isChange } = this.#prepare(collectionCall(request), timeout, caller);
 
     const { signal } = caller;
     if (signal?.aborted) throw aborted(signal, 'not-executed');
-    const task = isChange ? this.unsaved.track(caller) : caller;
+    const task = this.#counted(isChange ? this.unsaved.track(caller) : caller, pops(request));
 
     // Once the call has started, the connection handles its signal.
     const onAbort = (): void => task.failed(aborted(signal, 'not-executed'));
@@ -232,6 +268,29 @@ export class ClientDriver implements Host, Recipients {
       start().then((result) => task.done(result as Value), task.failed);
     };
     this.afterWaiting(run, task.after, task.failed);
+  }
+
+  /** Returns a task that records its end for `#awaitPops`. */
+  #counted(task: Task, isPop: boolean): Task {
+    if (this.isWindingDown) return task;
+
+    if (isPop) this.#popsUnderWay.add(task);
+    const end = (): void => {
+      this.#popsUnderWay.delete(task);
+      if (this.isWindingDown) this.connection.stepSoon();
+    };
+    return {
+      after: task.after,
+      done: (result) => {
+        this.#successes += 1;
+        task.done(result);
+        end();
+      },
+      failed: (error) => {
+        task.failed(error);
+        end();
+      },
+    };
   }
 
   #beginReady(task: Task): void {
@@ -266,7 +325,8 @@ export class ClientDriver implements Host, Recipients {
     const comparisons = this.#comparisons.findIn(request.method);
     const requireSameUser = this.connection.bindToUser();
     const { signal, onLateResult, overtakes, isOfPresence } = task;
-    const options = { comparisons, signal, onLateResult, overtakes };
+    const waitsForRate = task.waitsForRate ?? request.waitsForRate ?? false;
+    const options = { comparisons, signal, onLateResult, overtakes, waitsForRate };
     const start: Start = async () => {
       requireSameUser();
       return await this.connection.call({ ...request, ...options }, timeout);

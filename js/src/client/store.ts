@@ -101,10 +101,7 @@ export function observe(
     notify();
   };
 
-  let stop = (): void => connection.unwatch(watcher);
-  if (subject) stop = connection.watchKeys(subject, watcher);
-  else connection.watch(watcher);
-
+  const stop = subject ? connection.watchKeys(subject, watcher) : connection.watch(watcher);
   notify();
   return stop;
 }

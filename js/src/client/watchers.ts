@@ -1,4 +1,4 @@
-// Decides which conditions a step checks. Those of guards and workers are only checked if they may have changed.
+// Decides which conditions a step checks. Those of guards, workers and sleeps are only checked if they may have changed.
 
 import type { Machine } from './machine/machine.js';
 import type { Index } from './protocol/wire.js';
@@ -6,17 +6,19 @@ import type { Index } from './protocol/wire.js';
 /** Is called after a step, once its reports are delivered. */
 export type Watcher = () => void;
 
-/** Each watcher with the time by which it needs a step. */
-type Deadlines = Map<Watcher, number>;
+/** What calls a watcher before its deadline: each step, nothing, or a change of this lock request or claim. */
+export type Trigger = 'Step' | 'Nothing' | Index;
+
+interface Timer {
+  readonly deadline: number;
+  readonly watcher: Watcher;
+}
 
 export class Watchers {
-  /** Are called after each step. */
-  readonly #general: Deadlines = new Map();
-  /** By the lock request or the claim that they watch. */
-  readonly #ofRequests = new Map<Index, Deadlines>();
+  readonly #byTrigger = new Map<Trigger, Set<Watcher>>();
+  /** In the order of their deadlines. */
+  readonly #timers: Timer[] = [];
   readonly #machine: Machine;
-  /** No watcher of a request needs a step before this time. */
-  #earliest = Infinity;
   /** The certainty as of the last step. */
   #certainUntil = 0;
   #wasCertain = false;
@@ -25,27 +27,20 @@ export class Watchers {
     this.#machine = machine;
   }
 
-  add(watcher: Watcher, deadline: number, request?: Index): void {
-    if (request === undefined) {
-      this.#general.set(watcher, deadline);
-      return;
-    }
+  /** Returns a function that removes the watcher. */
+  add(watcher: Watcher, trigger: Trigger, deadline = Infinity): () => void {
+    const watchers = this.#byTrigger.get(trigger) ?? new Set();
+    this.#byTrigger.set(trigger, watchers.add(watcher));
+    if (typeof trigger !== 'string') this.wake(trigger);
 
-    const deadlines = this.#ofRequests.get(request) ?? new Map<Watcher, number>();
-    this.#ofRequests.set(request, deadlines.set(watcher, deadline));
-    this.#earliest = Math.min(this.#earliest, deadline);
-    this.wake(request);
-  }
+    const timer = deadline < Infinity ? { deadline, watcher } : undefined;
+    if (timer) this.#timers.splice(this.#countDue(deadline), 0, timer);
 
-  delete(watcher: Watcher, request?: Index): void {
-    if (request === undefined) {
-      this.#general.delete(watcher);
-      return;
-    }
-
-    const deadlines = this.#ofRequests.get(request);
-    deadlines?.delete(watcher);
-    if (deadlines?.size === 0) this.#ofRequests.delete(request);
+    return () => {
+      if (!watchers.delete(watcher)) return;
+      if (watchers.size === 0) this.#byTrigger.delete(trigger);
+      if (timer) this.#removeTimer(timer);
+    };
   }
 
   /** Lets the next step call the watchers of a request. */
@@ -56,20 +51,31 @@ export class Watchers {
   /** Calls the watchers that are due. Returns when the next one needs a step. */
   run(now: number, isClosed: boolean): number {
     const { changedRequests } = this.#machine.mirror;
-    const concernsAll = this.#hasCertaintyChanged(now) || now >= this.#earliest || isClosed;
-    const requests = [...(concernsAll ? this.#ofRequests.keys() : changedRequests)];
+    const concernsAll = this.#hasCertaintyChanged(now) || isClosed;
+    const others = concernsAll ? this.#byTrigger.keys() : changedRequests;
+    const triggers = new Set<Trigger>(['Step', ...others]);
     changedRequests.clear();
 
-    callAll(this.#general);
-    for (const request of requests) callAll(this.#ofRequests.get(request));
+    for (const trigger of triggers) callAll(this.#byTrigger.get(trigger));
+    for (const { watcher } of this.#timers.splice(0, this.#countDue(now))) watcher();
+    return this.#timers[0]?.deadline ?? Infinity;
+  }
 
-    if (concernsAll) {
-      this.#earliest = Infinity;
-      for (const deadlines of this.#ofRequests.values()) {
-        this.#earliest = earliestOf(deadlines, this.#earliest);
-      }
+  /** Returns the number of timers that are due at this time. */
+  #countDue(time: number): number {
+    let [low, high] = [0, this.#timers.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#timers[middle]!.deadline <= time) low = middle + 1;
+      else high = middle;
     }
-    return earliestOf(this.#general, this.#earliest);
+    return low;
+  }
+
+  #removeTimer(timer: Timer): void {
+    const due = this.#countDue(timer.deadline);
+    const position = due > 0 ? this.#timers.lastIndexOf(timer, due - 1) : -1;
+    if (position >= 0) this.#timers.splice(position, 1);
   }
 
   /** Returns whether the certainty has ended or begun since the last step. An extension in time is neither. */
@@ -84,17 +90,11 @@ export class Watchers {
   }
 }
 
-function callAll(watchers: Deadlines | undefined): void {
+function callAll(watchers: Set<Watcher> | undefined): void {
   if (!watchers) return;
 
   // A watcher may add and remove others.
-  for (const watcher of [...watchers.keys()]) {
+  for (const watcher of [...watchers]) {
     if (watchers.has(watcher)) watcher();
   }
-}
-
-function earliestOf(deadlines: Deadlines, latest: number): number {
-  let earliest = latest;
-  for (const deadline of deadlines.values()) earliest = Math.min(earliest, deadline);
-  return earliest;
 }

@@ -330,6 +330,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   }
 
   #receive(type: string, args: Value[]): void {
+    this.driver.consumers.lines.get(this.id)?.wake();
     if (type === 'error') return this.report(type, errorOf(args[0]));
     try {
       if (type === 'emitted') return this.onEmitted(args[0] as string, args[1]);

@@ -1,12 +1,15 @@
 import { Coder, type HamokCodec } from '../codec.js';
 import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { requireInteger } from '../error.js';
+import { HamokError, isHamokError, requireInteger } from '../error.js';
+import { executed, run } from '../run.js';
 import { traceAll, traceMethods } from '../traces.js';
 import type { Call } from '../transaction.js';
-import { importOf, requireFunction } from './arguments.js';
+import { importOf, optionalSignal, optionsOf, requireFunction } from './arguments.js';
 import { type BulkConfig, Collection, type CollectionConfig } from './collection.js';
 import { type ReadConfig, limitsOf, nothing, same } from './collection.js';
+import type { ValueSource } from './consumers.js';
+import { aborted } from './waiting.js';
 
 /** The options of {@link Hamok.createQueue}. */
 export interface HamokQueueConfig<T> extends CollectionConfig, BulkConfig, ReadConfig {
@@ -46,6 +49,7 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
       'size',
       'push',
       'pop',
+      'nextValue',
       'popMany',
       'clear',
       'peek',
@@ -64,6 +68,11 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
   });
   readonly #value: Coder<T>;
   readonly #limit: number;
+  readonly #source: ValueSource = {
+    available: () => this.#available(),
+    pop: () => this.#retry('pop'),
+    aborted: (signal) => aborted(signal, 'not-executed'),
+  };
 
   /** @internal */
   constructor(driver: Host, config: HamokQueueConfig<T>) {
@@ -92,6 +101,36 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
   /** Removes the first value and returns it, or `undefined` if the queue is empty. */
   pop(): Promise<T | undefined> {
     return this.run(this.calls.pop);
+  }
+
+  /**
+   * Waits until the queue has a value, and pops it. It has no time limit; use `AbortSignal.timeout` to set one.
+   *
+   * The waits of a process get values in their order. Waiting writes nothing to the log, and a value costs at most one
+   * pop in each process that waits. After an error with an unknown outcome, one value may be lost.
+   *
+   * If the signal is aborted while a pop is under way, the value goes to the next wait of this process, even after
+   * `close`. It is never pushed back, so **it is lost if no wait follows**, or if the user of a client changes first.
+   * `Promise.race` does not end a wait.
+   *
+   * Closing the node delivers the pops that are under way while the group responds. The other waits fail with `Closed`.
+   *
+   * A client follows the queue once it finds it empty, until this object is closed. A limited client therefore needs
+   * the rights to `read` and to `pop`.
+   */
+  async nextValue(options: { signal?: AbortSignal | undefined } = {}): Promise<T> {
+    const { signal } = optionsOf('options', options, ['signal']);
+    optionalSignal(signal);
+    // A closed object must not become the source for the waits of another one.
+    if (this.driver.receivers.has(this.id)) this.requireOpen();
+    this.needChanges();
+
+    const value = await this.driver.consumers.next(this.id, this.#source, signal);
+    try {
+      return this.#value.decode(value);
+    } catch (error) {
+      throw executed(error as HamokError, value);
+    }
   }
 
   /** Removes up to `count` values and returns them. `count` is at most 1,024. */
@@ -141,8 +180,59 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
     return this.run(() => this.call('import', importOf(data, eventing), nothing));
   }
 
+  /** Also ends the waits of {@link nextValue} for which no pop is under way. */
+  override close(): void {
+    if (this.closed) return;
+
+    const error = new HamokError('Closed', `the collection "${this.id}" is closed`);
+    this.driver.consumers.lines.get(this.id)?.endIdleWaits(error);
+    this.driver.followQueue?.(this.id, false).catch(nothing);
+    super.close();
+  }
+
   /** @internal */
   protected decodeEvent(_: string, values: Value[]): unknown[] {
     return values.map(this.#value.decode);
+  }
+
+  /** Returns how many pops may begin. If it is 0, the next change wakes the line. */
+  async #available(): Promise<number> {
+    const { driver } = this;
+    for (;;) {
+      driver.requireOpen();
+      const size = this.#localSize();
+      if (driver.isWindingDown) return 0;
+      if (size === 0) driver.requireMember?.();
+      if (size !== undefined) return size;
+
+      // A client only follows an empty queue, since a backlog may exceed the limit of a follow.
+      const stored = await this.#retry<number>('readSize');
+      if (stored > 0) return stored;
+
+      this.requireOpen();
+      try {
+        await driver.followQueue?.(this.id, true);
+      } catch (error) {
+        // The queue has filled meanwhile.
+        if (!isHamokError(error, 'TooLarge')) throw error;
+      }
+    }
+  }
+
+  /** Returns nothing on a client that does not follow the queue. */
+  #localSize(): number | undefined {
+    try {
+      // Unlike the size, this read fails for a collection of another kind.
+      return this.local('peek') === undefined ? 0 : this.local('size');
+    } catch (error) {
+      if (isHamokError(error, 'NotFollowed')) return undefined;
+      throw error;
+    }
+  }
+
+  #retry<R>(method: string): Promise<R> {
+    return run(this.driver, undefined, () => this.call(method, [], same<R>), {
+      waitsForRate: true,
+    });
   }
 }

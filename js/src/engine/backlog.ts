@@ -53,6 +53,8 @@ class Lane {
   bytes = 0;
   /** When the last response has arrived. The timeout of a waiting call begins again then. */
   progress = 0;
+  /** No waiting call times out before this time. */
+  nextLate = Infinity;
 }
 
 export class Backlog {
@@ -236,6 +238,7 @@ export class Backlog {
     call.lane.waiting.push(call);
     this.#waitingBytes += call.bytes + OVERHEAD;
     this.#shortest = Math.min(this.#shortest, call.timeout ?? Infinity);
+    this.#expect(call);
     this.#updateTimer();
     this.#requestTurn();
     const { after } = call.task;
@@ -246,6 +249,12 @@ export class Backlog {
     };
     this.#gates.set(after, false);
     after.then(() => settle(true), settle);
+  }
+
+  /** Lets the lane of a waiting call be checked when that call may time out. */
+  #expect({ lane, since, timeout = Infinity }: Call): void {
+    const end = Math.max(since, lane.progress) + timeout * this.#tickInMs;
+    lane.nextLate = Math.min(lane.nextLate, end);
   }
 
   /** Passes the first call of a lane to the engine if that is possible. */
@@ -327,7 +336,8 @@ export class Backlog {
     const passed = Math.min(performance.now() - this.#armedAt, HIDDEN_INTERVAL);
     this.#now += isHidden ? passed : CHECK_INTERVAL;
     for (const lane of this.#lanes) {
-      if (this.#now - lane.progress > this.#shortest * this.#tickInMs) this.#endLate(lane);
+      const isStalled = this.#now - lane.progress > this.#shortest * this.#tickInMs;
+      if (isStalled && this.#now > lane.nextLate) this.#endLate(lane);
     }
     const finishing = this.#finishing;
     if (finishing && this.#now - finishing.progress >= finishing.patience) finishing.end();
@@ -338,11 +348,14 @@ export class Backlog {
     if (this.#isHeld) return;
     const [all, late] = [lane.waiting, new Queue<Call>()];
     lane.waiting = new Queue<Call>();
+    lane.nextLate = Infinity;
     for (let call; (call = all.shift());) {
       // The call that opens a gate has its own timeout, and a more exact reason.
       const isGated = call.task.after && this.#gates.get(call.task.after) !== true;
-      if (isGated || this.#waited(call) < (call.timeout ?? Infinity)) lane.waiting.push(call);
-      else {
+      if (isGated || this.#waited(call) < (call.timeout ?? Infinity)) {
+        lane.waiting.push(call);
+        this.#expect(call);
+      } else {
         late.push(call);
         this.#release(call.bytes + OVERHEAD);
       }

@@ -3,10 +3,12 @@
 // Code of the application only runs after the engine has returned, so it may make any call.
 
 import { ByteWriter } from '../bytes.js';
+import { Consumers } from '../collections/consumers.js';
 import { OwnedKeys, type Source } from '../collections/owned.js';
 import { type DriverSettings, explained } from '../config.js';
 import { failureOf, HamokError, requireTime } from '../error.js';
 import type { Places } from '../places.js';
+import { statusOf } from '../status.js';
 import { Backlog } from './backlog.js';
 import { type Accepts, Instance, errorOf } from './instance.js';
 import { engineModule } from './module.js';
@@ -59,6 +61,10 @@ export interface Host extends Readonly<Pick<Driver, HostFields | HostMethods>> {
   ownedKeys?(source: Source): OwnedKeys;
   /** Lets a client read the stored form of a value before it sends a command with these bytes. */
   expectUnfollowed?(value: ExpectedValue): void;
+  /** Lets a client begin or end the follow of a queue for its consumers. */
+  followQueue?(name: string, isWanted: boolean): Promise<void>;
+  /** Throws if the data of a member does not change, because it has stopped or was removed. */
+  requireMember?(): void;
 }
 
 /** The places for the reads of results, which all job queues of a client share. */
@@ -80,7 +86,13 @@ export interface ExpectedValue {
 }
 
 type HostFields =
-  'tickInMs' | 'maxEntryBytes' | 'receivers' | 'nextTask' | 'isRunning' | 'isWindingDown';
+  | 'tickInMs'
+  | 'maxEntryBytes'
+  | 'receivers'
+  | 'consumers'
+  | 'nextTask'
+  | 'isRunning'
+  | 'isWindingDown';
 type HostMethods =
   | 'requireOpen'
   | 'withCompletion'
@@ -99,6 +111,7 @@ export class Driver {
   readonly maxEntryBytes: number;
   /** By the name of the collection. */
   readonly receivers = new Map<string, Receiver>();
+  readonly consumers = new Consumers();
   owner: Owner | undefined;
   adapter: Adapter | undefined;
   /** Whether the node has begun to give up what it owns. */
@@ -154,6 +167,13 @@ export class Driver {
     if (this.#end) throw new HamokError(this.#end.code, this.#end.message);
   }
 
+  requireMember(): void {
+    if (!this.isRunning && !this.#isNew) throw notRunning();
+    if (statusOf(this.ask('status')).membership === 'removed') {
+      throw new HamokError('Removed', 'this node was removed from the group');
+    }
+  }
+
   start(): void {
     this.requireOpen();
     this.#isNew = false;
@@ -175,6 +195,7 @@ export class Driver {
     for (const [id, task] of [...this.#tasks]) {
       if (this.#end || !task.outlastsStop) this.cancel(id, error);
     }
+    this.consumers.wakeAll();
   }
 
   /**
@@ -238,7 +259,7 @@ export class Driver {
   begin(kind: string, args: Value[], task: Task): number {
     this.requireOpen();
     if (!this.isRunning && !task.outlastsStop && (!this.#isNew || kind === 'windDown')) {
-      throw new HamokError('Stopped', 'the node is not running; call start() first');
+      throw notRunning();
     }
     this.isWindingDown ||= kind === 'windDown';
     const id = ++this.#lastTask;
@@ -335,6 +356,7 @@ export class Driver {
         return this.owner?.event('error', ['NoStore', message, 'unknown']);
       }
       case 'group':
+        if ((first as Value[])[0] === 'left') this.consumers.wakeAll();
         return this.owner?.event(...(first as [string, Value]));
       case 'fatal':
         return this.#fail(explained(errorOf(first), this.#settings));
@@ -359,4 +381,8 @@ export class Driver {
     this.#scheduler.stop();
     this.stop();
   }
+}
+
+function notRunning(): HamokError {
+  return new HamokError('Stopped', 'the node is not running; call start() first');
 }

@@ -21,6 +21,8 @@ export interface TaskOptions {
   onLateResult?: ((result: Value) => void) | undefined;
   /** On a client: whether the call precedes the commands that wait to be sent. */
   overtakes?: boolean;
+  /** On a client: whether a call without a timeout is repeated while its user is too fast. */
+  waitsForRate?: boolean;
   /** On a client: whether a presence makes the call, so that it is no unsaved change. */
   isOfPresence?: boolean;
 }

@@ -17,6 +17,10 @@ export function chatOf(node: Hamok | HamokClient) {
   return node.createMap({ mapId: 'chat', keyCodec, valueCodec: cbor.u32 });
 }
 
+export function choresOf(node: Hamok | HamokClient) {
+  return node.createQueue({ queueId: 'chores', codec: cbor.u32 });
+}
+
 export function greetingsOf(node: Hamok | HamokClient) {
   return node.createJobs({ jobsId: 'greetings', codec: cbor.string, resultCodec: cbor.string });
 }
@@ -31,6 +35,8 @@ export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE, f
     if (!access.isAvailable) return Rights.unavailable();
     if (!access.isGranted) return Rights.user(user);
     return Rights.user(user)
+      .read(chores)
+      .pop(chores)
       .read(notes)
       .write(notes.prefix(user), { atMost: 100 })
       .read(chat.prefix('hall'))
@@ -46,6 +52,7 @@ export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE, f
     requestTimeoutInMs: PATIENCE,
   });
   const notes = notesOf(hamok);
+  const chores = choresOf(hamok);
   const chat = chatOf(hamok);
   const greetings = greetingsOf(hamok);
   await hamok.waitUntilReady();
@@ -62,5 +69,5 @@ export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE, f
     return client;
   }
 
-  return { hamok: hamok as HamokServer, notes, chat, greetings, urls, access, open };
+  return { hamok: hamok as HamokServer, notes, chat, chores, greetings, urls, access, open };
 }

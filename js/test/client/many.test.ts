@@ -1,10 +1,15 @@
-// Among many follows and stores, a change reaches those that have its key, and visits no others.
+// Among many follows and stores, a change reaches those that have its key, and visits no others. Nor does a deadline.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ByteWriter } from '../../src/bytes.js';
+import type { Machine } from '../../src/client/machine/machine.js';
 import { SpanIndex } from '../../src/client/machine/span-index.js';
 import type { Span } from '../../src/client/protocol/spans.js';
-import { Gateway, type Message, insert } from './mock-gateway.js';
+import { Watchers } from '../../src/client/watchers.js';
+import { Backlog } from '../../src/engine/backlog.js';
+import { Group } from '../support/group.js';
+import { Gateway, type Message, done, insert } from './mock-gateway.js';
 
 test('an index of spans agrees with a list', () => {
   let state = 1;
@@ -63,4 +68,56 @@ test('a collection emits `missed` when its contents arrive again', async (t) => 
   assert.equal(missed.mock.callCount(), 0);
   await gateway.update(contents);
   assert.equal(missed.mock.callCount(), 1);
+});
+
+test('a deadline is no work for other waiters and sleeps', () => {
+  const machine = { mirror: { changedRequests: new Set() }, certainty: { until: 0 } };
+  const watchers = new Watchers(machine as Machine);
+  let called: string[] = [];
+  watchers.add(() => called.push('waiter'), 1);
+  watchers.add(() => called.push('sleep'), 'Nothing', 30);
+  const remove = watchers.add(() => called.push('removed'), 'Nothing', 10);
+  watchers.add(() => called.push('job'), 2, 10);
+  remove();
+  assert.equal(watchers.run(0, false), 10);
+
+  called = [];
+  assert.deepEqual([watchers.run(10, false), watchers.run(30, false)], [30, Infinity]);
+  assert.deepEqual(called, ['job', 'sleep']);
+});
+
+test('waiters whose results are lost together share one search', async (t) => {
+  const gateway = new Gateway(t);
+  const lock = gateway.client.createLock({ lockId: 'lock' });
+  for (let waiter = 0; waiter < 10; waiter++) void lock.acquire();
+  await gateway.openLease();
+
+  const lost = ({ id }: { id: number }): Message => [
+    'Reply',
+    id,
+    ['Unknown', ['ResultUnavailable']],
+  ];
+  await gateway.update(...(await gateway.calls()).map(lost));
+  await gateway.runTimer(100);
+  const reads = await gateway.calls();
+  assert.equal(reads.length, 1);
+
+  await gateway.update(done(reads[0]!.id, 'Nothing'));
+  assert.equal((await gateway.calls()).length, 10);
+});
+
+test('a member does not visit its waiting calls while none can time out', async (t) => {
+  const group = new Group(t);
+  const backlog = new Backlog(new ByteWriter(), 50, () => {});
+  const failed = t.mock.fn();
+  const visit = t.mock.fn(() => undefined);
+  const task = Object.defineProperty({ done() {}, failed }, 'after', { get: visit });
+  for (const [id, ticks] of [undefined, 10, 400].entries()) backlog.add(id, ticks, [], task);
+
+  await group.pass(1000);
+  visit.mock.resetCalls();
+  await group.pass(18_000);
+  assert.deepEqual([failed.mock.callCount(), visit.mock.callCount()], [1, 0]);
+  await group.pass(2000);
+  assert.equal(failed.mock.callCount(), 2);
 });

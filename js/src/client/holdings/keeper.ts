@@ -18,6 +18,8 @@ export class Keeper {
   /** The number of requests without a reply. */
   #unanswered = 0;
   #isConnected = false;
+  /** The searches for lost requests that have not begun to read, by the names of their collections. */
+  readonly #searches = new Map<string, Promise<void>>();
 
   constructor(connection: Connection) {
     this.#connection = connection;
@@ -98,7 +100,9 @@ export class Keeper {
         this.#unanswered -= 1;
       }
 
-      await this.#removeLost(holding);
+      const search = this.#searches.get(holding.name) ?? this.#removeLost(holding);
+      this.#searches.set(holding.name, search);
+      await search;
     }
     return undefined;
   }
@@ -107,6 +111,7 @@ export class Keeper {
   async #removeLost({ kind, name, task }: Holding): Promise<void> {
     const connection = this.#connection;
     await connection.sleep(PAUSE);
+    this.#searches.delete(name);
     await connection.call({ ...SYNC, waitsForRate: true });
 
     // A request whose reply is still under way would look like a lost one.

@@ -28,6 +28,9 @@ export class Calls {
   earliestDefault = 0;
   readonly #outbox: Outbox;
   readonly #pending = new Map<CallId, Pending>();
+  /** Those with a deadline. */
+  readonly #timed = new Set<Pending>();
+  readonly #byCallback = new Map<OnReply, Pending>();
   #lastId: CallId = 0;
   /** The commands without a number, in their order. */
   #unnumbered = new Set<Pending>();
@@ -95,6 +98,8 @@ export class Calls {
 
     this.#nextDeadline = Math.min(this.#nextDeadline, deadline.at);
     this.#pending.set(call.id, call);
+    if (deadline.at < Infinity) this.#timed.add(call);
+    if (onReply) this.#byCallback.set(onReply, call);
     this.#enqueue(call);
   }
 
@@ -170,7 +175,7 @@ export class Calls {
     if (now < this.#nextDeadline) return;
 
     this.#nextDeadline = Infinity;
-    for (const call of this.#pending.values()) {
+    for (const call of this.#timed) {
       if (call.outlastsDeadline()) continue;
 
       const deadline = this.timeOf(call.deadline);
@@ -181,14 +186,14 @@ export class Calls {
 
   /** Returns whether a copy of the call with this callback waits for its reply. */
   isUnderWay(onReply: OnReply): boolean {
-    return [...this.#numbered].some((call) => call.onReply === onReply && call.isSent);
+    const call = this.#byCallback.get(onReply);
+    return call !== undefined && this.#numbered.has(call) && call.isSent;
   }
 
   /** Ends the call with this callback, if it is pending. No further copy is sent. */
   abort(onReply: OnReply): void {
-    for (const call of this.#pending.values()) {
-      if (call.onReply === onReply) this.#giveUp(call, 'Aborted');
-    }
+    const call = this.#byCallback.get(onReply);
+    if (call) this.#giveUp(call, 'Aborted');
   }
 
   endAll(reason: string): void {
@@ -425,6 +430,8 @@ export class Calls {
     if (!this.#pending.has(call.id)) return;
 
     this.#pending.delete(call.id);
+    this.#timed.delete(call);
+    if (call.onReply) this.#byCallback.delete(call.onReply);
     this.#replaceable.forget(call);
     if (call.class === 'Command') {
       this.#unnumbered.delete(call);

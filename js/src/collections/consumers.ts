@@ -1,0 +1,165 @@
+// Waits for the next value of a queue. `app/src/consumers.rs` has the same rules, and explains them.
+
+import type { Value } from '../engine/values.js';
+import type { HamokError } from '../error.js';
+
+/** What a line needs of its queue. Its calls have no timeout. */
+export interface ValueSource {
+  /** Returns how many pops may begin, or 0 until the line is woken. */
+  available(): Promise<number>;
+  /** Returns the encoded value. */
+  pop(): Promise<Value>;
+  /** Returns the error of an aborted wait. */
+  aborted(signal: AbortSignal | undefined): HamokError;
+}
+
+interface Wait {
+  readonly resolve: (value: Value) => void;
+  readonly reject: (error: HamokError) => void;
+}
+
+/** The lines of a node or a client. They outlast the objects of their queues. */
+export class Consumers {
+  /** By the names of their queues. A line is listed while it has a wait, a pop or a value. */
+  readonly lines = new Map<string, Line>();
+
+  next(name: string, source: ValueSource, signal: AbortSignal | undefined): Promise<Value> {
+    if (signal?.aborted) throw source.aborted(signal);
+
+    const line = this.lines.get(name) ?? new Line(source, () => this.lines.delete(name));
+    this.lines.set(name, line);
+    return line.next(source, signal);
+  }
+
+  wakeAll(): void {
+    for (const line of this.lines.values()) line.wake();
+  }
+
+  /** Fails all waits. For each pop that is under way, one of them gets `unknown`. */
+  endWaits(notExecuted: HamokError, unknown: HamokError): void {
+    for (const line of this.lines.values()) line.endWaits(notExecuted, unknown);
+  }
+}
+
+/** The waits for one queue. One loop pops for all of them, so an aborted wait aborts no pop. */
+class Line {
+  readonly #waits = new Set<Wait>();
+  /** The values whose waits were aborted, in the order of their pops. */
+  readonly #spare: Value[] = [];
+  readonly #onUnused: () => void;
+  #source: ValueSource;
+  #popsUnderWay = 0;
+  #isRunning = false;
+  #onWoken: (() => void) | undefined;
+
+  constructor(source: ValueSource, onUnused: () => void) {
+    this.#source = source;
+    this.#onUnused = onUnused;
+  }
+
+  next(source: ValueSource, signal: AbortSignal | undefined): Promise<Value> {
+    this.#source = source;
+
+    let wait: Wait;
+    const result = new Promise<Value>((resolve, reject) => {
+      wait = { resolve, reject };
+      this.#waits.add(wait);
+    });
+    const onAbort = (): void => this.#reject(wait, source.aborted(signal));
+    signal?.addEventListener('abort', onAbort);
+
+    if (this.#spare.length > 0) this.#deliver(this.#spare.shift());
+    if (!this.#isRunning) void this.#run();
+    return result.finally(() => signal?.removeEventListener('abort', onAbort));
+  }
+
+  /** Call it when the queue may have a value, or its source may fail. */
+  wake(): void {
+    this.#onWoken?.();
+  }
+
+  /** Fails the waits for which no pop is under way. */
+  endIdleWaits(error: HamokError): void {
+    for (const wait of [...this.#waits].slice(this.#popsUnderWay)) this.#reject(wait, error);
+  }
+
+  endWaits(notExecuted: HamokError, unknown: HamokError): void {
+    this.endIdleWaits(notExecuted);
+    for (const wait of this.#waits) this.#reject(wait, unknown);
+
+    // The new user may have no right to these values.
+    if (unknown.code === 'UserChanged') this.#spare.length = 0;
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    while (this.#waits.size > 0) {
+      const source = this.#source;
+      try {
+        await this.#round();
+      } catch (error) {
+        // Otherwise its object was closed, and the waits belong to a new one.
+        if (source === this.#source) this.#fail([...this.#waits], error as HamokError);
+      }
+    }
+
+    this.#isRunning = false;
+    if (this.#spare.length === 0) this.#onUnused();
+  }
+
+  async #round(): Promise<void> {
+    const woken = new Promise<void>((resolve) => (this.#onWoken = resolve));
+    const available = await this.#source.available();
+    if (available === 0) return woken;
+
+    const length = Math.min(this.#waits.size, available, MAX_POPS);
+    const results = await Promise.allSettled(Array.from({ length }, () => this.#pop()));
+    for (const result of results) {
+      if (result.status === 'rejected') throw result.reason;
+    }
+  }
+
+  async #pop(): Promise<void> {
+    this.#popsUnderWay += 1;
+    try {
+      const value = await this.#source.pop();
+      // Otherwise another process was faster.
+      if (value !== undefined) this.#deliver(value);
+    } catch (thrown) {
+      const error = thrown as HamokError;
+      if (error.outcome === 'not-executed') throw error;
+
+      const [first] = this.#waits;
+      if (first) this.#fail([first], error);
+    } finally {
+      this.#popsUnderWay -= 1;
+    }
+  }
+
+  /** Gives a value to the first wait, or keeps it for the next one. */
+  #deliver(value: Value): void {
+    const [wait] = this.#waits;
+    if (!wait) {
+      this.#spare.push(value);
+      return;
+    }
+
+    this.#waits.delete(wait);
+    wait.resolve(value);
+  }
+
+  #fail(waits: Wait[], error: HamokError): void {
+    // `endWaits` has ended those of the former user.
+    if (error.code === 'UserChanged') return;
+    for (const wait of waits) this.#reject(wait, error);
+  }
+
+  #reject(wait: Wait, error: HamokError): void {
+    this.#waits.delete(wait);
+    wait.reject(error);
+    if (this.#waits.size === 0) this.wake();
+  }
+}
+
+/** The most pops of a round. More would delay the other calls of a limited client. */
+const MAX_POPS = 32;
