@@ -170,6 +170,11 @@ impl Program {
         }
     }
 
+    pub(super) fn idle(&mut self, time: Duration) {
+        self.wait(self.member.clone().sleep(time));
+        self.settle();
+    }
+
     /// Confirms the oldest write that is held.
     pub(super) fn confirm_write(&mut self) {
         let write = self.held_writes.as_mut().and_then(VecDeque::pop_front);

@@ -1,4 +1,4 @@
-//! Checks that a call on one thing costs about the same beside ten times as many of them.
+//! Checks that a call on one thing, and idle time, cost about the same beside ten times as many of them.
 //!
 //! This program starts a copy of itself in callgrind. The copy creates all things, and only then lets
 //! callgrind count, since that slows it down.
@@ -13,6 +13,7 @@ mod things;
 
 use std::collections::VecDeque;
 use std::error::Error;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
@@ -26,7 +27,7 @@ pub(crate) struct Selection {
     #[arg(value_enum)]
     kinds: Vec<Kind>,
     /// The smaller number of things. The larger one is ten times that.
-    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(10..))]
+    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(50..))]
     count: u64,
     /// Keep the profile of each measurement in this folder, for `callgrind_annotate`.
     #[arg(long)]
@@ -45,12 +46,18 @@ struct Population<T> {
 
 /// A [`Population`] of any kind.
 trait Measured {
-    /// Performs the [`ACTIONS`], and lets callgrind count each.
+    /// Performs the [`ACTIONS`] several times, and lets callgrind count each.
     fn measure(&mut self);
 }
 
 const SIDES: [Side; 2] = [Side::Member, Side::Client];
-const ACTIONS: [&str; 3] = ["create", "call", "drop"];
+const ACTIONS: [&str; 4] = ["create", "call", "drop", "idle"];
+/// The position of that action. Its samples follow those of the others, which alternate.
+const IDLE: usize = 3;
+/// It includes each poll of the application layer.
+const IDLE_TIME: Duration = Duration::from_secs(1);
+/// By then, each waiter has checked once whether its own task has the lock.
+const WARM_UP: Duration = Duration::from_secs(3);
 /// The median of these omits the rare call that enlarges a table or meets a tick.
 const SAMPLES: usize = 3;
 const MAX_RATIO: f64 = 1.5;
@@ -74,14 +81,15 @@ impl Selection {
             for side in SIDES {
                 let few = populations.next().ok_or("a count is missing")?;
                 let many = populations.next().ok_or("a count is missing")?;
-                is_exceeded |= report(&format!("{kind:?} {side:?}"), few, many);
+                is_exceeded |= report(*kind, side, few, many);
             }
         }
 
         if is_exceeded {
-            return Err(
-                format!("a call costs over {MAX_RATIO} times as much beside more things").into()
-            );
+            return Err(format!(
+                "an action costs over {MAX_RATIO} times as much beside more things"
+            )
+            .into());
         }
         Ok(())
     }
@@ -97,9 +105,7 @@ impl Selection {
 
         callgrind::start()?;
         for population in &mut populations {
-            for _ in 0..SAMPLES {
-                population.measure();
-            }
+            population.measure();
         }
 
         // To drop them in callgrind would take longer than all measurements.
@@ -109,7 +115,8 @@ impl Selection {
 }
 
 /// Prints a line for each action. Returns whether one exceeds the limit.
-fn report(name: &str, few: &[callgrind::Count], many: &[callgrind::Count]) -> bool {
+fn report(kind: Kind, side: Side, few: &[callgrind::Count], many: &[callgrind::Count]) -> bool {
+    let name = format!("{kind:?} {side:?}");
     let mut is_exceeded = false;
     for (position, action) in ACTIONS.iter().enumerate() {
         let (few, many) = (median(few, position), median(many, position));
@@ -119,7 +126,11 @@ fn report(name: &str, few: &[callgrind::Count], many: &[callgrind::Count]) -> bo
             few.instructions, many.instructions
         );
 
-        if ratio > MAX_RATIO {
+        // Each client is a process, which pings its member. A client polls for the results beyond its 256 long reads, and
+        // the pauses of those polls still grow at this time.
+        let may_grow = position == IDLE
+            && matches!((kind, side), (Kind::Clients, _) | (Kind::Results, Side::Client));
+        if ratio > MAX_RATIO && !may_grow {
             is_exceeded = true;
             print!("  too much; profile {}", many.profile);
         }
@@ -129,7 +140,11 @@ fn report(name: &str, few: &[callgrind::Count], many: &[callgrind::Count]) -> bo
 }
 
 fn median(counts: &[callgrind::Count], action: usize) -> callgrind::Count {
-    let mut samples: Vec<_> = counts.iter().skip(action).step_by(ACTIONS.len()).collect();
+    let (calls, idle) = counts.split_at(SAMPLES * IDLE);
+    let mut samples: Vec<_> = match action {
+        IDLE => idle.iter().collect(),
+        _ => calls.iter().skip(action).step_by(IDLE).collect(),
+    };
     samples.sort_by_key(|count| count.instructions);
     *samples[samples.len() / 2]
 }
@@ -151,10 +166,8 @@ impl<T: Thing + 'static> Population<T> {
         self.created += 1;
         self.program.settle();
     }
-}
 
-impl<T: Thing + 'static> Measured for Population<T> {
-    fn measure(&mut self) {
+    fn measure_calls(&mut self) {
         callgrind::count(&mut || self.create());
 
         // A search from either end takes long for the one in the middle.
@@ -170,5 +183,19 @@ impl<T: Thing + 'static> Measured for Population<T> {
             dropped.take().expect("it is dropped once").remove(program);
             program.settle();
         });
+    }
+}
+
+impl<T: Thing + 'static> Measured for Population<T> {
+    fn measure(&mut self) {
+        for _ in 0..SAMPLES {
+            self.measure_calls();
+        }
+
+        // Time passes last, so that no call meets a timer.
+        self.program.idle(WARM_UP);
+        for _ in 0..SAMPLES {
+            callgrind::count(&mut || self.program.idle(IDLE_TIME));
+        }
     }
 }

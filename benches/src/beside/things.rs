@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use hamok::{Collection, Emitter, Jobs, Lock, Map, Schedule, Service, Ticks, Transaction};
+use hamok::{Collection, Emitter, Jobs, Lock, Map, Queue, Schedule, Service, Ticks, Transaction};
 use hamok_app::{AppNode, Changes, EmittedEvents, LockGuard};
 
 use super::group::{Program, Side, Task};
@@ -30,6 +30,10 @@ pub(super) enum Kind {
     Guards,
     /// Tasks that wait for one lock. The call passes it on.
     Waiters,
+    /// The same for a semaphore with ten permits.
+    Permits,
+    /// Tasks that wait for the next value of one queue. The call pushes a value, which one of them gets.
+    Consumers,
     /// Idle workers of one queue. The call pushes a job, which one of them executes.
     Workers,
     /// Workers of one queue that each have a job. The call lets one complete its job, and begin another.
@@ -65,7 +69,9 @@ impl Kind {
             Self::Calls => Population::<WaitingCall>::boxed(side, count),
             Self::Results => Population::<AwaitedResult>::boxed(side, count),
             Self::Guards => Population::<Guard>::boxed(side, count),
-            Self::Waiters => Population::<Waiter>::boxed(side, count),
+            Self::Waiters => Population::<Waiter<1>>::boxed(side, count),
+            Self::Permits => Population::<Waiter<10>>::boxed(side, count),
+            Self::Consumers => Population::<Consumer>::boxed(side, count),
             Self::Workers => Population::<IdleWorker>::boxed(side, count),
             Self::Jobs => Population::<BusyWorker>::boxed(side, count),
             Self::Timers => Population::<Timer>::boxed(side, count),
@@ -81,6 +87,7 @@ const OWNED: Map<u64, ()> = Map::new("owned").owned();
 const EMITTER: Emitter<u64> = Emitter::new("emitter");
 const JOBS: Jobs<u64> = Jobs::new("jobs");
 const SERVICE: Service<u64, u64> = Service::new(Jobs::new("service"));
+const QUEUE: Queue<u64> = Queue::new("queue");
 const LOCK: Lock<()> = Lock::new("lock");
 const SCHEDULE: Schedule<u64> = Schedule::new("schedule");
 const HOUR: Duration = Duration::from_secs(60 * 60);
@@ -251,15 +258,15 @@ impl Thing for Guard {
     }
 }
 
-struct Waiter {
+struct Waiter<const PERMITS: u32> {
     _task: Task,
 }
 
-impl Thing for Waiter {
+impl<const PERMITS: u32> Thing for Waiter<PERMITS> {
     fn create(program: &mut Program, _: u64) -> Self {
         let (node, signals) = (program.node.clone(), program.signals.clone());
         let task = program.spawn(async move {
-            let _guard = node.lock(&LOCK, ()).await.expect("the node runs");
+            let _guard = node.lock(&LOCK.with_permits(PERMITS), ()).await.expect("the node runs");
             signals.progress.send();
             signals.release.receive().await;
         });
@@ -268,6 +275,25 @@ impl Thing for Waiter {
 
     fn call(&mut self, program: &mut Program) {
         await_progress(program, |program| program.signals.release.send());
+    }
+}
+
+struct Consumer {
+    _task: Task,
+}
+
+impl Thing for Consumer {
+    fn create(program: &mut Program, _: u64) -> Self {
+        let (node, signals) = (program.node.clone(), program.signals.clone());
+        let task = program.spawn(async move {
+            assert_eq!(node.next_value(&QUEUE).await, Ok(7));
+            signals.progress.send();
+        });
+        Self { _task: task }
+    }
+
+    fn call(&mut self, program: &mut Program) {
+        await_progress(program, |program| program.call(QUEUE.push(7)));
     }
 }
 
