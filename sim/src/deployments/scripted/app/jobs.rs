@@ -317,7 +317,7 @@ fn queue() -> Jobs<()> {
 }
 
 fn claim(bench: &AppBench) -> Call<JobClaim> {
-    queue().claim(1, bench.node().ticks(bench.settings().attempt))
+    queue().claim_for_worker(bench.node().ticks(bench.settings().attempt))
 }
 
 fn extension(bench: &AppBench, job: &Job<u64>) -> Call<bool> {
