@@ -119,7 +119,7 @@ impl Requests {
         };
         let waits_for =
             if operation.is_remote() { WaitsFor::ExternalStore } else { WaitsFor::Group };
-        let has_room = patience >= Patience::WhileBusy || self.usages.of(waits_for).has_room(bytes);
+        let has_room = patience >= Patience::WhileBusy || self.has_room(id, waits_for, bytes);
         let Some(key) = self.admit(id, waits_for, bytes, has_room) else { return };
         if let Some(command) = command_id {
             self.wait_for_command(key, command);
@@ -145,13 +145,18 @@ impl Requests {
     fn add(&mut self, id: RequestId, kind: PendingKind, deadline: u64) {
         let is_full = matches!(kind, PendingKind::RemoteRead(_)) && self.has_too_many_calls();
         let (waits_for, bytes) = (kind.waits_for(), kind.bytes());
-        let has_room = !is_full && self.usages.of(waits_for).has_room(bytes);
+        let has_room = !is_full && self.has_room(id, waits_for, bytes);
         let Some(key) = self.admit(id, waits_for, bytes, has_room) else { return };
         let pending = Pending { id: Some(id), deadline, retry: None, kind };
         if let Some(admin) = pending.admin().filter(|admin| admin.request.is_membership_request()) {
             self.latest_membership_request = Some(admin.request.clone());
         }
         self.insert(key, pending);
+    }
+
+    /// A gateway limits its own requests. Those of the member can exceed their limits, and must not take that room.
+    fn has_room(&self, id: RequestId, waits_for: WaitsFor, bytes: u64) -> bool {
+        self.usages.of(waits_for).has_room(bytes) || self.is_of_client(Some(id))
     }
 
     /// Returns the key of a new request, or refuses it if too many others wait for the same party.

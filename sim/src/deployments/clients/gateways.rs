@@ -136,7 +136,14 @@ impl GatewayModel {
         let has_hung_disk = now > self.disk_worked_at + Duration::from_secs(1);
         let is_excused = self.was_outside || is_starting || has_skipped_entries || has_hung_disk;
         if take(&mut self.unavailable) > 0 && !is_excused {
-            return Err(format!("is unavailable for a client, with {node:?}"));
+            return Err(format!(
+                "is unavailable for a client, although it is a {:?} whose disk works; it has applied index {}, \
+                 has {} pending requests, and has refused {} as busy",
+                node.membership,
+                node.applied,
+                node.load.pending_requests,
+                node.counters.refused_busy
+            ));
         }
 
         if node.load.unconfirmed_writes == 0 || node.durable > self.durable {

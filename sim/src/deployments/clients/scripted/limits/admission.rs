@@ -3,7 +3,7 @@
 use hamok::clients::{GatewayInput, Goodbye};
 use hamok::{Bootstrap, Denial, NodeId, Ticks};
 
-use super::bench::{GatewayBench, POP, SECOND, SYNC, TICK, limited, read, trusted};
+use super::bench::{GatewayBench, MAP, POP, SECOND, SYNC, TICK, limited, read, trusted};
 use crate::deployments::clients::protocol::{Item, field};
 use crate::deployments::scripted::runner::tests;
 use crate::setup::Rng;
@@ -17,6 +17,7 @@ tests! {
     ends_of_rights,
     reused_numbers,
     unavailable_members,
+    busy_member,
 }
 
 /// An eighth of the connections is for trusted clients. The oldest anonymous connection makes room.
@@ -223,5 +224,25 @@ fn unavailable_members(_: &mut Rng) {
     bench.send(pinging, "[Ping 1]");
     bench.expect_goodbye(calling, Goodbye::Unavailable);
     bench.expect_goodbye(pinging, Goodbye::Unavailable);
+    bench.finish();
+}
+
+/// A member whose own commands exceed its limit of pending requests still serves its clients.
+fn busy_member(rng: &mut Rng) {
+    let limit = rng.between(2, 8);
+    let mut bench = GatewayBench::with(|config, _| config.max_pending_requests = limit);
+    let client = bench.connect(&trusted());
+
+    let (write, _) = MAP.set("key".to_owned(), "value".to_owned()).into_parts().unwrap();
+    let mut writes = vec![write.clone().while_busy(); limit as usize + 2];
+    writes.push(write);
+    bench.post_on_member(writes);
+    let read = bench.post(client, SYNC);
+    bench.send(client, "[Ping 1]");
+
+    bench.expect_open(client);
+    assert_eq!(bench.peers[client].take("Pong").len(), 1);
+    assert_eq!(bench.outcome(read).name(), "Done");
+    assert_eq!(bench.node.status().counters.refused_busy, 1, "the member's last write has no room");
     bench.finish();
 }

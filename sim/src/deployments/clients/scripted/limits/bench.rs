@@ -13,8 +13,8 @@ use hamok::clients::{
 };
 use hamok::{
     Bootstrap, Bytes, Call, Codec, Config, Emitter, EncodeError, Event, Failure, Incarnation,
-    Input, Jobs, Lock, Map, Node, NodeId, Output, Queue, Record, RemoteMap, Reply, RequestId,
-    Ticks, ValueError,
+    Input, Jobs, Lock, Map, Node, NodeId, Output, Queue, Record, RemoteMap, Reply, Request,
+    RequestId, Ticks, ValueError,
 };
 
 use super::peer::Peer;
@@ -282,6 +282,13 @@ impl GatewayBench {
     #[track_caller]
     pub(super) fn on_member<R>(&mut self, call: Call<R>) -> R {
         self.try_on_member(call).expect("the call of the member succeeds")
+    }
+
+    /// Passes requests of the member to the node in its next step, before those of the gateway.
+    pub(super) fn post_on_member(&mut self, requests: Vec<Request>) {
+        for (id, request) in (1..).zip(requests) {
+            self.inputs.push(Input::Request(RequestId::new(id), request));
+        }
     }
 
     /// Lets the member write a value of this size.
