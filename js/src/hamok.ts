@@ -31,7 +31,6 @@ import { Heartbeat } from './group/heartbeat.js';
 import { type HamokJoinOptions, MAX_DELAY, Membership } from './group/membership.js';
 import { type LogWriter, log, setLogWriter } from './logging.js';
 import { type HamokCollection, type OnExists, Registry } from './registry.js';
-import { run } from './run.js';
 import { requireStateLimit, watchStateSize } from './state-limit.js';
 import { type HamokMember, type HamokState, type HamokStatus, statusOf } from './status.js';
 import { traceMethods } from './traces.js';
@@ -522,6 +521,7 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   }
 
   async #close(): Promise<void> {
+    this.#driver.isClosing = true;
     await this.#windDown();
     try {
       let closed;

@@ -142,3 +142,18 @@ async function threePopsForFourWaits(t: TestContext) {
   assert.equal(pops.length, 3);
   return { gateway, ends, pops };
 }
+
+test('no pop begins after close, also behind a backlog', async (t) => {
+  const group = await Group.of(t, 1);
+  const node = group.leader;
+  const chores = node.createQueue({ queueId: 'chores', codec: cbor.string });
+  const pushes = Promise.allSettled(Array.from({ length: 5000 }, () => chores.push('x')));
+
+  const closed = node.close();
+  const popped = chores.pop().then(
+    (value) => `popped ${value}`,
+    (error: HamokError) => `${error.code} ${error.outcome}`,
+  );
+  await group.run(Promise.all([pushes, closed]));
+  assert.equal(await group.run(popped), 'Closed not-executed');
+});

@@ -85,7 +85,7 @@ pub(crate) fn status(status: &Status) -> Value {
         let (incarnation, is_voter) = (peer.incarnation, status.configuration.is_voter(peer));
         list![peer.id, Value::id(incarnation.get()), is_voter, &member.metadata]
     });
-    let fields: [(&str, Value); 24] = [
+    let fields: [(&str, Value); 25] = [
         ("peerId", status.identity.peer.id.into()),
         ("incarnation", Value::id(status.identity.peer.incarnation.get())),
         ("starts", status.identity.life.number().into()),

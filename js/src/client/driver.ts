@@ -81,6 +81,10 @@ export class ClientDriver implements Host, Recipients {
     return this.#keeper.isWindingDown;
   }
 
+  get isClosing(): boolean {
+    return this.isWindingDown;
+  }
+
   get isRunning(): boolean {
     return !this.isWindingDown;
   }

@@ -201,7 +201,7 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
     for (;;) {
       driver.requireOpen();
       const size = this.#localSize();
-      if (driver.isWindingDown) return 0;
+      if (driver.isClosing) return 0;
       if (size === 0) driver.requireMember?.();
       if (size !== undefined) return size;
 

@@ -92,6 +92,7 @@ type HostFields =
   | 'consumers'
   | 'nextTask'
   | 'isRunning'
+  | 'isClosing'
   | 'isWindingDown';
 type HostMethods =
   | 'requireOpen'
@@ -114,6 +115,8 @@ export class Driver {
   readonly consumers = new Consumers();
   owner: Owner | undefined;
   adapter: Adapter | undefined;
+  /** Whether `close` was called. Earlier calls may still wait for their turn. */
+  isClosing = false;
   /** Whether the node has begun to give up what it owns. */
   isWindingDown = false;
   readonly #settings: DriverSettings;
