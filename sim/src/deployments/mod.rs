@@ -17,6 +17,7 @@
 //! | `verdict.rs`, `calm.rs` | what must hold after its faults |
 //! | `causes.rs` | what explains a problem that a server logs |
 //! | `clients/`, `fleet_plan.rs` | the profiles `clients` and `rights`: a deployment whose servers have clients |
+//! | `neighbours/` | a small group in which the fault of one user never ends |
 //! | `evenings/` | the profile `evenings`: players in homes, over several matches |
 //! | `programs/`, `port.rs` | the functions of a user's application, and the port for its clients |
 //! | `run.rs`, `report.rs`, `swarms.rs` | the report of one run, and of many |
@@ -54,6 +55,8 @@ mod log;
 #[cfg(feature = "command")]
 mod mistakes;
 mod names;
+#[cfg(feature = "command")]
+mod neighbours;
 mod network;
 #[cfg(feature = "command")]
 mod operator;

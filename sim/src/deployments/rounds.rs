@@ -2,6 +2,7 @@
 
 use super::causes::Cause;
 use super::deployment::Deployment;
+use super::neighbours::{self, User};
 use crate::setup::Stream;
 use crate::setup::servers::{Dialect, Seeds};
 
@@ -49,6 +50,10 @@ impl Deployment<'_> {
         self.end_causes();
 
         self.end_with_loss();
+
+        if self.rng.chance(200_000) {
+            neighbours::run(self.world, &mut self.rng, &[User::Member]);
+        }
     }
 
     fn found(&mut self) {

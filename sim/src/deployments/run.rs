@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::deployment::Deployment;
 use super::report::common_invariants;
 use super::world::World;
-use super::{checks, clients, evenings};
+use super::{checks, clients, evenings, neighbours};
 use crate::history::{History, Tally};
 use crate::observation::Invariant;
 use crate::setup::Stream;
@@ -61,6 +61,9 @@ pub fn invariants(scenario: ServerProfile) -> Vec<Invariant> {
         invariants.extend(evenings::RULES_OF_EVENINGS);
     } else {
         invariants.extend(checks::RULES_OF_DEPLOYMENTS);
+    }
+    if scenario != ServerProfile::Evenings {
+        invariants.extend(neighbours::RULES_OF_NEIGHBOURS);
     }
     if scenario == ServerProfile::Rights {
         invariants.extend(clients::RULES_OF_RIGHTS);

@@ -9,7 +9,6 @@
 //! | `rules.rs`, `checks.rs`, `costs.rs` | the rules, those that hold after every step, and the bounds for the work of a gateway |
 //! | `permits.rs`, `attempts.rs`, `forger.rs`, `users.rs` | limited clients: the model of their rights, their calls, their altered frames, and their rules |
 //! | `protocol/`, `gateways.rs` | what a client and a gateway may do with a connection, and when |
-//! | `neighbours/` | a small group without faults, in which one user is unruly |
 //! | `run.rs`, `calm.rs`, `faults.rs` | a random run, the rules that hold at its end, and its faults |
 //! | `scripted/` | tests at each limit, and of one application on a slow link |
 
@@ -27,7 +26,6 @@ mod forger;
 mod frames;
 mod gateways;
 mod links;
-mod neighbours;
 mod parcels;
 mod permits;
 mod process;

@@ -30,11 +30,6 @@ pub(super) const ANSWERED: Invariant = Invariant::new(
     "a worker sees who has asked, and that process gets the result of its job",
 );
 
-pub(super) const FAIR: Invariant = Invariant::new(
-    "FU",
-    "an unruly user delays no other, a request runs once, and users that have left take no room",
-);
-
 pub(super) const EXCLUSIVE: Invariant =
     Invariant::new("MX", "a process is only certain of the locks, jobs and leases that it has");
 
@@ -79,9 +74,9 @@ pub(super) const SERVED: Invariant =
     Invariant::new("US", "a permitted call within the limits is not denied");
 
 /// The rules of both profiles with clients. All servers have a rule like [`BOUNDED`].
-pub(crate) const RULES_OF_CLIENTS: [Invariant; 13] = [
+pub(crate) const RULES_OF_CLIENTS: [Invariant; 12] = [
     VIEWS, CONTINUES, FRESH, ONCE, POPPED, ANSWERED, EXCLUSIVE, KEEPS, CAUSES, PROMPT, SLOW_LINKS,
-    INFORMED, FAIR,
+    INFORMED,
 ];
 
 /// The further rules of the profile `rights`.

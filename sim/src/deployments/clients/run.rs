@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use super::actor::{Actor, CALLS, Owner};
 use super::fleet::Fleet;
+use super::parcels;
 use super::permits::{FORGER, POLITE};
-use super::rules::{FAIR, KEEPS, ONCE, POPPED};
+use super::rules::{KEEPS, ONCE, POPPED};
 use super::workload::ONLINE;
-use super::{neighbours, parcels};
 use crate::deployments::deployment::Deployment;
 use crate::deployments::fleet_plan::FleetPlan;
+use crate::deployments::neighbours::{self, User};
 use crate::deployments::world::World;
 use crate::setup::Rng;
 use crate::setup::servers::{Dialect, ServerProfile, ServerSetup};
@@ -60,8 +61,7 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
     }
 
     if deployment.rng.chance(300_000) {
-        let verdict = neighbours::run(&mut deployment.rng);
-        deployment.world.judge(verdict.map_err(|text| FAIR.violated(None, text)));
+        neighbours::run(deployment.world, &mut deployment.rng, &[User::Limited, User::Trusted]);
     }
 }
 

@@ -1,0 +1,87 @@
+//! Judges a group at rest: the fault lasts, and the users make no further calls. So all that remains is waiting.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use hamok::Problem;
+
+use super::group::{Cost, Group, Process};
+use super::rules::{CHEAP, EXPLAINED};
+use super::scene::{Conduct, Scene};
+use super::tasks::{CONCURRENCY, SERVED};
+use super::unruly;
+
+/// What a group has shown in the [`PERIOD`].
+#[derive(Clone, Debug, Default)]
+pub(super) struct Rest {
+    pub(super) cost: Cost,
+    /// The jobs whose function has run, and whose result is not stored.
+    pub(super) waiting_results: u64,
+    /// The calls of the unruly user that have waited for the whole period.
+    pub(super) waiting_calls: u64,
+    /// The problem in the status of the unruly user's process.
+    pub(super) problem: Option<Problem>,
+}
+
+impl Rest {
+    pub(super) fn observe(group: &mut Group, scene: &Rc<Scene>, unruly: Process) -> Self {
+        if scene.plan.conduct.never_reads() {
+            group.spawn(unruly, |node| unruly::await_result(node, Rc::clone(scene)));
+            group.run_for(Duration::from_secs(3));
+        }
+
+        let cost = group.measure(PERIOD);
+        let jobs = group.node(Process::HOST).read(|view| view.jobs(SERVED.jobs()).counts());
+        Self {
+            cost,
+            waiting_results: jobs.claimed as u64,
+            waiting_calls: scene.waiting_calls.get(),
+            problem: group.node(unruly).status().problem,
+        }
+    }
+
+    pub(super) fn judge(&self, scene: &Scene) {
+        self.judge_explanation(scene);
+        self.judge_cost(scene);
+    }
+
+    fn judge_explanation(&self, scene: &Scene) {
+        let calls = self.waiting_calls;
+        let problem = self.problem.as_ref().map(Problem::to_string);
+        let is_explained = match scene.plan.conduct {
+            Conduct::NeverReadsRequests | Conduct::NeverReadsAsks => {
+                calls == 0 || problem.as_ref().is_some_and(|text| text.contains("room"))
+            }
+            // An ordinary wait is no problem.
+            Conduct::AwaitsAsks | Conduct::AwaitsLocks | Conduct::AwaitsJobs => problem.is_none(),
+            Conduct::IsRefused => calls == 0 && problem.is_some(),
+            Conduct::FloodsRequests
+            | Conduct::FloodsPops
+            | Conduct::Fails
+            | Conduct::Hangs
+            | Conduct::AwaitsRequests => calls == 0,
+        };
+        let text = format_args!("{calls} calls wait, and the problem is {problem:?}");
+        scene.require(is_explained, EXPLAINED, text);
+    }
+
+    fn judge_cost(&self, scene: &Scene) {
+        let Self { cost, waiting_results: results, waiting_calls: calls, .. } = *self;
+        let text = format_args!("{results} functions have run without a stored result");
+        scene.require(results <= MAX_WAITING_RESULTS, CHEAP, text);
+
+        let is_cheap = cost.work <= IDLE.work + results * KEPT_JOB.work
+            && cost.log_bytes <= IDLE.log_bytes + results * KEPT_JOB.log_bytes;
+        let text = format_args!("{calls} calls and {results} results wait {PERIOD:?} for {cost:?}");
+        scene.require(is_cheap, CHEAP, text);
+    }
+}
+
+const PERIOD: Duration = Duration::from_secs(20);
+
+/// A worker learns that there is no room from its first refused result. By then, it may have claimed its next jobs.
+const MAX_WAITING_RESULTS: u64 = 2 * CONCURRENCY as u64;
+/// About twice the cost of a period in which nothing waits.
+const IDLE: Cost = Cost { work: 6_000, log_bytes: 4_000 };
+/// A worker extends the attempt of each job that it has, whatever the size of its result.
+const KEPT_JOB: Cost = Cost { work: 100, log_bytes: 500 };

@@ -1,0 +1,20 @@
+//! What users expect while a fault lasts.
+
+use crate::observation::Invariant;
+
+pub(super) const FAIR: Invariant = Invariant::new(
+    "FU",
+    "an unruly user delays no other, a request runs once, and users that have left take no room",
+);
+
+pub(super) const EXPLAINED: Invariant = Invariant::new(
+    "FE",
+    "a call that a lasting fault blocks fails with the cause, or a status names the cause",
+);
+
+pub(super) const CHEAP: Invariant = Invariant::new(
+    "FC",
+    "few results wait, and work and log bytes do not grow with the number or size of what waits",
+);
+
+pub(crate) const RULES_OF_NEIGHBOURS: [Invariant; 3] = [FAIR, EXPLAINED, CHEAP];

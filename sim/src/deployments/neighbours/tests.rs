@@ -1,0 +1,121 @@
+//! Each conduct reaches its situation and passes, and each rule rejects what it must.
+
+use std::sync::Arc;
+
+use hamok::{Problem, ProblemKind};
+
+use super::group::Cost;
+use super::scene::Worker;
+use super::*;
+use crate::deployments::process::Clock;
+
+fn plan(conduct: Conduct, user: User) -> Plan {
+    Plan {
+        conduct,
+        user,
+        tasks: if user == User::Limited { 80 } else { 40 },
+        quota: 100,
+        max_pending_requests: 16,
+        state_limit: 256 << 10,
+        result_bytes: 8_000,
+        worker: Worker::Serves,
+        serves_on_client: false,
+        has_small_buffers: false,
+        round: Duration::from_millis(25),
+    }
+}
+
+fn pass(plan: Plan) -> Rest {
+    let (rest, violations) = play(plan);
+    assert_eq!(violations, []);
+    rest
+}
+
+fn violated(conduct: Conduct, act: impl FnOnce(&Scene)) -> Vec<&'static str> {
+    let scene = Scene::new(plan(conduct, User::Trusted), Clock::new(&Arc::default(), 1_000));
+    act(&scene);
+    scene.violations.take().iter().map(|violation| violation.invariant.code).collect()
+}
+
+#[test]
+fn no_conduct_of_a_user_harms_the_others() {
+    for (number, conduct) in Conduct::ALL.into_iter().enumerate() {
+        let is_trusted = number % 2 == 1 && conduct != Conduct::Hangs;
+        pass(plan(conduct, if is_trusted { User::Trusted } else { User::Limited }));
+    }
+}
+
+#[test]
+fn unread_results_block_their_user_with_each_kind_of_worker() {
+    for worker in [Worker::Serves, Worker::CompletesInTransaction, Worker::Answers] {
+        let rest = pass(Plan { worker, tasks: 200, ..plan(Conduct::NeverReadsAsks, User::Member) });
+        assert_eq!(rest.waiting_calls, 1, "{worker:?}");
+    }
+}
+
+#[test]
+fn many_waiters_of_a_member_are_cheap() {
+    for conduct in [Conduct::AwaitsAsks, Conduct::AwaitsLocks, Conduct::AwaitsJobs] {
+        let rest = pass(Plan { tasks: 200, ..plan(conduct, User::Member) });
+        assert_eq!(rest.waiting_calls, 200, "{conduct:?}");
+    }
+}
+
+#[test]
+fn small_buffers_fail_no_request() {
+    pass(Plan { has_small_buffers: true, ..plan(Conduct::FloodsRequests, User::Member) });
+}
+
+#[test]
+fn a_function_must_not_begin_twice() {
+    let twice = |scene: &Scene| {
+        scene.begin("payment", 1);
+        scene.begin("payment", 1);
+    };
+    assert_eq!(violated(Conduct::NeverReadsAsks, twice), ["FU"]);
+}
+
+#[test]
+fn a_blocked_call_needs_its_cause_and_an_ordinary_wait_has_none() {
+    for (conduct, problem) in [
+        (Conduct::NeverReadsAsks, None),
+        (Conduct::NeverReadsAsks, Some("there is no leader")),
+        (Conduct::IsRefused, Some("the token is refused")),
+        (Conduct::AwaitsRequests, None),
+        (Conduct::AwaitsLocks, Some("the lock is held")),
+    ] {
+        let problem = problem.map(|text| Problem::new(ProblemKind::Waiting, text));
+        let rest = Rest { waiting_calls: 1, problem, ..Rest::default() };
+        assert_eq!(violated(conduct, |scene| rest.judge(scene)), ["FE"], "{conduct:?}");
+    }
+}
+
+#[test]
+fn waiters_must_not_poll_or_write_and_results_must_not_pile_up() {
+    let new_group = || Group::new(plan(Conduct::AwaitsLocks, User::Member));
+    let verdict = |cost, waiting_results| {
+        let rest = Rest { cost, waiting_results, ..Rest::default() };
+        violated(Conduct::AwaitsLocks, |scene| rest.judge(scene))
+    };
+    let time = Duration::from_secs(10);
+    assert!(verdict(new_group().measure(time), 0).is_empty());
+
+    let mut polling = new_group();
+    for _ in 0..1_000 {
+        polling.spawn(Process::HOST, async |node| {
+            loop {
+                node.sleep(Duration::from_secs(1)).await;
+            }
+        });
+    }
+    assert_eq!(verdict(polling.measure(time), 0), ["FC"]);
+
+    let mut writing = new_group();
+    writing.spawn(Process::HOST, async |node| {
+        let results = hamok::Queue::<String>::new("results");
+        node.retry(results.push("x".repeat(8_000))).await.unwrap();
+    });
+    assert_eq!(verdict(writing.measure(time), 1), ["FC"]);
+
+    assert_eq!(verdict(Cost::default(), 200), ["FC"]);
+}
