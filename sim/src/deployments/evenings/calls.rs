@@ -3,13 +3,12 @@
 use std::error::Error;
 use std::rc::Rc;
 
-use hamok::{MemberChange, change_members};
+use hamok::{JobTicket, MemberChange, change_members};
 use hamok_server::{Handle, Quit};
 
 use super::evening::{Call, Contents, Evening, PendingCall, Present, Rules};
 use super::reach::Bound;
 use super::rules::{DEPARTURES, QUIT_NOW_TIME, QUIT_TIME};
-use super::versions::MOVES;
 
 impl Evening<'_> {
     pub(super) fn begin_call(&mut self, n: usize, call: Call) {
@@ -45,9 +44,10 @@ impl Evening<'_> {
             Call::Shutdown => {}
         }
 
+        let question = self.question();
         let slot = Rc::clone(&pending.result);
         self.world.spawn(player.pid, async move |node| {
-            let result = execute(&node, call).await;
+            let result = execute(&node, call, question).await;
             slot.replace(Some(result.map_err(|error| error.to_string())));
         });
         self.run_of(n).call = Some(pending);
@@ -205,7 +205,11 @@ impl Evening<'_> {
     }
 }
 
-async fn execute(node: &Handle, call: Call) -> Result<(), Box<dyn Error>> {
+async fn execute(
+    node: &Handle,
+    call: Call,
+    question: hamok::Call<JobTicket>,
+) -> Result<(), Box<dyn Error>> {
     match call {
         Call::Leave => node.leave().await?,
         Call::Quit => require_left(node.quit().await?)?,
@@ -216,7 +220,7 @@ async fn execute(node: &Handle, call: Call) -> Result<(), Box<dyn Error>> {
         Call::Remove(id) => node.call(change_members([MemberChange::Remove(id)])).await?,
         Call::SetClosed(is_closed) => node.set_closed(is_closed).await?,
         Call::SetMaxPlayers(limit) => node.set_max_players(limit).await?,
-        Call::Ask => _ = node.call(MOVES.ask(())).await?,
+        Call::Ask => _ = node.call(question).await?,
     }
     Ok(())
 }
