@@ -61,18 +61,19 @@ impl Rest {
             | Conduct::Hangs
             | Conduct::AwaitsRequests => calls == 0,
         };
-        let text = format_args!("{calls} calls wait, and the problem is {problem:?}");
+        let text = format!("{calls} calls wait, and the problem is {problem:?}");
         scene.require(is_explained, EXPLAINED, text);
     }
 
     fn judge_cost(&self, scene: &Scene) {
         let Self { cost, waiting_results: results, waiting_calls: calls, .. } = *self;
-        let text = format_args!("{results} functions have run without a stored result");
+        let text = format!("{results} functions have run without a stored result");
         scene.require(results <= MAX_WAITING_RESULTS, CHEAP, text);
 
-        let is_cheap = cost.work <= IDLE.work + results * KEPT_JOB.work
+        let reads = if scene.plan.conduct == Conduct::AwaitsAsks { SHARED_READS } else { 0 };
+        let is_cheap = cost.work <= IDLE.work + reads + results * KEPT_JOB.work
             && cost.log_bytes <= IDLE.log_bytes + results * KEPT_JOB.log_bytes;
-        let text = format_args!("{calls} calls and {results} results wait {PERIOD:?} for {cost:?}");
+        let text = format!("{calls} calls and {results} results wait {PERIOD:?} for {cost:?}");
         scene.require(is_cheap, CHEAP, text);
     }
 }
@@ -83,5 +84,7 @@ const PERIOD: Duration = Duration::from_secs(20);
 const MAX_WAITING_RESULTS: u64 = 2 * CONCURRENCY as u64;
 /// About twice the cost of a period in which nothing waits.
 const IDLE: Cost = Cost { work: 6_000, log_bytes: 4_000 };
+/// The callers of a process share a fixed rate of reads for their results.
+const SHARED_READS: u64 = 10_000;
 /// A worker extends the attempt of each job that it has, whatever the size of its result.
 const KEPT_JOB: Cost = Cost { work: 100, log_bytes: 500 };

@@ -116,8 +116,7 @@ impl Plan {
             result_bytes: *rng.pick(&[10, 1_000, 8_000]),
             worker,
             serves_on_client: user != User::Member && rng.chance(500_000),
-            // A transaction is a call of the application, which may fail as `Busy`.
-            has_small_buffers: worker != Worker::CompletesInTransaction && rng.chance(500_000),
+            has_small_buffers: rng.chance(500_000),
             round: Duration::from_millis(*rng.pick(&[5, 10, 25])),
         }
     }

@@ -82,7 +82,7 @@ pub(super) async fn pay(node: AppNode, scene: Rc<Scene>) {
     let worked = node.work_until(&PAYMENTS, node.sleep(Duration::from_secs(25)), execute).await;
 
     let failed = node.read(|view| view.jobs(&PAYMENTS).counts().failed);
-    let text = format_args!("{failed} of 2 payments have failed, and their worker has {worked:?}");
+    let text = format!("{failed} of 2 payments have failed, and their worker has {worked:?}");
     scene.require(worked.is_ok() && failed == 2, FAIR, text);
 }
 

@@ -74,6 +74,7 @@ async fn request(node: &AppNode, scene: &Scene, end: u8) {
 
 /// Makes a call that only the refusal of the token ends, unless it exceeds a limit first.
 async fn await_refusal(node: &AppNode, scene: &Scene, number: u64) {
+    let begun = scene.clock.world_time();
     let patient = UNSERVED.with_deadline(Duration::from_secs(300));
     let outcome: &dyn Debug = match number % 4 {
         0 => &node.request(&patient, number).await,
@@ -84,5 +85,10 @@ async fn await_refusal(node: &AppNode, scene: &Scene, number: u64) {
 
     let outcome = format!("{outcome:?}");
     let names_cause = outcome.contains("ClientRefused") || outcome.contains("Denied");
-    scene.require(names_cause, EXPLAINED, format_args!("a refused user gets {outcome}"));
+    let time = scene.clock.world_time() - begun;
+    let text = format!("a refused user gets {outcome} after {time:?}");
+    scene.require(names_cause && time <= REFUSAL_TIME, EXPLAINED, text);
 }
+
+/// The token is accepted for 3 s. A client then tries for 10 s, and reports the next refusal.
+const REFUSAL_TIME: Duration = Duration::from_secs(20);
