@@ -70,8 +70,9 @@ impl Rest {
         let text = format!("{results} functions have run without a stored result");
         scene.require(results <= MAX_WAITING_RESULTS, CHEAP, text);
 
-        let reads = if scene.plan.conduct == Conduct::AwaitsAsks { SHARED_READS } else { 0 };
-        let is_cheap = cost.work <= IDLE.work + reads + results * KEPT_JOB.work
+        let shares_polls = matches!(scene.plan.conduct, Conduct::AwaitsAsks | Conduct::AwaitsLocks);
+        let polls = if shares_polls { SHARED_POLLS } else { 0 };
+        let is_cheap = cost.work <= IDLE.work + polls + results * KEPT_JOB.work
             && cost.log_bytes <= IDLE.log_bytes + results * KEPT_JOB.log_bytes;
         let text = format!("{calls} calls and {results} results wait {PERIOD:?} for {cost:?}");
         scene.require(is_cheap, CHEAP, text);
@@ -84,7 +85,7 @@ const PERIOD: Duration = Duration::from_secs(20);
 const MAX_WAITING_RESULTS: u64 = 2 * CONCURRENCY as u64;
 /// About twice the cost of a period in which nothing waits.
 const IDLE: Cost = Cost { work: 6_000, log_bytes: 4_000 };
-/// The callers of a process share a fixed rate of reads for their results.
-const SHARED_READS: u64 = 10_000;
+/// The tasks of a process that wait for results or locks may share a fixed rate of checks.
+const SHARED_POLLS: u64 = 12_000;
 /// A worker extends the attempt of each job that it has, whatever the size of its result.
 const KEPT_JOB: Cost = Cost { work: 100, log_bytes: 500 };

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
-use futures_util::future::{join3, try_join, try_join_all};
+use futures_util::future::{try_join, try_join_all};
 use hamok::clients::{AtMost, Rights};
 use hamok::{Codec, Jobs, Lock, Map, Postcard, Queue, Service, Transaction};
 use hamok_app::{AppNode, Job};
@@ -43,6 +43,7 @@ pub(super) const IDLE: Jobs<u64> = Jobs::new("idle");
 pub(super) const SUCCEEDS: u8 = 0;
 pub(super) const FAILS: u8 = 1;
 pub(super) const HANGS: u8 = 2;
+pub(super) const SUCCEEDS_AS_ASKED: u8 = 3;
 
 pub(super) fn rights(user: &str, plan: Plan) -> Rights {
     let quota = AtMost(plan.quota);
@@ -88,24 +89,22 @@ pub(super) async fn pay(node: AppNode, scene: Rc<Scene>) {
 
 /// Removes the values and jobs that are meant to outlast their users.
 pub(super) async fn clean_up(node: AppNode) {
+    node.sleep(BOUND).await;
     drop(node.retry(MAIL.clear()).await);
-    let chores = node.work_until(&CHORES, node.sleep(BOUND), async |_| Ok::<(), String>(()));
-    drop(
-        join3(chores, remove_jobs(&node, SERVED.jobs()), remove_jobs(&node, UNSERVED.jobs())).await,
-    );
+    remove_jobs(&node, SERVED.jobs(), |(_, end)| end == SUCCEEDS_AS_ASKED).await;
+    remove_jobs(&node, UNSERVED.jobs(), |_| true).await;
+    drop(node.work_until(&CHORES, node.sleep(BOUND), async |_| Ok::<(), String>(())).await);
 }
 
-async fn remove_jobs<T>(node: &AppNode, jobs: &Jobs<T>)
+async fn remove_jobs<T>(node: &AppNode, jobs: &Jobs<T>, is_meant: fn(T) -> bool)
 where
     Postcard: Codec<T>,
 {
-    let is_empty = async {
-        while node.read(|view| view.jobs(jobs).counts().total()) > 0 {
-            node.sleep(BOUND).await;
+    for job in node.read(|view| Vec::from_iter(view.jobs(jobs).iter())) {
+        if job.value.is_ok_and(is_meant) {
+            drop(node.retry(jobs.remove(job.id)).await);
         }
-    };
-    let remove = async |job: Job<T>| node.retry(jobs.remove(job.receipt.job())).await.map(drop);
-    drop(node.work_until(jobs, is_empty, remove).await);
+    }
 }
 
 /// Serves until the users have left, and then finishes its requests.

@@ -8,7 +8,9 @@ use hamok_app::{AppNode, RequestError};
 
 use super::rules::{EXPLAINED, FAIR};
 use super::scene::{Conduct, Scene, User};
-use super::tasks::{BOUND, FAILS, HANGS, IDLE, MAIL, SERVED, SUCCEEDS, TAKEN, UNSERVED};
+use super::tasks::{
+    BOUND, FAILS, HANGS, IDLE, MAIL, SERVED, SUCCEEDS, SUCCEEDS_AS_ASKED, TAKEN, UNSERVED,
+};
 
 /// One of the user's many tasks.
 pub(super) async fn misbehave(node: AppNode, scene: Rc<Scene>) {
@@ -31,7 +33,8 @@ pub(super) async fn call_beside(node: AppNode, scene: Rc<Scene>) {
 
 /// Makes a call without a deadline, which the user's unread results may block.
 pub(super) async fn await_result(node: AppNode, scene: Rc<Scene>) {
-    drop(scene.count_as_waiting(node.ask(&SERVED, (scene.next_number(), SUCCEEDS))).await);
+    let ask = node.ask(&SERVED, (scene.next_number(), SUCCEEDS_AS_ASKED));
+    drop(scene.count_as_waiting(ask).await);
 }
 
 async fn misbehave_once(node: &AppNode, scene: &Scene) {
@@ -45,7 +48,7 @@ async fn misbehave_once(node: &AppNode, scene: &Scene) {
             let deadline = node.ticks(Duration::from_secs(8));
             drop(node.call(SERVED.request((number, SUCCEEDS), deadline)).await);
         }
-        Conduct::NeverReadsAsks => drop(node.call(SERVED.ask((number, SUCCEEDS))).await),
+        Conduct::NeverReadsAsks => drop(node.call(SERVED.ask((number, SUCCEEDS_AS_ASKED))).await),
         Conduct::AwaitsRequests => drop(node.request(&UNSERVED, number).await),
         Conduct::AwaitsAsks => drop(node.ask(&UNSERVED, number).await),
         Conduct::AwaitsLocks => drop(node.lock(&TAKEN, ()).await),
