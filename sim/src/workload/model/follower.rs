@@ -53,6 +53,9 @@ impl Follower {
             state.version = configuration.version();
             state.members = configuration.peers().collect();
         }
+        if entry.restarts_clock() {
+            self.timing.on_restart(state.now.index);
+        }
         let mut call = None;
         match entry.content() {
             Some(EntryContent::Time(ticks)) => {

@@ -18,6 +18,8 @@ pub(super) struct Timing {
     leases: BTreeMap<Lease, LeaseTimes>,
     /// The last entry with time.
     advanced: Index,
+    /// The last entry from which a new leader counts its ticks. From format version 7 on, it may be a command on jobs.
+    restarted: Index,
     /// The term and the configuration of the observed leader, and the tick of its last heartbeat.
     leader: (Term, Index, u64),
     /// What that leader must do within how many ticks, and from which tick on.
@@ -51,13 +53,21 @@ impl Timing {
     ) -> Result<(), Mistake> {
         let limit = |armed: &(Instant, u64)| latest_time(context, *armed);
         self.armed = self.armed.into_iter().chain([(sent, time)]).min_by_key(limit);
-        if self.advanced > after {
+        self.check_restart(after)
+    }
+
+    pub(super) fn on_restart(&mut self, index: Index) {
+        self.restarted = index;
+    }
+
+    fn check_restart(&self, after: Index) -> Result<(), Mistake> {
+        if self.restarted > after {
             return Ok(());
         }
         // The next leader would count ticks from before the call.
         let text = format!(
             "too early: a deadline counts from entry {}, which is older than its call",
-            self.advanced
+            self.restarted
         );
         Err(Mistake(EXPIRY, text))
     }
@@ -214,4 +224,19 @@ impl Timing {
 /// Returns the latest time that the group may have now, in microseconds. A tick may have been in progress.
 fn latest_time(context: &Context<'_>, (sent, time): (Instant, u64)) -> u64 {
     (time + 1) * context.plan().tick + sent.longest_until(Instant::now(context), context.plan())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deadline_needs_a_restart_of_the_clock_after_its_call() {
+        let mut timing = Timing::default();
+        timing.on_restart(Index::new(5));
+
+        assert!(timing.check_restart(Index::new(4)).is_ok());
+        assert!(timing.check_restart(Index::new(5)).is_err());
+        assert_eq!(timing.advanced, Index::ZERO, "the leader still has to append its time");
+    }
 }
