@@ -197,35 +197,51 @@ impl Command {
     }
 
     /// Returns whether an encoded command shares the entry with time of its tick; see `raft/clock.rs`. Those on job queues do.
-    #[inline]
+    ///
+    /// A follower calls this for each entry, so it decodes as little as it can.
+    #[inline(always)]
     pub(crate) fn shares_time(bytes: &[u8]) -> bool {
-        let [version, EXECUTE | EXECUTE_WITH_SHAPES | EXECUTE_WITH_BOUND, rest @ ..] = bytes else {
-            return false;
-        };
-        *version >= SHARED_TIME_FROM_VERSION
-            && Self::changes_jobs(Reader::copying(rest)).unwrap_or(false)
+        // The version and the variant precede the session, the sequence number and `answered_below`.
+        let mut at = 2;
+        for _ in 0..3 {
+            while bytes.get(at).is_some_and(|byte| *byte >= 0x80) {
+                at += 1;
+            }
+            at += 1;
+        }
+
+        match bytes.get(at..) {
+            Some(&[COLLECTION, name_length @ 0..0x80, ref rest @ ..])
+                if rest.get(usize::from(name_length)) != Some(&JOBS) =>
+            {
+                false
+            }
+            Some(operation) => Self::changes_jobs(bytes, operation),
+            None => false,
+        }
     }
 
-    #[inline]
-    fn changes_jobs(mut reader: Reader<'_>) -> Result<bool, Malformed> {
-        // The session, the sequence number and `answered_below`.
-        for _ in 0..3 {
-            reader.number()?;
+    #[inline(never)]
+    fn changes_jobs(command: &[u8], operation: &[u8]) -> bool {
+        let [version, EXECUTE | EXECUTE_WITH_SHAPES | EXECUTE_WITH_BOUND, ..] = *command else {
+            return false;
+        };
+        if version < SHARED_TIME_FROM_VERSION {
+            return false;
         }
 
+        let mut reader = Reader::copying(operation);
         if reader.skip(COLLECTION) {
-            reader.place()?;
-            return Ok(reader.skip(JOBS));
-        }
-        if !reader.skip(TRANSACTION) {
-            return Ok(false);
+            return reader.place().is_ok() && reader.skip(JOBS);
         }
 
-        let transaction: TransactionCommand = reader.data()?;
-        Ok(transaction
-            .commands
-            .iter()
-            .any(|(_, command)| matches!(command, CollectionCommand::Jobs(_))))
+        let has_jobs = |transaction: TransactionCommand| {
+            transaction
+                .commands
+                .iter()
+                .any(|(_, command)| matches!(command, CollectionCommand::Jobs(_)))
+        };
+        reader.skip(TRANSACTION) && reader.data().is_ok_and(has_jobs)
     }
 
     /// Decodes a command of any format version up to `newest`.

@@ -32,7 +32,7 @@ pub enum EntryContent {
 
 impl Payload {
     /// Returns whether the log contains the leader's time up to this entry; see `raft/clock.rs`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn restarts_clock(&self) -> bool {
         match self {
             Self::Time(_) => true,

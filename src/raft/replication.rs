@@ -224,12 +224,18 @@ impl Core {
         }
         let Some(Added { previous, count, bytes }) = spliced.added else { return };
         self.counters.entries_appended += count;
-        let added = || run.entries().iter().skip_while(|entry| entry.id.index <= previous);
-        if added().any(|entry| entry.payload.restarts_clock()) {
-            self.restart_clock();
+
+        let known = run.entries().iter().take_while(|entry| entry.id.index <= previous).count();
+        let added = &run.entries()[known..];
+        for entry in added {
+            if entry.payload.restarts_clock() {
+                self.restart_clock();
+                break;
+            }
         }
+
         let rolled_back = spliced.kept.is_some_and(|kept| self.configurations.on_truncate(kept));
-        if self.configurations.on_append(added()) || rolled_back {
+        if self.configurations.on_append(added) || rolled_back {
             self.on_members_changed();
         }
         self.outbox.append(previous, self.log.last().index, bytes);
