@@ -120,7 +120,7 @@ const NUMBERS = {
   maxEntryBytes: ['max_entry_bytes', 16 << 20],
   maxLogBytes: ['max_log_bytes', 1 << 30],
   stateLimitInBytes: ['state_limit', MAX_STATE_BYTES],
-  formatVersion: ['newest_version', 6],
+  formatVersion: ['newest_version', 7],
   schemaVersion: ['schema_version', 2 ** 32 - 1],
 } as const;
 
