@@ -127,9 +127,12 @@ fn report(kind: Kind, side: Side, few: &[callgrind::Count], many: &[callgrind::C
         );
 
         // Each client is a process, which pings its member. A client polls for the results beyond its 256 long reads, and
-        // the pauses of those polls still grow at this time.
+        // the pauses of those polls still grow at this time. A gateway checks its subscription to each emitter once per second.
         let may_grow = position == IDLE
-            && matches!((kind, side), (Kind::Clients, _) | (Kind::Results, Side::Client));
+            && matches!(
+                (kind, side),
+                (Kind::Clients, _) | (Kind::Results | Kind::Listeners, Side::Client)
+            );
         if ratio > MAX_RATIO && !may_grow {
             is_exceeded = true;
             print!("  too much; profile {}", many.profile);
