@@ -231,9 +231,11 @@ impl Consumer {
     /// Pops up to `len` values. It keeps the permit until the waits have them.
     async fn pop(&self, len: usize, permit: PopPermit) -> Result<(), Failure> {
         let Self { line, queue, pop } = self;
+        // The group keeps few results for a limited client. With more pops, a lost connection would lose values.
+        let most = if line.shared.host.may_be_limited() { 1 } else { MAX_POPS };
         let count = {
             let mut line = line.watch().get();
-            line.pops_under_way = line.waits.len().min(len).min(MAX_POPS);
+            line.pops_under_way = line.waits.len().min(len).min(most);
             line.pops_under_way
         };
         let submit = |_| line.shared.request_with(pop.clone(), Retry, Some(permit.clone()));
@@ -334,7 +336,7 @@ impl Drop for Wait {
     }
 }
 
-/// The most pops of a round. More would delay the other calls of a limited client.
+/// The most pops of a round. More would delay the other calls of the process.
 const MAX_POPS: usize = 32;
 const STOPPED: Failure = Failure::NotExecuted(NotExecuted::Stopped);
 const TOO_FAST: Failure = Failure::NotExecuted(NotExecuted::Denied(Denial::TooFast));

@@ -178,9 +178,16 @@ where
     async fn run(&self, stop: impl Future) -> Result<(), Failure> {
         let mut stop = pin!(stop);
         let mut workers = FuturesUnordered::new();
+        let mut was_full = false;
 
         while !self.node.shared().process.get().is_stopped {
-            while self.needs_worker() {
+            let is_full = self.is_full();
+            if is_full && !was_full {
+                self.report_full();
+            }
+            was_full = is_full;
+
+            while !is_full && self.needs_worker() {
                 workers.push(self.serve_one(Counted::new(&self.load)));
             }
 
@@ -202,13 +209,25 @@ where
 
     /// Keeps one more waiting than running. So their number can double with each commit.
     fn needs_worker(&self) -> bool {
-        let Load { waiting, running, unstored, unstored_bytes } = *self.load.get();
-        let concurrency = self.service.limits().concurrency;
+        let Load { waiting, running, .. } = *self.load.get();
+        waiting <= running && waiting + running < self.service.limits().concurrency
+    }
 
-        // The group pauses a user at its second waiting result, so one user alone never stops the service.
-        let is_full =
-            unstored_bytes >= MAX_UNSTORED_BYTES && unstored > concurrency.saturating_add(1);
-        waiting <= running && waiting + running < concurrency && !is_full
+    /// The group pauses a user at its second waiting result, so one user alone never stops the service.
+    fn is_full(&self) -> bool {
+        let Load { unstored, unstored_bytes, .. } = *self.load.get();
+        let most_of_one_user = self.service.limits().concurrency.saturating_add(1);
+        unstored_bytes >= MAX_UNSTORED_BYTES && unstored > most_of_one_user
+    }
+
+    fn report_full(&self) {
+        let queue = self.service.jobs().name();
+        if let Some(omitted) = locked(&self.reports).admit(self.node.shared().host.now()) {
+            tracing::error!(
+                "{queue:?} is not served while {} MiB of results wait for room; return smaller results{omitted}",
+                MAX_UNSTORED_BYTES >> 20
+            );
+        }
     }
 
     async fn serve_one(&self, counted: Counted<'_>) -> Result<(), Failure> {

@@ -130,8 +130,20 @@ test('the waits of a refused client fail', async (t) => {
   assert.deepEqual(await ends, [unknown, unknown, unknown, 'ClientRefused not-executed']);
 });
 
+test('a limited client has one pop under way, whose result the group can keep', async (t) => {
+  const gateway = new Gateway(t);
+  await gateway.admit('ada');
+  const queue = choresOf(gateway.client);
+  void Promise.all(numbers(4).map(() => endOf(queue.nextValue())));
+  await gateway.answer(['Count', 3]);
+  await gateway.answer(['Session', 5]);
+
+  assert.equal((await gateway.calls()).length, 1);
+});
+
 async function threePopsForFourWaits(t: TestContext) {
   const gateway = new Gateway(t);
+  gateway.window = 64;
   await gateway.admit('ada');
   const queue = choresOf(gateway.client);
   const ends = Promise.all(numbers(4).map(() => endOf(queue.nextValue())));

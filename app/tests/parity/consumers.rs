@@ -185,3 +185,19 @@ fn a_refusal_fails_the_waits_and_another_user_gets_no_kept_value() {
         assert_eq!(group.wait(client.next_value(&CHORES)), Ok(next));
     }
 }
+
+#[test]
+fn a_lost_connection_loses_no_value_of_many_waits_on_a_limited_client() {
+    const TEXTS: Queue<String> = Queue::new("texts");
+    for frames in 0..6 {
+        let mut group = Group::new(0);
+        let client = group.connect(Rights::user("ada").read(&TEXTS).pop(&TEXTS));
+        let texts = vec!["x".repeat(1_000); 16];
+        group.on_member(TEXTS.push_all(&texts));
+
+        group.clients[0].frames_left = Some(frames);
+        let waits = try_join_all(texts.iter().map(|_| client.next_value(&TEXTS)));
+        assert_eq!(group.wait(waits).map(|values| values.len()), Ok(16));
+        assert_eq!(group.clients[0].frames_left, None, "the connection has ended");
+    }
+}

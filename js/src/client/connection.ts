@@ -78,6 +78,11 @@ export class Connection {
     return !this.#isClosed && this.machine.isReady;
   }
 
+  /** Only known once the client has connected. */
+  get mayBeLimited(): boolean {
+    return this.machine.terms.window <= LIMITED_WINDOW;
+  }
+
   /** Why the last attempt has failed, if the outage is longer than a change to another server. */
   get lastingFailure(): HamokError | undefined {
     const outage = this.#outage;
@@ -337,6 +342,9 @@ function passOnLate(request: TypedRequest, outcome: Outcome): void {
 function drawBelow(bound: number): number {
   return Math.floor(Math.random() * bound);
 }
+
+/** Only a trusted client has a larger window. */
+const LIMITED_WINDOW = 16;
 
 const DEFAULT_TIMEOUT = 5000;
 const LASTING_OUTAGE = 5000;

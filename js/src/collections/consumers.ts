@@ -7,6 +7,8 @@ import type { HamokError } from '../error.js';
 export interface ValueSource {
   /** Returns how many pops may begin, or 0 until the line is woken. */
   available(): Promise<number>;
+  /** The group keeps few results for a limited client. With several pops, a lost connection would lose values. */
+  mayBeLimited(): boolean;
   /** Returns the encoded value. */
   pop(): Promise<Value>;
   /** Returns the error of an aborted wait. */
@@ -112,7 +114,8 @@ class Line {
     const available = await this.#source.available();
     if (available === 0) return woken;
 
-    const length = Math.min(this.#waits.size, available, MAX_POPS);
+    const most = this.#source.mayBeLimited() ? 1 : MAX_POPS;
+    const length = Math.min(this.#waits.size, available, most);
     const results = await Promise.allSettled(Array.from({ length }, () => this.#pop()));
     for (const result of results) {
       if (result.status === 'rejected') throw result.reason;
@@ -161,5 +164,5 @@ class Line {
   }
 }
 
-/** The most pops of a round. More would delay the other calls of a limited client. */
+/** The most pops of a round. More would delay the other calls of the process. */
 const MAX_POPS = 32;

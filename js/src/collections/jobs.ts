@@ -60,7 +60,10 @@ export interface ServeOptions {
   concurrency?: number | undefined;
   /** The time that the function has for a request. Default 30 seconds. */
   timeLimitInMs?: number | undefined;
-  /** Lets the requests that run finish, and ends the call. It does not abort the signal of a job. */
+  /**
+   * Lets the requests that run finish, and ends the call. It does not abort the signal of a job. A result without room
+   * delays that by up to ten minutes, and an outage until it ends. `close` of the node waits for neither.
+   */
   signal?: AbortSignal | undefined;
 }
 
@@ -238,7 +241,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
    * If the group has no room for a result, the result waits, and the time limit does not pass. Requests of other users
    * continue. After ten minutes, the wait of a request counts as an exceeded time limit, and so does that of an asked job
    * before format version 7. No further request begins while the results that wait have 64 MiB, unless one user alone
-   * could have that many. Each counts as at least 64 KiB.
+   * could have that many. Each counts as at least 64 KiB. This object then emits the `error` `ResultsFull`.
    *
    * A job that was asked or pushed is tried again after an error, but its pusher does not get the text. After the time
    * limit, an asked job is removed, and a pushed one is tried again.

@@ -69,6 +69,7 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
   readonly #value: Coder<T>;
   readonly #limit: number;
   readonly #source: ValueSource = {
+    mayBeLimited: () => this.driver.connection?.mayBeLimited ?? false,
     available: () => this.#available(),
     pop: () => this.#retry('pop'),
     aborted: (signal) => aborted(signal, 'not-executed'),

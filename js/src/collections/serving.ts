@@ -42,6 +42,7 @@ export class Server<Job> {
   #workers = 0;
   /** How often the latest attempts were lost. The group does not count those that a worker has released. */
   readonly #losses = new Map<string, number>();
+  #isFull = false;
   #isStopping = false;
   #end: { resolve(): void; reject(error: unknown): void } | undefined;
 
@@ -69,9 +70,12 @@ export class Server<Job> {
   #addWorkers(): void {
     const { concurrency } = this.#service;
     // The group pauses a user at its second waiting result, so one user alone never stops the service.
-    if (this.#unstoredBytes >= MAX_UNSTORED_BYTES && this.#unstored.size > concurrency + 1) return;
+    const wasFull = this.#isFull;
+    this.#isFull =
+      this.#unstoredBytes >= MAX_UNSTORED_BYTES && this.#unstored.size > concurrency + 1;
+    if (this.#isFull && !wasFull) this.#report(undefined, 'ResultsFull', NOT_SERVED);
 
-    while (!this.#isStopping) {
+    while (!this.#isStopping && !this.#isFull) {
       const waiting = this.#waiting.size;
       const running = this.#running.size;
       if (waiting > running || waiting + running >= concurrency) break;
@@ -197,13 +201,19 @@ export class Server<Job> {
       await this.#service.remove(attempt.id).catch(() => {});
   }
 
-  #report(attempt: Attempt, code: ErrorCode, what: string, details?: { cause: unknown }): void {
+  #report(
+    attempt: Attempt | undefined,
+    code: ErrorCode,
+    what: string,
+    details?: { cause: unknown },
+  ): void {
     const omitted = this.#reports.admit(performance.now());
     if (omitted === undefined) return;
 
     const collection = this.#service.id;
     const note = omitted > 0 ? ` (${omitted} earlier failures are not shown)` : '';
-    const message = `job ${attempt.id} of "${collection}" ${what}${note}`;
+    const job = attempt ? `job ${attempt.id} of ` : '';
+    const message = `${job}"${collection}" ${what}${note}`;
     this.#service.report(new HamokError(code, message, 'unknown', { ...details, collection }));
   }
 }
@@ -258,6 +268,8 @@ class Reports {
 const MAX_UNSTORED_BYTES = 64 << 20;
 /** Bounds the number of small results. */
 const MIN_UNSTORED_BYTES = 64 << 10;
+
+const NOT_SERVED = `is not served while ${MAX_UNSTORED_BYTES >> 20} MiB of results wait for room; return smaller results`;
 
 const MAX_LOSSES = 3;
 const MAX_LOST_ATTEMPTS = 1024;

@@ -51,8 +51,8 @@ export interface Host extends Readonly<Pick<Driver, HostFields | HostMethods>> {
   readonly withdrawsCalls?: boolean;
   /** Are called when the calls of a client fail because the servers refuse it. */
   readonly refusalListeners?: Set<() => void>;
-  /** Only a client can be offline. */
-  readonly connection?: { readonly isReady: boolean };
+  /** Only a client can be offline, or have limited rights. */
+  readonly connection?: { readonly isReady: boolean; readonly mayBeLimited: boolean };
   /** Counts a change of a client as unsaved, until the returned task ends. */
   readonly unsaved?: { track(task: Task): Task };
   /** Returns a function that throws if the user of a client has changed since this call. */

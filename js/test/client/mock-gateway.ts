@@ -94,7 +94,7 @@ export class Gateway {
   async admit(user: string, ...update: Message[]): Promise<void> {
     await this.runTimer(2000);
     await this.open();
-    await this.send(welcome(1, 2), ['Admitted', bytes(user), null]);
+    await this.send(welcome(1, 2, this.window), ['Admitted', bytes(user), null]);
     await this.update(...update);
   }
 

@@ -26,7 +26,7 @@ export async function runWorker(keeper: Keeper, holding: Holding): Promise<void>
 
     const removed = holding.remove(lastCommand);
     // The rights of a limited client may permit no further claim until the last one has ended.
-    if (connection.machine.terms.window > LIMITED_WINDOW) holding.claimNext?.();
+    if (!connection.mayBeLimited) holding.claimNext?.();
     await removed;
   }
 }
@@ -159,9 +159,6 @@ class Attempt {
 
 /** Asks for one job, but none of a user whose results wait for room. */
 const WORKER_LIMIT = 0;
-
-/** Only a trusted client has a larger window. */
-const LIMITED_WINDOW = 16;
 
 const ATTEMPT_TIME = 30_000;
 const LONG_ATTEMPT_TIME = 1_200_000;
