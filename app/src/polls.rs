@@ -19,8 +19,6 @@ pub(crate) enum Condition {
     Admitted,
     /// Waiting cannot make the node ready.
     Obstructed,
-    /// The node votes, gets no vote, or can make no call.
-    VoteDecided,
     /// Waiting requests for locks may have ended.
     RequestsEnded,
     /// The same for claims. Workers are idle for a long time, so it is polled less often.
@@ -29,7 +27,7 @@ pub(crate) enum Condition {
 
 /// One for each condition.
 #[derive(Default)]
-pub(crate) struct Polls([Poll; 6]);
+pub(crate) struct Polls([Poll; 5]);
 
 #[derive(Default)]
 struct Poll {
@@ -51,7 +49,6 @@ impl Condition {
 
     pub(crate) fn interval(self, shared: &Shared) -> Duration {
         match self {
-            Self::VoteDecided => Duration::from_millis(20),
             Self::RequestsEnded => Duration::from_millis(100),
             Self::Obstructed => Duration::from_millis(250),
             Self::Admitted | Self::ClaimsEnded => Duration::from_secs(1),
@@ -76,11 +73,6 @@ impl Condition {
                 Self::Excluded => shared.exclusion().is_some(),
                 Self::Admitted => shared.host.status().ready,
                 Self::Obstructed => ready::obstacle(shared.host.status()).is_some(),
-                Self::VoteDecided => {
-                    ready::is_vote_decided(&shared)
-                        || shared.exclusion().is_some()
-                        || shared.host.status().halted
-                }
                 Self::RequestsEnded | Self::ClaimsEnded => {
                     shared.is_removed() || check_requests(&shared, &mut next_request)
                 }

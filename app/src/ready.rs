@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use hamok::{Failure, MemberRole, Problem, ProblemKind, Status};
 
@@ -9,6 +10,9 @@ use crate::polls::Condition;
 use crate::retry::Persistence;
 use crate::shared::Shared;
 use crate::watch::unless;
+
+/// The time before a node that will vote is checked again.
+const VOTER_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(crate) async fn ready(shared: &Arc<Shared>) -> Result<(), Failure> {
     let mut ready = pin!(become_ready(shared));
@@ -24,21 +28,15 @@ pub(crate) async fn ready(shared: &Arc<Shared>) -> Result<(), Failure> {
     }
 }
 
-async fn become_ready(shared: &Arc<Shared>) -> Result<(), Failure> {
+async fn become_ready(shared: &Shared) -> Result<(), Failure> {
     loop {
         shared.call(hamok::ready(), Persistence::Retry).await?;
-        if is_vote_decided(shared) {
+        // A node that has lost its data does not vote until the group has replaced it.
+        if !will_vote(&shared.host.status()) || shared.host.gets_no_vote() {
             return Ok(());
         }
-
-        let stopped = shared.process.wait_for(|process| process.is_stopped);
-        unless(stopped, Condition::VoteDecided.polled(shared)).await;
+        shared.sleep(VOTER_INTERVAL).await;
     }
-}
-
-/// A node that has lost its data does not vote until the group has replaced it.
-pub(crate) fn is_vote_decided(shared: &Shared) -> bool {
-    !will_vote(&shared.host.status()) || shared.host.gets_no_vote()
 }
 
 /// Whether the group is about to make the node a voter.
