@@ -10,7 +10,7 @@ use crate::collections::codec::{Codec, Postcard, ValueError, check_types, types_
 use crate::collections::local_process::LocalProcess;
 use crate::commands::{CollectionKind, JobClaim, JobCounts, JobId, JobReceipt, JobState, Pusher};
 use crate::tables::CollectionRef;
-use crate::types::{Fence, Lifetime, Ticks};
+use crate::types::{Fence, Lifetime, SortedSet, Ticks};
 
 /// Local reads of a job queue: what one node has applied. It may lag behind the group.
 ///
@@ -69,7 +69,7 @@ impl<'a, T, C> JobsView<'a, T, C> {
         self.jobs.map(|jobs| jobs.job_totals().counts).unwrap_or_default()
     }
 
-    /// Returns the claims of this process that wait or have jobs. O(n).
+    /// Returns the claims of this process that wait or have jobs, from the oldest to the latest. O(n).
     ///
     /// If the outcome of a [`claim`](crate::Jobs::claim) is unknown, release those that the process does
     /// not use.
@@ -77,10 +77,13 @@ impl<'a, T, C> JobsView<'a, T, C> {
         let owner = Lifetime::Owned(self.process.identity.into());
         let all = self.jobs.into_iter().flat_map(CollectionRef::entries_with_lifetimes);
         let own = all.filter(move |(_, lifetime)| *lifetime == owner);
-        own.filter_map(|(entry, _)| {
+        let claims = own.filter_map(|(entry, _)| {
             let key = Key::decode(entry.key())?;
             if let Key::Waiting(claim) | Key::Claim(claim) = key { Some(claim) } else { None }
-        })
+        });
+
+        // A member and a client store them in different orders.
+        claims.map(JobClaim::index).collect::<SortedSet<_>>().into_keys().map(JobClaim)
     }
 
     /// Returns the first attempt of a claim that has not ended, and its remaining time. Decodes no value.
