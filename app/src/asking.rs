@@ -13,9 +13,9 @@ use futures_util::future::{Either, maybe_done, select};
 use hamok::{Call, Denial, Failure, JobTicket, NotExecuted, RoomFor, Ticks};
 
 use crate::node::AppNode;
-use crate::places::Line;
 use crate::retry::delay;
 use crate::room::shared_interval;
+use crate::waits::Line;
 use crate::watch::locked;
 use crate::workers::untyped;
 

@@ -2,6 +2,7 @@
 //!
 //! None of this needs the task of the caller. So a caller whose thread is blocked delays no other.
 
+mod pending;
 mod waiting;
 
 use std::collections::BTreeMap;
@@ -9,16 +10,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{iter, mem};
 
-use futures_channel::oneshot;
 use hamok::{
-    Demand, Failure, NotExecuted, Outcome, RecentMap, Reply, Request, RequestId, Ticks, Unknown,
-    WaitsFor, cancel,
+    Failure, NotExecuted, Outcome, RecentMap, Reply, Request, RequestId, Ticks, Unknown, cancel,
 };
 
+use self::pending::{GROUP_LANE, HELD_LANE, Pending};
 use self::waiting::Waiting;
 use crate::inbox::Submitted;
 use crate::interruption::Interruption;
-use crate::pops::PopPermit;
 use crate::retry::{Persistence, delay, is_temporary};
 use crate::shared::Shared;
 
@@ -55,54 +54,7 @@ struct Lane {
     progress: Duration,
 }
 
-struct Pending {
-    /// `None` for a command that the node has got.
-    request: Option<Request>,
-    persistence: Persistence,
-    caller: oneshot::Sender<Result<Reply, Failure>>,
-    demand: Demand,
-    since: Duration,
-    /// The end of its timeout, unless that is the default one.
-    deadline: Option<Duration>,
-    /// A pop is only sent once it has one.
-    permit: Option<PopPermit>,
-    /// When to check whether a command without a timeout must be cancelled.
-    review_at: Option<Duration>,
-    /// The failure to report if it was cancelled in time.
-    cancelled_for: Option<NotExecuted>,
-    pauses: u32,
-    may_have_run: bool,
-    /// Identifies it among the [acquisitions](crate::acquisitions).
-    acquisition: Option<u64>,
-}
-
-const GROUP_LANE: usize = 0;
-/// For the pops that begin during a shutdown. It admits none.
-const HELD_LANE: usize = 4;
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// What a waiting call counts besides its keys and values.
-const CALL_BYTES: u64 = 128;
-
-impl Pending {
-    fn waiting_bytes(&self) -> u64 {
-        self.demand.bytes + CALL_BYTES
-    }
-
-    fn review_interval(&self, shared: &Shared) -> Duration {
-        let default = shared.settings.config.request_timeout;
-        shared.settings.duration(self.demand.timeout.map_or(default, |it| it.min(default)))
-    }
-
-    fn lane(&self) -> usize {
-        match self.demand.waits_for {
-            _ if self.demand.pops && self.permit.is_none() => HELD_LANE,
-            Some(WaitsFor::Group) => GROUP_LANE,
-            Some(WaitsFor::ExternalStore) => 1,
-            Some(WaitsFor::Subscribers) => 2,
-            None => 3,
-        }
-    }
-}
 
 impl Lane {
     /// Returns the first call if the node has room for it.
@@ -248,7 +200,7 @@ impl Calls {
     /// Lets the held pops continue if the node has not stopped after all.
     fn resume_pops(&mut self) {
         while !self.lanes[HELD_LANE].waiting.is_empty()
-            && let Some(permit) = PopPermit::new(&self.shared)
+            && let Some(permit) = self.shared.pop_permit()
         {
             let mut pending = self.lanes[HELD_LANE].waiting.pop().expect("it is not empty");
             pending.permit = Some(permit);

@@ -5,7 +5,6 @@
 //! sees the effects of those pops. So each value causes at most one pop.
 
 use std::any::type_name;
-use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
@@ -15,12 +14,13 @@ use futures_channel::oneshot;
 use futures_util::future::select;
 use hamok::describe::UntypedCall;
 use hamok::{
-    Codec, Collection, Denial, Failure, Index, KeySpan, NotExecuted, Outcome, Queue, Reply,
-    Request, Unknown, ViewError,
+    Codec, Collection, Denial, Failure, KeySpan, NotExecuted, Outcome, Queue, Reply, Request,
+    Unknown, ViewError,
 };
 
 use crate::feed::Gap;
 use crate::interruption::is_interruption;
+use crate::lines::{Key, Line, Popped};
 use crate::observation::{Activity, Observed, Progress};
 use crate::polls::Condition;
 use crate::pops::PopPermit;
@@ -28,30 +28,6 @@ use crate::retry::Persistence::Retry;
 use crate::retry::delay;
 use crate::shared::Shared;
 use crate::watch::{Watch, locked, unless, yield_now};
-
-/// A line is listed while it has a task, a wait or a value.
-pub(crate) type Lines = BTreeMap<Key, Arc<Watch<Line>>>;
-
-/// The name of a queue, and the types of its handle. The group checks those types for each pop.
-type Key = (String, &'static str);
-
-/// It reports a change when its last wait has ended.
-#[derive(Default)]
-pub(crate) struct Line {
-    /// The waits without a result, by their numbers.
-    waits: BTreeMap<u64, oneshot::Sender<Result<Popped, Failure>>>,
-    last_wait: u64,
-    /// The values whose waits were dropped, in the order of their pops.
-    spare: VecDeque<Popped>,
-    pops_under_way: usize,
-    has_task: bool,
-}
-
-/// The reply to a pop that has removed a value.
-struct Popped {
-    index: Index,
-    reply: Reply,
-}
 
 /// Keeps a line listed.
 struct LineRef {
@@ -177,7 +153,7 @@ impl Consumer {
             },
         };
 
-        let Some(permit) = PopPermit::new(shared) else {
+        let Some(permit) = shared.pop_permit() else {
             shared.process.wait_for(|process| process.closing == 0).await;
             return Ok(());
         };

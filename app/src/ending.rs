@@ -12,7 +12,6 @@ use futures_util::future::join3;
 use hamok::{CollectionKind, Failure, end_process, remove_owned_entries};
 
 use crate::holding::{End, Holding};
-use crate::pops::await_pops;
 use crate::retry::Persistence::{Always, Retry};
 use crate::shared::Shared;
 
@@ -66,6 +65,20 @@ pub(crate) async fn wind_down(shared: &Arc<Shared>, patience: Duration) -> Wound
     }
     shared.timeout(RELEASE_TIME, release(shared)).await;
     wound_down
+}
+
+/// Waits until no pop is under way, or the pops have made no progress for this time.
+async fn await_pops(shared: &Shared, patience: Duration) {
+    loop {
+        let progress = shared.pops.changed();
+        if *shared.pops.get() == 0 {
+            return;
+        }
+        if shared.timeout(patience, progress).await.is_none() {
+            tracing::warn!("a pop has no result after {patience:?}, so its value may be lost");
+            return;
+        }
+    }
 }
 
 async fn unused(holdings: &[Arc<Holding>]) {

@@ -27,10 +27,12 @@ mod host;
 mod inbox;
 mod interruption;
 mod keeper;
+mod lines;
 mod locks;
 mod node;
 #[doc(hidden)]
 pub mod observation;
+mod obstacles;
 mod pending;
 mod places;
 mod platform;
@@ -52,6 +54,7 @@ mod tasks;
 mod tests;
 mod timers;
 mod topics;
+mod waits;
 mod watch;
 mod workers;
 

@@ -1,13 +1,13 @@
 //! Polls what no event reports. All tasks that wait for a condition share one poll, which ends with the last of them.
 
 use std::mem;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
-use event_listener::{Event, EventListener};
+use event_listener::EventListener;
 use hamok::Index;
 
-use crate::ready;
+use crate::obstacles::obstacle;
 use crate::shared::Shared;
 use crate::watch::locked;
 
@@ -25,20 +25,10 @@ pub(crate) enum Condition {
     ClaimsEnded,
 }
 
-/// One for each condition.
-#[derive(Default)]
-pub(crate) struct Polls([Poll; 5]);
-
-#[derive(Default)]
-struct Poll {
-    is_running: Mutex<bool>,
-    has_held: Event,
-}
-
 impl Condition {
     /// Completes at the next poll at which the condition holds. It never completes once the node has stopped.
     pub(crate) fn polled(self, shared: &Arc<Shared>) -> EventListener {
-        let poll = &shared.polls.0[self as usize];
+        let poll = &shared.polls[self as usize];
         let listener = poll.has_held.listen();
         let was_running = mem::replace(&mut *locked(&poll.is_running), true);
         if !was_running {
@@ -57,7 +47,7 @@ impl Condition {
     }
 
     async fn poll(self, shared: Arc<Shared>) {
-        let poll = &shared.polls.0[self as usize];
+        let poll = &shared.polls[self as usize];
         let mut next_request = Index::ZERO;
         loop {
             shared.sleep(self.interval(&shared)).await;
@@ -72,7 +62,7 @@ impl Condition {
             let holds = match self {
                 Self::Excluded => shared.exclusion().is_some(),
                 Self::Admitted => shared.host.status().ready,
-                Self::Obstructed => ready::obstacle(shared.host.status()).is_some(),
+                Self::Obstructed => obstacle(shared.host.status()).is_some(),
                 Self::RequestsEnded | Self::ClaimsEnded => {
                     shared.is_removed() || check_requests(&shared, &mut next_request)
                 }

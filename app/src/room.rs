@@ -1,25 +1,13 @@
 //! Waits for room in a job queue, and explains that wait. It only reads, so the log does not grow meanwhile.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hamok::{Collection, Failure, Jobs, Problem, ProblemKind, Refusal, RoomFor};
 
 use crate::retry::{Persistence, delay_up_to};
 use crate::shared::Shared;
+use crate::waits::Shortage;
 use crate::watch::locked;
-
-/// The waits of a process that the group has refused, from the oldest to the latest.
-#[derive(Default)]
-pub(crate) struct Shortages {
-    all: BTreeMap<u64, Shortage>,
-    last_id: u64,
-}
-
-struct Shortage {
-    since: Duration,
-    problem: Problem,
-}
 
 /// Removes a shortage when it is dropped.
 struct Listed<'a> {

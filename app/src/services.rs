@@ -5,11 +5,13 @@ use std::future::pending;
 use std::time::Duration;
 
 use hamok::{
-    Codec, Collection, EncodeAs, Failure, JobResult, JobTicket, Refusal, RoomFor, Service,
+    Call, Codec, Collection, EncodeAs, Failure, JobReceipt, JobResult, JobTicket, NotExecuted,
+    Refusal, RoomFor, Service, Unknown,
 };
 use hamok_future::future;
 
 use crate::node::AppNode;
+use crate::retry::delay;
 use crate::workers::Job;
 
 /// Why [`ask`](AppNode::ask) returns no result.
@@ -170,6 +172,33 @@ impl AppNode {
                 Ok::<(), String>(())
             }
         })
+    }
+
+    /// Completes a job with its result, unless its function has done that.
+    pub(crate) async fn store_result(
+        &self,
+        receipt: JobReceipt,
+        complete: Call<bool>,
+    ) -> Result<(), Failure> {
+        let shared = self.shared();
+        let Some(attempt) = shared.answering(receipt) else { return Ok(()) };
+        if shared.inspect(|node| node.jobs(&attempt.queue).attempt(receipt.claim()).is_none()) {
+            return Ok(());
+        }
+        self.retry_idempotent(&complete).await.map(drop)
+    }
+
+    /// Like `retry`, for a call of a worker that may take effect twice. So it is also repeated in a new session.
+    pub(crate) async fn retry_idempotent(&self, call: &Call<bool>) -> Result<bool, Failure> {
+        loop {
+            match self.retry(call.clone()).await {
+                Err(Failure::Unknown(Unknown::SessionExpired | Unknown::ResultUnavailable)) => {}
+                Err(Failure::NotExecuted(NotExecuted::Busy)) => {
+                    self.shared().sleep(delay(u32::MAX)).await
+                }
+                result => return result,
+            }
+        }
     }
 }
 

@@ -23,7 +23,7 @@ use crate::node::AppNode;
 use crate::reports::Reports;
 use crate::retry::Persistence;
 use crate::shared::Shared;
-use crate::storing::Answering;
+use crate::waits::Answering;
 use crate::watch::{Watch, locked, unless};
 use crate::workers::{Job, text_of, work};
 

@@ -18,16 +18,15 @@ use hamok::{
 };
 
 use crate::acquisitions::Acquisitions;
-use crate::consumers::Lines;
 use crate::holding::{Holding, StoppedWorkers};
 use crate::host::{Host, Settings};
 use crate::inbox::{Inbox, Submitted};
-use crate::places::Waits;
-use crate::polls::Polls;
+use crate::lines::Lines;
 use crate::pops::{PopCount, PopPermit};
 use crate::retry::Persistence;
 use crate::subscribers::Subscribers;
 use crate::timers::Timers;
+use crate::waits::Waits;
 use crate::watch::{Watch, locked, yield_now};
 
 pub(crate) struct Shared {
@@ -38,7 +37,7 @@ pub(crate) struct Shared {
     pub(crate) inbox: Mutex<Inbox>,
     pub(crate) backend: AssertUnwindSafe<AtomicWaker>,
     pub(crate) timers: Timers,
-    pub(crate) polls: Polls,
+    pub(crate) polls: [SharedPoll; 5],
     pub(crate) pops: Arc<PopCount>,
     pub(crate) lines: Mutex<Lines>,
     pub(crate) subscribers: Mutex<Subscribers>,
@@ -79,6 +78,13 @@ pub(crate) struct User {
     pub(crate) holding: u64,
 }
 
+/// The poll of one [condition](crate::polls::Condition), which all of its waiters share.
+#[derive(Default)]
+pub(crate) struct SharedPoll {
+    pub(crate) is_running: Mutex<bool>,
+    pub(crate) has_held: event_listener::Event,
+}
+
 /// Keeps the node running. Handles and guards share it.
 #[derive(Debug)]
 pub(crate) struct InUse(pub(crate) Arc<Shared>);
@@ -112,7 +118,7 @@ impl Shared {
             inbox: Mutex::default(),
             backend: AssertUnwindSafe(AtomicWaker::new()),
             timers: Timers::default(),
-            polls: Polls::default(),
+            polls: Default::default(),
             pops: Arc::default(),
             lines: Mutex::default(),
             acquisitions: Watch::default(),
@@ -155,7 +161,7 @@ impl Shared {
         let demand = request.demand();
         let mut is_rejected = false;
         if demand.pops && permit.is_none() {
-            permit = PopPermit::new(self);
+            permit = self.pop_permit();
             // A pop without a permit waits for the end of the shutdown, as a request for a lock does.
             is_rejected = permit.is_none() && self.used_by_caller(None).is_some();
         }
@@ -171,6 +177,13 @@ impl Shared {
             }
             reply.await.unwrap_or(Err(Failure::Unknown(Unknown::Stopped)))
         }
+    }
+
+    /// Returns `None` during a shutdown.
+    pub(crate) fn pop_permit(&self) -> Option<PopPermit> {
+        // The process stays locked, so no shutdown begins before the pop is counted.
+        let process = self.process.get();
+        (process.closing == 0).then(|| PopPermit::counted_in(&self.pops))
     }
 
     /// Runs a task in the backend, until it completes or the node stops.

@@ -8,24 +8,14 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use hamok::{
-    Call, Collection, Failure, JobReceipt, Jobs, NotExecuted, Outcome, Pusher, Refusal, Reply,
-    Request, RoomFor, SentResult, Unknown,
+    Collection, Failure, JobReceipt, Jobs, NotExecuted, Outcome, Pusher, Refusal, Reply, Request,
+    RoomFor, SentResult,
 };
 
-use crate::node::AppNode;
-use crate::places::Line;
 use crate::retry::{Persistence, delay, delay_up_to};
 use crate::shared::Shared;
+use crate::waits::{Answering, Line};
 use crate::watch::{Watch, locked};
-
-/// An attempt of a worker at a job whose pusher awaits a result.
-pub(crate) struct Answering {
-    pub(crate) queue: Jobs<()>,
-    pub(crate) receipt: JobReceipt,
-    pusher: Pusher,
-    /// The size of its result, while that waits for room.
-    pub(crate) unstored: Watch<Option<u64>>,
-}
 
 /// Lets the calls of the process find an attempt, until it is dropped.
 pub(crate) struct Registered<'a> {
@@ -35,35 +25,6 @@ pub(crate) struct Registered<'a> {
 
 /// Marks a result as waiting, until it is dropped.
 struct Unstored<'a>(&'a Answering);
-
-impl AppNode {
-    /// Completes a job with its result, unless its function has done that.
-    pub(crate) async fn store_result(
-        &self,
-        receipt: JobReceipt,
-        complete: Call<bool>,
-    ) -> Result<(), Failure> {
-        let shared = self.shared();
-        let Some(attempt) = shared.answering(receipt) else { return Ok(()) };
-        if shared.inspect(|node| node.jobs(&attempt.queue).attempt(receipt.claim()).is_none()) {
-            return Ok(());
-        }
-        self.retry_idempotent(&complete).await.map(drop)
-    }
-
-    /// Like `retry`, for a call of a worker that may take effect twice. So it is also repeated in a new session.
-    pub(crate) async fn retry_idempotent(&self, call: &Call<bool>) -> Result<bool, Failure> {
-        loop {
-            match self.retry(call.clone()).await {
-                Err(Failure::Unknown(Unknown::SessionExpired | Unknown::ResultUnavailable)) => {}
-                Err(Failure::NotExecuted(NotExecuted::Busy)) => {
-                    self.shared().sleep(delay(u32::MAX)).await
-                }
-                result => return result,
-            }
-        }
-    }
-}
 
 impl Shared {
     pub(crate) fn answering(&self, receipt: JobReceipt) -> Option<Arc<Answering>> {

@@ -12,7 +12,6 @@ use super::map::MapCommand;
 use super::queue::{PopBound, QueueCommand};
 use super::remote_operation::RemoteOutcome;
 use super::transaction::TransactionCommand;
-use super::versions::SHARED_TIME_FROM_VERSION;
 use crate::types::{
     Bytes, Identity, Index, Malformed, Name, OLDEST_VERSION, Owner, Peer, Reader, Sequence,
     SessionId, Shape, Writer,
@@ -471,6 +470,9 @@ impl Operation {
         }
     }
 }
+
+/// The first format version in which the commands on jobs within one tick share one entry with time.
+const SHARED_TIME_FROM_VERSION: u8 = 7;
 
 // The positions of variants that are read in place.
 const EXECUTE: u8 = 1;

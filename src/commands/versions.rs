@@ -32,9 +32,6 @@ pub(crate) const REQUESTS_FROM_VERSION: u8 = 6;
 /// The first format version that records the results which wait for room, and sets the jobs of their users aside.
 pub(crate) const WAITING_RESULTS_FROM_VERSION: u8 = 7;
 
-/// The first format version in which the commands on jobs within one tick share one entry with time.
-pub(super) const SHARED_TIME_FROM_VERSION: u8 = 7;
-
 impl Operation {
     /// Returns the first format version that has this operation and all of its parts.
     pub(crate) fn first_version(&self) -> u8 {

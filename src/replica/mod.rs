@@ -21,6 +21,7 @@ mod client_sessions;
 mod difference;
 mod duplicates;
 mod effects;
+mod expired_requests;
 mod jobs;
 mod kept_results;
 mod limit;

@@ -6,7 +6,7 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::jobs::ExpiredRequests;
+use super::expired_requests::ExpiredRequests;
 use super::marks::Marks;
 use super::sessions::Sessions;
 use super::snapshot_chunks::SnapshotWriter;

@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use super::backup::SKIPPED_ENTRIES;
 use super::difference::{Comparison, Difference};
 use super::effects::{Applied, Effect};
-use super::jobs::ExpiredRequests;
+use super::expired_requests::ExpiredRequests;
 use super::snapshot_loader::Loader;
 use super::state::ReplicatedState;
 use crate::commands::{Command, CommandError};

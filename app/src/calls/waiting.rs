@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::Duration;
 
-use super::Pending;
+use super::pending::Pending;
 use crate::retry::Persistence;
 
 #[derive(Default)]

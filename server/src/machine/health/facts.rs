@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use hamok::{Config, Problem, ProblemKind, Status};
+use hamok::{Config, Node, Problem, ProblemKind, Status};
 
-use super::services::Queues;
 use crate::machine::network::Network;
 use crate::settings::Settings;
 
@@ -23,6 +22,13 @@ pub(crate) struct Facts {
     pub(super) is_lobby: bool,
     serves_operators: bool,
     pub(super) election_timeout: Duration,
+}
+
+/// The job queues that the problems name.
+#[derive(Default)]
+pub(crate) struct Queues {
+    pub(super) without_room: Option<String>,
+    pub(super) of_expired_request: Option<String>,
 }
 
 /// One occurrence of a problem.
@@ -62,6 +68,15 @@ impl Facts {
     pub(super) fn advice(&self, with_command: &str, without: &str) -> String {
         let text = if self.serves_operators { with_command } else { without };
         text.replace("ADDRESS", &self.address)
+    }
+}
+
+impl Queues {
+    pub(crate) fn of(node: &Node) -> Self {
+        Self {
+            without_room: node.queue_without_room().map(str::to_owned),
+            of_expired_request: node.queue_of_expired_request().map(str::to_owned),
+        }
     }
 }
 

@@ -21,11 +21,10 @@ use std::time::Duration;
 use hamok::ProblemKind;
 
 use self::facts::Case;
-pub(crate) use self::facts::Facts;
+pub(crate) use self::facts::{Facts, Queues};
 use self::log::Log;
 use self::measured::Measured;
 pub use self::members::{is_changing, spare_voters};
-pub(crate) use self::services::Queues;
 use self::services::Services;
 pub use self::state::highest_state_limit;
 pub use super::measurements::{Certificate, CertificateRole, DiskSpace};

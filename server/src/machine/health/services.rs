@@ -2,16 +2,9 @@
 
 use std::time::Duration;
 
-use hamok::{Node, ProblemKind};
+use hamok::ProblemKind;
 
 use super::facts::{Case, Facts};
-
-/// The job queues that the problems name.
-#[derive(Default)]
-pub(crate) struct Queues {
-    without_room: Option<String>,
-    of_expired_request: Option<String>,
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Services {
@@ -19,15 +12,6 @@ pub(super) struct Services {
     expired: u64,
     last_expiry: Option<Duration>,
     without_room_since: Option<Duration>,
-}
-
-impl Queues {
-    pub(crate) fn of(node: &Node) -> Self {
-        Self {
-            without_room: node.queue_without_room().map(str::to_owned),
-            of_expired_request: node.queue_of_expired_request().map(str::to_owned),
-        }
-    }
 }
 
 impl Services {
@@ -76,6 +60,7 @@ const MEMORY: Duration = Duration::from_secs(60);
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::health::Queues;
     use crate::machine::health::tests::Scene;
 
     #[test]

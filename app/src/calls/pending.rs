@@ -1,0 +1,58 @@
+//! One call without a result.
+
+use std::time::Duration;
+
+use futures_channel::oneshot;
+use hamok::{Demand, Failure, NotExecuted, Reply, Request, WaitsFor};
+
+use crate::pops::PopPermit;
+use crate::retry::Persistence;
+use crate::shared::Shared;
+
+pub(super) struct Pending {
+    /// `None` for a command that the node has got.
+    pub(super) request: Option<Request>,
+    pub(super) persistence: Persistence,
+    pub(super) caller: oneshot::Sender<Result<Reply, Failure>>,
+    pub(super) demand: Demand,
+    pub(super) since: Duration,
+    /// The end of its timeout, unless that is the default one.
+    pub(super) deadline: Option<Duration>,
+    /// A pop is only sent once it has one.
+    pub(super) permit: Option<PopPermit>,
+    /// When to check whether a command without a timeout must be cancelled.
+    pub(super) review_at: Option<Duration>,
+    /// The failure to report if it was cancelled in time.
+    pub(super) cancelled_for: Option<NotExecuted>,
+    pub(super) pauses: u32,
+    pub(super) may_have_run: bool,
+    /// Identifies it among the [acquisitions](crate::acquisitions).
+    pub(super) acquisition: Option<u64>,
+}
+
+pub(super) const GROUP_LANE: usize = 0;
+/// For the pops that begin during a shutdown. It admits none.
+pub(super) const HELD_LANE: usize = 4;
+/// What a waiting call counts besides its keys and values.
+const CALL_BYTES: u64 = 128;
+
+impl Pending {
+    pub(super) fn waiting_bytes(&self) -> u64 {
+        self.demand.bytes + CALL_BYTES
+    }
+
+    pub(super) fn review_interval(&self, shared: &Shared) -> Duration {
+        let default = shared.settings.config.request_timeout;
+        shared.settings.duration(self.demand.timeout.map_or(default, |it| it.min(default)))
+    }
+
+    pub(super) fn lane(&self) -> usize {
+        match self.demand.waits_for {
+            _ if self.demand.pops && self.permit.is_none() => HELD_LANE,
+            Some(WaitsFor::Group) => GROUP_LANE,
+            Some(WaitsFor::ExternalStore) => 1,
+            Some(WaitsFor::Subscribers) => 2,
+            None => 3,
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! The tasks that wait for the values of each queue. `consumers.rs` pops for them.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use futures_channel::oneshot;
+use hamok::{Failure, Index, Reply};
+
+use crate::watch::Watch;
+
+/// A line is listed while it has a task, a wait or a value.
+pub(crate) type Lines = BTreeMap<Key, Arc<Watch<Line>>>;
+
+/// The name of a queue, and the types of its handle. The group checks those types for each pop.
+pub(crate) type Key = (String, &'static str);
+
+/// It reports a change when its last wait has ended.
+#[derive(Default)]
+pub(crate) struct Line {
+    /// The waits without a result, by their numbers.
+    pub(crate) waits: BTreeMap<u64, oneshot::Sender<Result<Popped, Failure>>>,
+    pub(crate) last_wait: u64,
+    /// The values whose waits were dropped, in the order of their pops.
+    pub(crate) spare: VecDeque<Popped>,
+    pub(crate) pops_under_way: usize,
+    pub(crate) has_task: bool,
+}
+
+/// The reply to a pop that has removed a value.
+pub(crate) struct Popped {
+    pub(crate) index: Index,
+    pub(crate) reply: Reply,
+}
