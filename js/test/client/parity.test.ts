@@ -106,6 +106,8 @@ const PROGRAMS: Record<string, Program> = {
     await note(queue.push(), queue.pop(), queue.push(1, 2, 3, 4), queue.pop(), queue.popMany(2));
     await note([...queue], queue.size, queue.peek(), queue.readFront(), queue.readSize());
     await note(queue.pop(), queue.push(5), queue.clear(), queue.push(6));
+    await note(queue.push(7));
+    await note(queue.nextValue());
     await note(queue.peek(), queue.drop());
   },
 
