@@ -137,7 +137,7 @@ fn await_empty_state(group: &mut Group, scene: &Scene) {
 }
 
 /// By then, the last requests have reached their deadline and their time limit, and no call waits for a rate.
-const SETTLING_TIME: Duration = Duration::from_secs(25);
+const SETTLING_TIME: Duration = Duration::from_secs(23);
 /// The size of a collection without slots, with the text of its types.
 const EMPTY_COLLECTION: u64 = 512 + 63;
 /// The first result of a user may exceed the budget.

@@ -15,6 +15,8 @@ use super::unruly;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Rest {
     pub(super) cost: Cost,
+    /// The results of a backlog that were still stored before the period could begin.
+    pub(super) late_results: u64,
     /// The jobs whose function has run, and whose result is not stored.
     pub(super) waiting_results: u64,
     /// The calls of the unruly user that have waited for the whole period.
@@ -25,16 +27,17 @@ pub(super) struct Rest {
 
 impl Rest {
     pub(super) fn observe(group: &mut Group, scene: &Rc<Scene>, unruly: Process) -> Self {
+        let late_results = await_end_of_progress(group);
         if scene.plan.conduct.never_reads() {
             group.spawn(unruly, |node| unruly::await_result(node, Rc::clone(scene)));
             group.run_for(Duration::from_secs(3));
         }
 
         let cost = group.measure(PERIOD);
-        let jobs = group.node(Process::HOST).read(|view| view.jobs(SERVED.jobs()).counts());
         Self {
             cost,
-            waiting_results: jobs.claimed as u64,
+            late_results,
+            waiting_results: claimed_jobs(group),
             waiting_calls: scene.waiting_calls.get(),
             problem: group.node(unruly).status().problem,
         }
@@ -66,9 +69,10 @@ impl Rest {
     }
 
     fn judge_cost(&self, scene: &Scene) {
-        let Self { cost, waiting_results: results, waiting_calls: calls, .. } = *self;
-        let text = format!("{results} functions have run without a stored result");
-        scene.require(results <= MAX_WAITING_RESULTS, CHEAP, text);
+        let Self { cost, waiting_results: results, waiting_calls: calls, late_results, .. } = *self;
+        let unstored = results + late_results;
+        let text = format!("{unstored} functions have run without a stored result");
+        scene.require(unstored <= MAX_WAITING_RESULTS, CHEAP, text);
 
         let shares_polls = matches!(scene.plan.conduct, Conduct::AwaitsAsks | Conduct::AwaitsLocks);
         let polls = if shares_polls { SHARED_POLLS } else { 0 };
@@ -77,6 +81,22 @@ impl Rest {
         let text = format!("{calls} calls and {results} results wait {PERIOD:?} for {cost:?}");
         scene.require(is_cheap, CHEAP, text);
     }
+}
+
+/// Lets a backlog of results shrink, since storing them is work, and not waiting. Returns by how much it has shrunk.
+fn await_end_of_progress(group: &mut Group) -> u64 {
+    let first = claimed_jobs(group);
+    loop {
+        let before = claimed_jobs(group);
+        group.run_for(Duration::from_secs(2));
+        if claimed_jobs(group) >= before {
+            return first - before;
+        }
+    }
+}
+
+fn claimed_jobs(group: &Group) -> u64 {
+    group.node(Process::HOST).read(|view| view.jobs(SERVED.jobs()).counts().claimed as u64)
 }
 
 const PERIOD: Duration = Duration::from_secs(20);

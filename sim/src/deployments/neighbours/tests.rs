@@ -119,3 +119,23 @@ fn waiters_must_not_poll_or_write_and_results_must_not_pile_up() {
 
     assert_eq!(verdict(Cost::default(), 200), ["FC"]);
 }
+
+#[test]
+fn the_end_of_a_flood_on_a_slow_link_does_not_count_as_waiting() {
+    let (rest, violations) = play(Plan {
+        conduct: Conduct::FloodsRequests,
+        user: User::Trusted,
+        tasks: 200,
+        quota: 4,
+        max_pending_requests: 1_024,
+        state_limit: 256 << 10,
+        result_bytes: 8_000,
+        worker: Worker::CompletesInTransaction,
+        serves_on_client: true,
+        has_small_buffers: false,
+        round: Duration::from_millis(25),
+    });
+
+    assert!(violations.is_empty(), "{violations:?}");
+    assert!(rest.late_results >= 7 && rest.waiting_results == 0, "{rest:?}");
+}
