@@ -88,7 +88,8 @@ fn a_shutdown_delivers_earlier_pops_and_holds_later_ones() {
         let wound_down = group.wait(node.wind_down(Duration::ZERO));
         assert_eq!(earlier.try_take(), Some(Ok(Some(1))));
 
-        let (mut later, mut wait) = (pop(), begin(node));
+        let mut later = pop();
+        let mut wait = begin(node);
         group.pass(20);
         assert_eq!(group.on_member(CHORES.read_len()), 2);
 

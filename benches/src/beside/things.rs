@@ -201,7 +201,8 @@ impl Thing for WaitingCall {
     }
 
     fn create(program: &mut Program, key: u64) -> Self {
-        let (node, signals) = (program.node.clone(), program.signals.clone());
+        let node = program.node.clone();
+        let signals = program.signals.clone();
         let task = program.spawn(async move {
             node.retry(MAP.set(key, 7)).await.expect("the call succeeds");
             signals.progress.send();
@@ -220,7 +221,8 @@ struct AwaitedResult {
 
 impl Thing for AwaitedResult {
     fn create(program: &mut Program, number: u64) -> Self {
-        let (node, signals) = (program.node.clone(), program.signals.clone());
+        let node = program.node.clone();
+        let signals = program.signals.clone();
         let task = program.spawn(async move {
             assert_eq!(node.ask(&SERVICE, number).await, Ok(7));
             signals.progress.send();
@@ -264,7 +266,8 @@ struct Waiter<const PERMITS: u32> {
 
 impl<const PERMITS: u32> Thing for Waiter<PERMITS> {
     fn create(program: &mut Program, _: u64) -> Self {
-        let (node, signals) = (program.node.clone(), program.signals.clone());
+        let node = program.node.clone();
+        let signals = program.signals.clone();
         let task = program.spawn(async move {
             let _guard = node.lock(&LOCK.with_permits(PERMITS), ()).await.expect("the node runs");
             signals.progress.send();
@@ -284,7 +287,8 @@ struct Consumer {
 
 impl Thing for Consumer {
     fn create(program: &mut Program, _: u64) -> Self {
-        let (node, signals) = (program.node.clone(), program.signals.clone());
+        let node = program.node.clone();
+        let signals = program.signals.clone();
         let task = program.spawn(async move {
             assert_eq!(node.next_value(&QUEUE).await, Ok(7));
             signals.progress.send();
@@ -303,7 +307,8 @@ struct IdleWorker {
 
 impl Thing for IdleWorker {
     fn create(program: &mut Program, _: u64) -> Self {
-        let (node, signals) = (program.node.clone(), program.signals.clone());
+        let node = program.node.clone();
+        let signals = program.signals.clone();
         let task = program.spawn(async move {
             let execute = async |_| {
                 signals.progress.send();
@@ -328,7 +333,8 @@ struct BusyWorker {
 
 impl Thing for BusyWorker {
     fn create(program: &mut Program, _: u64) -> Self {
-        let (node, signals) = (program.node.clone(), program.signals.clone());
+        let node = program.node.clone();
+        let signals = program.signals.clone();
         let complete = Rc::new(Signal::default());
         let own = complete.clone();
         let task = program.spawn(async move {

@@ -29,7 +29,7 @@ pub(super) enum Claimer {
 
 /// Finds the claims and the jobs for one command, with a bounded effort.
 pub(super) struct Search {
-    /// How many more jobs it may set aside.
+    /// The number of jobs that this search may still skip.
     left: u64,
 }
 
