@@ -348,10 +348,10 @@ impl Cluster {
     /// counts as unanswered.
     pub fn set_plain_store(&mut self, store: impl PlainStore + Send + 'static) {
         self.set_remote_store(move |call| {
-            let performed = pin!(call.perform_on(&store));
+            let performed = pin!(call.run_on(&store));
             match performed.poll(&mut Context::from_waker(Waker::noop())) {
-                Poll::Ready(Ok(result)) => result,
-                Poll::Ready(Err(_)) | Poll::Pending => RemoteResult::Unanswered,
+                Poll::Ready(result) => result,
+                Poll::Pending => RemoteResult::Unanswered,
             }
         });
     }

@@ -286,6 +286,11 @@ pub enum Priority {
 }
 
 impl Config {
+    /// Returns the time after which a wait for an external store is a problem.
+    pub(crate) fn store_patience(&self) -> u64 {
+        self.max_remote_retry.get().max(3 * self.election_timeout.get())
+    }
+
     /// The latest format version of this library, for [`newest_version`](Config::newest_version).
     ///
     /// [The manual](crate::manual::upgrades#format-versions) lists what each version adds.

@@ -242,6 +242,9 @@ impl Calls {
         let id = self.request(match self.time_left(&pending) {
             Some(left) if self.keeps_default_timeout(&pending, left) => request.while_busy(),
             Some(left) => request.with_timeout(left).while_busy(),
+            None if pending.repeats_read() => {
+                request.with_timeout(pending.read_timeout(&self.shared))
+            }
             None => request.until_known(),
         });
         if is_command && pending.persistence != Persistence::Once {

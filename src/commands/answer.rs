@@ -224,7 +224,7 @@ mod tests {
     use alloc::string::ToString;
     use alloc::vec;
 
-    use super::super::remote_operation::StoreError;
+    use super::super::store_error::StoreError;
     use super::*;
 
     fn bytes(text: &str) -> Bytes {

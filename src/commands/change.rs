@@ -12,8 +12,8 @@ use super::lease::LeaseChange;
 use super::lock::LockChange;
 use super::map::EntryChange;
 use super::queue::QueueChange;
-use super::remote_operation::StoreError;
 use super::schedule::ScheduleChange;
+use super::store_error::StoreError;
 use crate::types::{Index, KeyValue, Name, Shape};
 
 /// A change of one entry of a collection, or of the whole collection.

@@ -76,7 +76,7 @@ impl CollectionCommand {
             Self::RemoteMap(RemoteCommand::Run { operation, .. }) => operation.size(),
             Self::Create(contents) | Self::Import { contents, .. } => contents.size(),
             Self::Queue(QueueCommand::Pop(_) | QueueCommand::Clear)
-            | Self::RemoteMap(RemoteCommand::Adopt)
+            | Self::RemoteMap(RemoteCommand::Adopt | RemoteCommand::GiveUp)
             | Self::Drop(_)
             | Self::Clear(_)
             | Self::DropIfEmpty(_)

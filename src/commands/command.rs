@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::collection_command::CollectionCommand;
 use super::map::MapCommand;
 use super::queue::{PopBound, QueueCommand};
-use super::remote_operation::RemoteOutcome;
+use super::remote_operation::{RemoteCommand, RemoteOutcome};
+use super::store_error::StoreError;
 use super::transaction::TransactionCommand;
 use crate::types::{
     Bytes, Identity, Index, Malformed, Name, OLDEST_VERSION, Owner, Peer, Reader, Sequence,
@@ -58,6 +59,8 @@ pub(crate) enum Command {
     },
     /// Records whether the external store of a member executes batches. From format version 6 on.
     AnnounceStore { member: Peer, executes_batches: bool },
+    /// Records why the first operation of a remote map waits. From format version 7 on.
+    ReportStall { operation: Index, error: StoreError },
 }
 
 /// Why a command cannot be decoded.
@@ -431,10 +434,17 @@ impl Operation {
         matches!(self, Self::Collection { command, .. } if is_pop(command))
     }
 
-    /// Whether an external store executes the operation.
+    /// Whether the operation counts among those that wait for an external store. The calls that end such a wait do not,
+    /// since there may be no room left.
     #[inline]
     pub(crate) fn is_remote(&self) -> bool {
-        matches!(self, Self::Collection { command: CollectionCommand::RemoteMap(_), .. })
+        matches!(
+            self,
+            Self::Collection {
+                command: CollectionCommand::RemoteMap(RemoteCommand::Run { .. }),
+                ..
+            }
+        )
     }
 
     /// Returns the size of its names, keys and values in bytes.
@@ -499,10 +509,9 @@ mod tests {
     use super::super::lease::LeaseCommand;
     use super::super::map::Expiry;
     use super::super::record::RecordCommand;
-    use super::super::remote_operation::{
-        RemoteAnswer, RemoteCommand, RemoteOperation, StoreError,
-    };
+    use super::super::remote_operation::{RemoteAnswer, RemoteCommand, RemoteOperation};
     use super::super::schedule::ScheduleCommand;
+    use super::super::store_error::StoreError;
     use super::super::transaction::{ConditionKind, NamedCondition};
     use super::*;
     use crate::types::{Incarnation, KeyValue, Lease, Life, List, NodeId, Peer};
@@ -907,6 +916,7 @@ mod tests {
                 | Command::CompleteRemote { .. }
                 | Command::EndOwners(_)
                 | Command::AnnounceStore { .. }
+                | Command::ReportStall { .. }
                 | Command::DefaultLimit(_) => continue,
             };
 

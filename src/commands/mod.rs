@@ -33,6 +33,7 @@ mod schedule;
 mod size;
 mod span;
 mod span_set;
+mod store_error;
 mod ticket;
 mod transaction;
 mod versions;
@@ -62,7 +63,7 @@ pub(crate) use self::transaction::{
 pub(crate) use self::versions::{
     BATCHES_FROM_VERSION, CLIENTS_FROM_VERSION, LIMIT_FROM_VERSION, ORIGINS_FROM_VERSION,
     RANGE_FOLLOWS_FROM_VERSION, REQUESTS_FROM_VERSION, RESULT_LIMITS_FROM_VERSION,
-    WAITING_RESULTS_FROM_VERSION,
+    STALLS_FROM_VERSION, WAITING_RESULTS_FROM_VERSION,
 };
 
 pub use self::answer::Answer;
@@ -76,9 +77,8 @@ pub use self::remote_batch::RemoteBatch;
 pub use self::remote_call::{
     RemoteAction, RemoteCall, RemoteFence, RemoteRefusal, RemoteResult, RemoteRow, RemoteVerdict,
 };
-pub use self::remote_operation::{
-    RemoteAnswer, RemoteOperation, RemoteOutcome, RemoteQuery, StoreError,
-};
+pub use self::remote_operation::{RemoteAnswer, RemoteOperation, RemoteOutcome, RemoteQuery};
 pub use self::schedule::ScheduleFailure;
 pub use self::span::KeySpan;
 pub use self::span_set::SpanSet;
+pub use self::store_error::StoreError;

@@ -17,6 +17,9 @@ use crate::types::{Bytes, Index};
 /// Each operation has its own outcome. One that fails changes nothing, and does not affect the others. The leader
 /// passes the remaining operations in its next call. [`StagedEntries`](crate::StagedEntries) executes operations in
 /// memory, so that a store needs only one read and one write for all of them.
+///
+/// If a batch gets no outcome, the leader repeats its first half, down to one operation. It then keeps the batches of
+/// that map near a size that works. So a store may limit its transactions.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RemoteBatch {
     pub(crate) operations: Vec<(Index, RemoteOperation)>,
@@ -92,7 +95,7 @@ fn index_of(key: &[u8]) -> Option<Index> {
 mod tests {
     use alloc::vec;
 
-    use super::super::remote_operation::StoreError;
+    use super::super::store_error::StoreError;
     use super::*;
 
     #[test]

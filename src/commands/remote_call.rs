@@ -15,6 +15,7 @@ use serde::Serialize;
 
 use super::remote_batch::RemoteBatch;
 use super::remote_operation::{RemoteOperation, RemoteOutcome, RemoteQuery};
+use super::store_error::StoreError;
 use crate::types::{GroupId, Index, Name, RemoteCallId, Term};
 
 /// A call that the application makes on the external store of a remote map.
@@ -30,9 +31,9 @@ use crate::types::{GroupId, Index, Name, RemoteCallId, Term};
 /// | the store is full, or can never execute the operation; the entries are unchanged, but the row is updated | `Completed(Failed(error))` |
 /// | the row does not allow the operation | `Refused(reason)` |
 /// | a read was performed | `Read { row, outcome }` |
-/// | anything else, such as a timeout or a lost connection | `Unanswered` |
+/// | anything else, such as a timeout or a lost connection | `Unavailable(error)`, or `Unanswered` |
 ///
-/// **Never report a timeout as `Failed`.** The store may have executed the operation. After `Unanswered`, the
+/// **Never report a timeout as `Failed`.** The store may have executed the operation. After the last two results, the
 /// node makes the call again, with back-off ([`Config::remote_retry`](crate::Config)), until the store responds.
 ///
 /// Each call that executes an operation has a [`RemoteFence`], which the store must check.
@@ -157,6 +158,14 @@ pub enum RemoteAction {
         /// The operations to execute.
         batch: RemoteBatch,
     },
+    /// Like `Execute`, for an operation that changes nothing and has the outcome [`RemoteOutcome::Failed`]. Only after
+    /// the store has returned [`RemoteResult::Unreadable`] for it.
+    Fail {
+        /// The fence to compare with the row.
+        fence: RemoteFence,
+        /// The error for the outcome.
+        error: StoreError,
+    },
 }
 
 /// The result of a call.
@@ -186,6 +195,14 @@ pub enum RemoteResult {
     PlainRead(RemoteOutcome),
     /// A [plain store](crate::PlainStore) has run the operation with this outcome, perhaps not for the first time.
     PlainCompleted(RemoteOutcome),
+    /// Like `Unanswered`, with the cause. If it lasts, all members show it as a
+    /// [problem](crate::ProblemKind::StoreFailing), so it should contain no secret.
+    Unavailable(StoreError),
+    /// Like `Unavailable`, but the store has failed to read the keys of a change, and this call writes nothing.
+    ///
+    /// The leader then tries another read. If that keeps working while the keys stay unreadable, it ends the change
+    /// with [`RemoteAction::Fail`]. So return this only if you handle that action.
+    Unreadable(StoreError),
 }
 
 /// The position of an operation in the history of its map, which the store compares with its
@@ -370,6 +387,7 @@ impl fmt::Display for RemoteCall {
             RemoteAction::ExecuteBatch { fence, batch } => {
                 write!(f, "{} operations from {fence}", batch.operations().len())
             }
+            RemoteAction::Fail { fence, error } => write!(f, "fail {fence}: {error}"),
             RemoteAction::Read(query) => write!(f, "{query:?}"),
         }
     }
@@ -396,6 +414,8 @@ impl fmt::Display for RemoteResult {
             Self::PlainRead(outcome) => write!(f, "read: {outcome}"),
             Self::Refused(reason) => write!(f, "refused: {reason}"),
             Self::Unanswered => f.write_str("unanswered"),
+            Self::Unavailable(error) => write!(f, "unavailable: {error}"),
+            Self::Unreadable(error) => write!(f, "unreadable: {error}"),
         }
     }
 }
@@ -420,7 +440,8 @@ impl fmt::Display for RemoteRefusal {
 
 #[cfg(test)]
 mod tests {
-    use super::super::remote_operation::{RemoteAnswer, StoreError};
+    use super::super::remote_operation::RemoteAnswer;
+    use super::super::store_error::StoreError;
     use super::*;
 
     fn fence(group: u64, term: u64, index: u64, previous: u64) -> RemoteFence {

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::map::EntryChange;
 use super::size::{size_of_pairs, size_of_values};
+use super::store_error::StoreError;
 use crate::types::{Bytes, KeyValue};
 
 /// An operation on the entries of one [`RemoteMap`](crate::RemoteMap), which the external store
@@ -50,7 +51,8 @@ pub enum RemoteOperation {
     /// [`RemoteAnswer::Count`]: the number of entries removed.
     Clear,
     /// Changes no entries. The call only updates the map's [`RemoteRow`](crate::RemoteRow). Returns
-    /// [`RemoteAnswer::Nothing`].
+    /// [`RemoteAnswer::Nothing`]. It also takes the place of an operation that was
+    /// [given up](crate::RemoteMap::give_up).
     Adopt,
 }
 
@@ -115,12 +117,12 @@ pub enum RemoteAnswer {
         /// The size of the result's keys and values in bytes.
         bytes: u64,
     },
+    /// A [plain store](crate::PlainStore) has failed with this error, and may still execute the operation. Valid for
+    /// every operation.
+    ///
+    /// The operation is not repeated, and ends as after `TooLarge`. Before format version 7, the error is dropped.
+    Uncertain(StoreError),
 }
-
-/// The error message of an external store that rejected an operation. At most 1 KiB long.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(from = "String", into = "String")]
-pub struct StoreError(String);
 
 /// The final outcome of an operation on an external store. Repeated calls return the same outcome.
 ///
@@ -133,7 +135,7 @@ pub enum RemoteOutcome {
     Failed(StoreError),
 }
 
-/// An operation to append to the queue of a remote map.
+/// A command for the queue of a remote map.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum RemoteCommand {
     Run {
@@ -143,6 +145,8 @@ pub(crate) enum RemoteCommand {
     },
     /// The calls up to this one [adopt](crate::RemoteFence::adopt) the row of the external store.
     Adopt,
+    /// Gives up the stalled operation. It is answered at once, and not queued. From format version 7 on.
+    GiveUp,
 }
 
 impl RemoteOperation {
@@ -173,7 +177,7 @@ impl RemoteOperation {
     }
 
     /// Returns whether the answer has the variant and the length that this operation requires, or
-    /// is [`TooLarge`](RemoteAnswer::TooLarge).
+    /// is valid for every operation.
     #[must_use]
     pub fn may_answer(&self, answer: &RemoteAnswer) -> bool {
         match (self, answer) {
@@ -187,7 +191,7 @@ impl RemoteOperation {
             }
             (Self::Clear, RemoteAnswer::Count(_))
             | (Self::Adopt, RemoteAnswer::Nothing)
-            | (_, RemoteAnswer::TooLarge { .. }) => true,
+            | (_, RemoteAnswer::TooLarge { .. } | RemoteAnswer::Uncertain(_)) => true,
             (
                 Self::Set(_)
                 | Self::Insert(_)
@@ -212,7 +216,8 @@ impl RemoteOperation {
             | RemoteAnswer::Count(_)
             | RemoteAnswer::Keys { .. }
             | RemoteAnswer::Entries { .. }
-            | RemoteAnswer::TooLarge { .. } => &[],
+            | RemoteAnswer::TooLarge { .. }
+            | RemoteAnswer::Uncertain(_) => &[],
         };
         let is_applied = matches!(answer, RemoteAnswer::Flags(flags) if flags.contains(&true));
         match self {
@@ -279,6 +284,7 @@ impl RemoteAnswer {
             Self::Nothing | Self::Count(_) | Self::TooLarge { .. } => 0,
             Self::Values(values) => values.iter().flatten().map(Bytes::len_u64).sum(),
             Self::Flags(flags) => flags.len() as u64,
+            Self::Uncertain(error) => error.as_str().len() as u64,
             Self::Keys { keys, next } => size_of_values(keys) + cursor(next),
             Self::Entries { entries, next } => size_of_pairs(entries) + cursor(next),
         }
@@ -286,6 +292,14 @@ impl RemoteAnswer {
 }
 
 impl RemoteOutcome {
+    /// The outcome of an operation that may have taken effect. Every release can read it.
+    pub(crate) const UNKNOWN: Self = Self::Done(RemoteAnswer::TooLarge { bytes: 0 });
+
+    /// Returns whether the outcome does not show what the operation has done.
+    pub(crate) fn is_unknown(&self) -> bool {
+        matches!(self, Self::Done(RemoteAnswer::TooLarge { .. } | RemoteAnswer::Uncertain(_)))
+    }
+
     /// Encodes the outcome for the map's [`RemoteRow`](crate::RemoteRow).
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
@@ -300,54 +314,6 @@ impl RemoteOutcome {
             Ok((outcome, [])) => Some(outcome),
             Ok(_) | Err(_) => None,
         }
-    }
-}
-
-impl StoreError {
-    /// Creates an error from a message, of which it keeps the first 1 KiB.
-    #[must_use]
-    pub fn new(text: &str) -> Self {
-        let mut end = text.len().min(MAX_ERROR_BYTES);
-        while !text.is_char_boundary(end) {
-            end -= 1;
-        }
-        Self(text[..end].into())
-    }
-
-    /// Returns the error with at least `by` bytes removed from the end of its message.
-    pub(crate) fn shortened(&self, by: u64) -> Self {
-        let by = usize::try_from(by).unwrap_or(usize::MAX);
-        let mut end = self.0.len().saturating_sub(by);
-        while !self.0.is_char_boundary(end) {
-            end -= 1;
-        }
-        Self(self.0[..end].into())
-    }
-
-    /// Returns the message.
-    #[must_use]
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
-
-impl From<String> for StoreError {
-    fn from(text: String) -> Self {
-        Self::new(&text)
-    }
-}
-
-impl From<StoreError> for String {
-    fn from(error: StoreError) -> Self {
-        error.0
-    }
-}
-
-impl core::error::Error for StoreError {}
-
-impl fmt::Display for StoreError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
     }
 }
 
@@ -383,6 +349,7 @@ impl fmt::Display for RemoteAnswer {
             Self::Count(count) => count.fmt(f),
             Self::Keys { keys, .. } => write!(f, "{} keys", keys.len()),
             Self::Entries { entries, .. } => write!(f, "{} entries", entries.len()),
+            Self::Uncertain(error) => write!(f, "uncertain: {error}"),
             Self::TooLarge { bytes } => {
                 write!(f, "result of {bytes} bytes is too large for the log")
             }
@@ -407,8 +374,6 @@ fn written_entry(key: &Bytes, value: &Bytes, old: Option<&Bytes>) -> EntryChange
         None => EntryChange::Insert(new),
     }
 }
-
-const MAX_ERROR_BYTES: usize = 1 << 10;
 
 #[cfg(test)]
 mod tests {
@@ -479,9 +444,9 @@ mod tests {
 
     #[test]
     fn outcomes_are_decoded_as_encoded_and_errors_are_truncated() {
-        let long = "é".repeat(MAX_ERROR_BYTES);
+        let long = "é".repeat(1 << 10);
         let error = StoreError::new(&long);
-        assert_eq!(error.as_str().len(), MAX_ERROR_BYTES);
+        assert_eq!(error.as_str().len(), 1 << 10);
         for outcome in
             [RemoteOutcome::Failed(error), RemoteOutcome::Done(values(&[None, Some("")]))]
         {

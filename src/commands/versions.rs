@@ -4,6 +4,7 @@ use super::collection_command::CollectionCommand;
 use super::command::Operation;
 use super::jobs::JobsCommand;
 use super::map::MapCommand;
+use super::remote_operation::RemoteCommand;
 use super::schedule::ScheduleCommand;
 use super::transaction::{ConditionKind, TransactionCommand};
 use crate::types::OLDEST_VERSION;
@@ -31,6 +32,9 @@ pub(crate) const REQUESTS_FROM_VERSION: u8 = 6;
 
 /// The first format version that records the results which wait for room, and sets the jobs of their users aside.
 pub(crate) const WAITING_RESULTS_FROM_VERSION: u8 = 7;
+
+/// The first format version that records stalled operations of remote maps, gives them up, and has uncertain outcomes.
+pub(crate) const STALLS_FROM_VERSION: u8 = 7;
 
 impl Operation {
     /// Returns the first format version that has this operation and all of its parts.
@@ -70,6 +74,7 @@ impl CollectionCommand {
             Self::Jobs(JobsCommand::Request { .. } | JobsCommand::Forget { .. }) => {
                 REQUESTS_FROM_VERSION
             }
+            Self::RemoteMap(RemoteCommand::GiveUp) => STALLS_FROM_VERSION,
             Self::Map(_)
             | Self::Queue(_)
             | Self::Record(_)

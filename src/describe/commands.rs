@@ -199,6 +199,7 @@ impl Printer<'_> {
             C::Emitter { change, .. } => self.subscription(change),
             C::RemoteMap(RemoteCommand::Run { operation, .. }) => self.remote(operation),
             C::RemoteMap(RemoteCommand::Adopt) => "adopt()".into(),
+            C::RemoteMap(RemoteCommand::GiveUp) => "give_up()".into(),
             C::Create(contents) => format!("create({})", self.contents(contents)),
             C::Import { contents, .. } => format!("import({})", self.contents(contents)),
             C::Drop(_) => "drop_collection()".into(),

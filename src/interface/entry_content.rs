@@ -77,6 +77,7 @@ impl Entry {
             Command::OpenSession { .. }
             | Command::CompleteRemote { .. }
             | Command::AnnounceStore { .. }
+            | Command::ReportStall { .. }
             | Command::DefaultLimit(_) => None,
         }
     }

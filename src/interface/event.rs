@@ -292,7 +292,8 @@ pub enum Event {
     /// that the snapshot covers.
     Changed(Change),
     /// A collection has changed without [`Event::Changed`]: by an import without events, or by an operation of a
-    /// [remote map](crate::RemoteMap) whose result is too large for the log.
+    /// [remote map](crate::RemoteMap) whose result is not known. It also follows
+    /// [`adopt`](crate::RemoteMap::adopt).
     Unreported {
         /// The log index.
         index: Index,

@@ -6,7 +6,7 @@ use core::fmt;
 use serde::Serialize;
 
 use super::problem::REMOVED;
-use crate::commands::{Answer, Refusal};
+use crate::commands::{Answer, AnswerData, Refusal, RemoteAnswer, RemoteOutcome, StoreError};
 use crate::types::{Index, RequestId};
 use crate::wire::AdminRefusal;
 
@@ -188,6 +188,7 @@ pub enum Unknown {
     ///   large](crate::RemoteAnswer::TooLarge) for the log. If the call was split, later commands
     ///   were not started.
     /// - A [plain store](crate::PlainStore) may have run it twice, or in part.
+    /// - It was [given up](crate::RemoteMap::give_up).
     ResultUnavailable,
     /// The collection was closed on this node after the request was sent.
     Closed,
@@ -207,6 +208,18 @@ impl Reply {
     #[must_use]
     pub fn new(id: RequestId, outcome: Outcome) -> Self {
         Self { id, outcome }
+    }
+
+    /// Returns the error of a store that may still execute the call. Only for the npm package.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn uncertain_store_error(&self) -> Option<&StoreError> {
+        if let Outcome::Done { answer: Answer(AnswerData::Remote(outcome)), .. } = &self.outcome
+            && let RemoteOutcome::Done(RemoteAnswer::Uncertain(error)) = outcome
+        {
+            return Some(error);
+        }
+        None
     }
 
     /// Returns the id of the request.

@@ -8,7 +8,8 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::types::{GroupId, NodeId};
+use crate::commands::StoreError;
+use crate::types::{GroupId, Index, Name, NodeId};
 
 /// What is wrong with a node or its deployment. See [`Status::problem`](crate::Status::problem).
 ///
@@ -38,11 +39,11 @@ macro_rules! kinds {
         /// The kind of a [`Problem`]. This is the list from which a server's log, its metrics and
         /// `hamok status` come. [The manual](crate::manual::troubleshooting#problems) has the remedies.
         ///
-        /// The core node detects `Removed`, `SnapshotTooLarge`, `SlowNetwork` and `MessageTooLarge`. It also
+        /// The core node detects `Removed`, `SnapshotTooLarge`, `SlowNetwork`, `MessageTooLarge` and `StoreFailing`. It also
         /// detects `Waiting` if a majority of the voters does not reply, and `SecondGroup` if that group sends
         /// to it, and `DiskSlow` if its writes are not confirmed. A server detects the rest. A node stops reporting a problem when it has passed.
         ///
-        /// [`Status::problem`](crate::Status::problem) only has the kinds up to `MessageTooLarge`, `DiskSlow`, and
+        /// [`Status::problem`](crate::Status::problem) only has the kinds up to `MessageTooLarge`, `DiskSlow`, `StoreFailing`, and
         /// in a lobby those from `WrongVersion` to `LobbyEnded`. The handle of a server or a client adds `ResultsFull` while
         /// its own calls or workers wait for room.
         ///
@@ -181,6 +182,15 @@ kinds! {
     ResultsFull: "results_full", Warning;
     /// Within the last minute, [requests](crate::Service#requests) have expired before a worker got them.
     RequestsExpired: "requests_expired", Warning;
+    /// The store of a [remote map](crate::RemoteMap) fails or does not respond. The text has its last error.
+    ///
+    /// - A change is *stalled* if it has had no outcome for [`max_remote_retry`](crate::Config::max_remote_retry), and
+    ///   at least three election timeouts. All members report the oldest one until it ends. Before format version 7,
+    ///   only the leader does.
+    /// - A member also reports a read that has failed for half of that time, and stops a few seconds later.
+    ///
+    /// It is a warning, so that it does not hold up the rolling restart that corrects a password.
+    StoreFailing: "store_failing", Warning;
 }
 
 impl ProblemKind {
@@ -270,6 +280,19 @@ impl Problem {
         let text = "no write was confirmed for ten election timeouts; check the disk, and that the host answers each \
                     write once it is durable";
         Self::new(ProblemKind::DiskSlow, text)
+    }
+
+    pub(crate) fn stalled_change(map: &Name, operation: Index, error: &StoreError) -> Self {
+        let text = format!(
+            "the changes of {map:?} wait, since the leader cannot execute change {operation}: {error}; repair \
+             the store, or if it will never accept this change, call `give_up` on the map"
+        );
+        Self::new(ProblemKind::StoreFailing, text)
+    }
+
+    pub(crate) fn failing_read(map: &Name, error: &StoreError) -> Self {
+        let text = format!("a read of {map:?} keeps failing: {error}; check the store");
+        Self::new(ProblemKind::StoreFailing, text)
     }
 
     /// Returns the kind of the problem.

@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use super::Node;
 use super::engine::Engine;
 use super::source::Source;
-use crate::interface::{Counters, Load, Status, WaitsFor};
+use crate::interface::{Counters, Load, Problem, Status, WaitsFor};
 use crate::types::{Name, Ticks};
 
 impl Node {
@@ -56,8 +56,15 @@ impl Engine {
             idle_ticks: self.idle_ticks(),
             load: self.load(),
             counters: self.counters(),
-            problem: raft.problem(),
+            problem: raft.problem().or_else(|| self.store_problem()),
         }
+    }
+
+    /// Without a leader, the store is not the reason why calls wait.
+    fn store_problem(&self) -> Option<Problem> {
+        self.raft.leader()?;
+        let of_change = self.execution.problem().or_else(|| self.machine.state().stall_problem());
+        of_change.or_else(|| self.requests.read_problem(self.now))
     }
 
     fn load(&self) -> Load {

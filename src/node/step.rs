@@ -128,7 +128,7 @@ impl Engine {
         let (state, applied) = (self.machine.state(), self.machine.applied());
         self.requests.serve_reads(applied, state, &self.raft);
         if self.requests.has_remote_reads() {
-            self.requests.read_stores(applied, state, &mut self.calls);
+            self.requests.read_stores(applied, state, &mut self.calls, self.now);
         }
         self.report_locks();
         self.raft.take_outputs(outputs);

@@ -98,7 +98,7 @@ enums! {
     PrefixCommand { BuildIndex, Delete { prefix, limit } }
     QueueCommand { Push(values), Pop(count), Clear }
     RecordCommand { Set(field), Insert(fields), UpdateIf { fields, expected }, Delete { field }, Clear }
-    RemoteCommand { Run { operation, events }, Adopt }
+    RemoteCommand { Run { operation, events }, Adopt, GiveUp }
     RemoteOperation {
         Set(entries), Insert(entries), UpdateIf { key, value, expected }, Remove(keys),
         RemoveIf { key, expected }, Delete(keys), Clear, Adopt
@@ -150,7 +150,8 @@ enums! {
     RemoteOutcome { Done(answer), Failed(error) }
     RemoteAnswer {
         Nothing, Values(values), Flags(flags), Count(count), Keys { keys, next }, Entries { entries, next },
-        TooLarge { bytes }
+        TooLarge { bytes };
+        except Self::Uncertain(_)
     }
     Refusal {
         OutsideWindow { window }, WrongKind { actual }, NotAMember, RemoteQueueFull { operations },

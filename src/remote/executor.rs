@@ -3,7 +3,7 @@
 //!
 //! One log entry queues an operation, and a later one completes it with its outcome. In between, the leader passes
 //! the front of the queue to the external store, with one call per map at a time, and proposes the outcomes. A call
-//! that is refused or unanswered is repeated with increasing delays. It never fails, because it may have taken effect.
+//! that is refused or unanswered is repeated with increasing delays. It does not just fail, because it may have taken effect.
 //! An outcome that cannot be proposed yet is kept and proposed again; the operation is not executed again.
 //!
 //! Each operation takes effect once, for these reasons:
@@ -16,23 +16,26 @@
 //! - The store only replaces the row for a call that begins after its last operation. All its outcomes are committed
 //!   by then.
 //!
+//! An operation that is given up gets a call with the same fence that changes nothing, so the row excludes a late copy. The
+//! decision is committed before that call, so each later leader can interpret the row.
+//!
 //! A deposed leader ignores the results of its calls. They may take effect until the first call of the next leader
 //! reaches the store, but not afterwards.
 //!
 //! Closing a map on the leader, or stopping the leader, does not stop the execution, because the
 //! operations belong to the group.
 
-use alloc::borrow::ToOwned;
+mod results;
+
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use super::plain::outcome_of_repetition;
-use crate::commands::{
-    Calls, Command, RemoteAction, RemoteAnswer, RemoteBatch, RemoteFence, RemoteOperation,
-    RemoteOutcome, RemoteRefusal, RemoteResult,
-};
+use super::bad_keys::BadKeys;
+use super::batch_limit::BatchLimit;
+use super::waits::Waits;
+use crate::commands::{Calls, RemoteAction, RemoteBatch, RemoteFence, RemoteOperation, StoreError};
 use crate::config::Config;
-use crate::interface::{Event, Output, move_outputs};
+use crate::interface::{Output, Problem, move_outputs};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
 use crate::tables::CollectionRef;
@@ -60,6 +63,8 @@ pub(crate) struct RemoteExecutor {
     to_propose: SortedSet<(u64, Index)>,
     /// Calls of any term without a result, and the active operations that wait for them.
     in_flight: SortedMap<RemoteCallId, Option<Index>>,
+    waits: Waits,
+    experiences: SortedMap<Name, Experience>,
     outputs: Vec<Output>,
     repeated: u64,
     refused: u64,
@@ -72,6 +77,15 @@ struct Limits {
     calls: u64,
     entry_bytes: u64,
     step_bytes: u64,
+    /// How long further bad keys are expected after one.
+    bad_key_memory: u64,
+}
+
+/// What this node has learned about the store of a map. It outlasts an empty queue.
+#[derive(Debug, Default)]
+struct Experience {
+    batch_limit: BatchLimit,
+    bad_keys: BadKeys,
 }
 
 /// The front of the queue of a map.
@@ -85,6 +99,20 @@ struct ActiveOperation {
     max_operations: usize,
     /// Whether an earlier call may have run the first operation. A plain store cannot tell.
     may_have_run: bool,
+    /// That of the current or the next call.
+    purpose: Purpose,
+    /// The probes in a row that have worked while the keys were unreadable.
+    good_probes: u32,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Purpose {
+    Execute,
+    /// Shows whether the store can read anything else.
+    Probe,
+    /// Ends an operation whose keys are unreadable.
+    Fail(StoreError),
+    GiveUp,
 }
 
 #[derive(Debug)]
@@ -117,6 +145,7 @@ impl RemoteExecutor {
                 calls: config.max_remote_calls,
                 entry_bytes: config.max_entry_bytes,
                 step_bytes: config.step_budget_bytes,
+                bad_key_memory: 30 * config.store_patience(),
             },
             store_executes_batches: config.store_executes_batches,
             term: None,
@@ -127,6 +156,8 @@ impl RemoteExecutor {
             to_call: SortedSet::new(),
             to_propose: SortedSet::new(),
             in_flight: SortedMap::new(),
+            waits: Waits::new(config),
+            experiences: SortedMap::new(),
             outputs: Vec::new(),
             repeated: 0,
             refused: 0,
@@ -166,6 +197,7 @@ impl RemoteExecutor {
         now: u64,
     ) {
         self.scan_queues(state, now);
+        self.review_waits(raft, state, now);
         let mut budget = self.limits.step_bytes;
         while budget > 0
             && let Some(operation) = self.next_to_propose(now)
@@ -183,116 +215,48 @@ impl RemoteExecutor {
     /// Handles the completion of an operation. After the last one of a call, the next one of its map becomes active.
     pub(crate) fn on_completed(&mut self, operation: Index, state: &ReplicatedState, now: u64) {
         let Some(entry) = self.active.remove(&operation) else { return };
-        match entry.stage {
-            Stage::ToCall { at, .. } => drop(self.to_call.remove(&(at, operation))),
-            Stage::Called { call, .. } => drop(self.in_flight.get_mut(&call).map(Option::take)),
-            Stage::Completed { at, .. } => drop(self.to_propose.remove(&(at, operation))),
-            Stage::Proposed => {}
-        }
+        self.leave_stage(operation, &entry.stage);
+        self.waits.end(operation);
         if let Some(next) = state.first_queued_index(&entry.map) {
             self.activate(next, entry.map, entry.max_operations, false, now);
         }
     }
 
-    /// Handles the result of a call.
-    pub(crate) fn on_result(
-        &mut self,
-        call: RemoteCallId,
-        result: RemoteResult,
-        raft: &mut Raft,
-        state: &ReplicatedState,
-        now: u64,
-    ) {
-        let Some(operation) = self.in_flight.remove(&call).flatten() else {
-            return self.ignore(call);
-        };
-        let Some(mut entry) = self.active.remove(&operation) else { return self.ignore(call) };
-
-        let is_doubtful = entry.may_have_run && matches!(result, RemoteResult::PlainCompleted(_));
-        match result {
-            RemoteResult::Completed(mut outcome) | RemoteResult::PlainCompleted(mut outcome) => {
-                if is_doubtful && let Some((_, first)) = self.front(state, &entry.map).next() {
-                    outcome = outcome_of_repetition(&first, outcome);
-                }
-
-                let outcomes = self.accepted_outcomes(state, &entry.map, operation, outcome);
-                if let Some(&(last, _)) = outcomes.last() {
-                    let complete = |(index, outcome)| {
-                        self.limits.completion(&entry.map, index, outcome, raft.version())
-                    };
-                    let commands: VecDeque<_> = outcomes.into_iter().map(complete).collect();
-                    entry.adapt_to(commands.len());
-                    entry.stage = Stage::Completed { commands, at: now };
-                    entry.retry_delay = self.limits.retry_delay;
-                    self.active.insert(last, entry);
-                    self.to_propose.insert((now, last));
-                    return;
-                }
-                self.ignore(call);
-            }
-            RemoteResult::Refused(reason) => {
-                self.on_refused(&entry.map, operation, reason, raft, state);
-            }
-            RemoteResult::Read { .. } | RemoteResult::PlainRead(_) => self.ignore(call),
-            RemoteResult::Unanswered => {}
+    /// Cancels the alarm of an operation, or abandons its call.
+    fn leave_stage(&mut self, operation: Index, stage: &Stage) {
+        match *stage {
+            Stage::ToCall { at, .. } => drop(self.to_call.remove(&(at, operation))),
+            Stage::Called { call, .. } => drop(self.in_flight.get_mut(&call).map(Option::take)),
+            Stage::Completed { at, .. } => drop(self.to_propose.remove(&(at, operation))),
+            Stage::Proposed => {}
         }
-
-        let at = entry.next_retry(now, self.limits.max_retry_delay);
-        entry.stage = Stage::ToCall { at, is_retry: true };
-        entry.may_have_run = true;
-        self.active.insert(operation, entry);
-        self.to_call.insert((at, operation));
     }
 
-    /// Returns the outcomes for the front of a queue, which begins with `first`. Stops before an outcome that its
-    /// operation cannot have.
-    fn accepted_outcomes(
-        &self,
-        state: &ReplicatedState,
-        map: &Name,
-        first: Index,
-        outcome: RemoteOutcome,
-    ) -> Vec<(Index, RemoteOutcome)> {
-        let outcomes = outcome.to_batch().unwrap_or_else(|| [(first, outcome)].into());
-        // An earlier leader may have committed the first outcomes of its batch.
-        let open = outcomes.into_iter().skip_while(|(index, _)| *index < first);
-
-        let mut accepted = Vec::new();
-        for ((index, outcome), (queued, operation)) in open.zip(self.front(state, map)) {
-            let is_possible = match &outcome {
-                RemoteOutcome::Done(answer) => operation.may_answer(answer),
-                RemoteOutcome::Failed(_) => true,
-            };
-            if index != queued || !is_possible {
-                break;
+    /// Reports the stalled operations, and stops waiting for those that were given up. Their calls may never return.
+    fn review_waits(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {
+        for _ in 0..self.limits.step_bytes.div_ceil(REVIEW_COST) {
+            let Some(operation) = self.waits.review(raft, now) else { return };
+            let entry = self.active.get_mut(&operation).expect("waiting operations are active");
+            if state.is_given_up(operation) && entry.purpose != Purpose::GiveUp {
+                entry.purpose = Purpose::GiveUp;
+                entry.retry_delay = self.limits.retry_delay;
+                let next = Stage::ToCall { at: now, is_retry: true };
+                let stage = core::mem::replace(&mut entry.stage, next);
+                self.leave_stage(operation, &stage);
+                self.to_call.insert((now, operation));
             }
-            accepted.push((index, outcome));
         }
-        accepted
     }
 
-    fn on_refused(
-        &mut self,
-        map: &Name,
-        operation: Index,
-        reason: RemoteRefusal,
-        raft: &mut Raft,
-        state: &ReplicatedState,
-    ) {
-        self.refused += 1;
-        let collection = map.as_str().to_owned();
-        let event = Event::RemoteRefused { collection, operation: Some(operation), reason };
-        self.outputs.push(Output::Event(event));
+    pub(crate) fn problem(&self) -> Option<Problem> {
+        self.waits.problem()
+    }
 
-        // Only a batch can have executed a later operation of the queue. This node has become a member, or has got
-        // another store, while that batch ran. Its store cannot return the outcomes, but another member's can.
-        if let RemoteRefusal::OutOfOrder { last } = reason
-            && !self.store_executes_batches
-            && last > operation
-            && state.is_queued(last)
-        {
-            raft.hand_over_to(|member| state.executes_batches(member));
+    fn experience(&mut self, map: &Name) -> &mut Experience {
+        if self.experiences.len() >= MAX_EXPERIENCES && self.experiences.get(map).is_none() {
+            self.experiences.clear();
         }
+        self.experiences.get_or_insert_with(map.clone(), Experience::default)
     }
 
     /// Returns whether another step would make progress.
@@ -301,22 +265,19 @@ impl RemoteExecutor {
         self.term.is_some()
             && state.queued_operations() > 0
             && state.next_queued(self.scanned).is_some()
-            || self.has_alarms() && self.next_to_propose(now).or(self.next_to_call(now)).is_some()
-    }
-
-    #[inline]
-    fn has_alarms(&self) -> bool {
-        !self.to_call.is_empty() || !self.to_propose.is_empty()
+            || !self.active.is_empty() && self.first_alarm() <= now
     }
 
     #[inline]
     pub(crate) fn next_alarm(&self) -> u64 {
-        if !self.has_alarms() {
-            return u64::MAX;
-        }
+        if self.active.is_empty() { u64::MAX } else { self.first_alarm() }
+    }
+
+    #[inline(never)]
+    fn first_alarm(&self) -> u64 {
         let call = self.to_call.first().filter(|_| self.has_free_call());
         let alarms = call.into_iter().chain(self.to_propose.first());
-        alarms.map(|(at, _)| *at).min().unwrap_or(u64::MAX)
+        alarms.map(|(at, _)| *at).fold(self.waits.next_review(), u64::min)
     }
 
     /// Moves the outputs to `outputs`.
@@ -351,6 +312,7 @@ impl RemoteExecutor {
         self.active.clear();
         self.to_call.clear();
         self.to_propose.clear();
+        self.waits.clear();
         self.in_flight.iter_mut().for_each(|(_, operation)| *operation = None);
     }
 
@@ -381,8 +343,17 @@ impl RemoteExecutor {
         let retry_delay = self.limits.retry_delay;
         self.active.get_or_insert_with(operation, || {
             self.to_call.insert((now, operation));
+            self.waits.begin(operation, map.clone(), now);
             let stage = Stage::ToCall { at: now, is_retry: false };
-            ActiveOperation { map, stage, retry_delay, max_operations, may_have_run }
+            ActiveOperation {
+                map,
+                stage,
+                retry_delay,
+                max_operations,
+                may_have_run,
+                purpose: Purpose::Execute,
+                good_probes: 0,
+            }
         });
     }
 
@@ -412,8 +383,12 @@ impl RemoteExecutor {
         calls: &mut Calls,
     ) {
         self.to_call.pop_first();
-        let entry = self.active.get(&operation).expect("operations to call are active");
-        let map = &entry.map;
+        let entry = self.active.get_mut(&operation).expect("operations to call are active");
+        if state.is_given_up(operation) {
+            entry.purpose = Purpose::GiveUp;
+        }
+
+        let (map, purpose, most) = (entry.map.clone(), entry.purpose.clone(), entry.max_operations);
         let progress = state.collection(map.as_str()).map(CollectionRef::progress);
         let progress = progress.expect("a map with a queue exists");
         let fence = RemoteFence {
@@ -424,17 +399,30 @@ impl RemoteExecutor {
             adopt: operation <= progress.adopted,
         };
 
-        let mut operations = self.next_operations(budget, raft, state, entry);
+        let most = match purpose {
+            Purpose::Execute => most.min(self.experience(&map).batch_limit.get()),
+            Purpose::Probe | Purpose::Fail(_) | Purpose::GiveUp => 1,
+        };
+        let mut operations = self.next_operations(budget, raft, state, &map, most);
         assert_eq!(operations.first().map(|(index, _)| *index), Some(operation));
         let count = operations.len();
-        let action = if count == 1 {
-            RemoteAction::Execute { fence, operation: operations.swap_remove(0).1 }
-        } else {
-            let batch = RemoteBatch { operations, budget: self.limits.step_bytes };
-            RemoteAction::ExecuteBatch { fence, batch }
+
+        let action = match purpose {
+            Purpose::Execute if count == 1 => {
+                RemoteAction::Execute { fence, operation: operations.swap_remove(0).1 }
+            }
+            Purpose::Execute => {
+                let batch = RemoteBatch { operations, budget: self.limits.step_bytes };
+                RemoteAction::ExecuteBatch { fence, batch }
+            }
+            Purpose::Probe => {
+                RemoteAction::Read(self.experience(&map).bad_keys.probe(&operations[0].1))
+            }
+            Purpose::Fail(error) => RemoteAction::Fail { fence, error },
+            Purpose::GiveUp => RemoteAction::Execute { fence, operation: RemoteOperation::Adopt },
         };
 
-        let call = calls.make(map.clone(), action);
+        let call = calls.make(map, action);
         let entry = self.active.get_mut(&operation).expect("it was just found");
         self.repeated += u64::from(matches!(entry.stage, Stage::ToCall { is_retry: true, .. }));
         entry.stage = Stage::Called { call: call.id, operations: count };
@@ -448,14 +436,15 @@ impl RemoteExecutor {
         budget: &mut u64,
         raft: &Raft,
         state: &ReplicatedState,
-        entry: &ActiveOperation,
+        map: &Name,
+        most: usize,
     ) -> Vec<(Index, RemoteOperation)> {
         // The configuration of the log also has the members whose admission is not applied yet.
         let may_batch = self.store_executes_batches
             && raft.configuration().peers().all(|member| state.executes_batches(member));
 
         let mut operations = Vec::new();
-        for (index, operation) in self.front(state, &entry.map).take(entry.max_operations) {
+        for (index, operation) in self.front(state, map).take(most) {
             let cost = SCAN_COST + operation.size();
             let fits_batch = may_batch && operation.fits_batch();
             if !operations.is_empty() && (!fits_batch || cost > *budget) {
@@ -507,43 +496,6 @@ impl RemoteExecutor {
             self.to_propose.insert((at, operation));
         }
     }
-
-    fn ignore(&mut self, call: RemoteCallId) {
-        self.outputs.push(Output::Event(Event::RemoteResultIgnored { call }));
-    }
-}
-
-impl Limits {
-    /// Returns the command that completes an operation. It omits what exceeds the maximum size of
-    /// an entry.
-    fn completion(
-        &self,
-        map: &Name,
-        operation: Index,
-        outcome: RemoteOutcome,
-        version: u8,
-    ) -> Bytes {
-        let encode = |outcome: &RemoteOutcome| {
-            let (name, outcome) = (map.clone(), outcome.clone());
-            Command::CompleteRemote { name, operation, outcome }.encode(version)
-        };
-        let too_large = |bytes| encode(&RemoteOutcome::Done(RemoteAnswer::TooLarge { bytes }));
-        // Checked before encoding, because the store determines the size of an answer.
-        let bytes = match &outcome {
-            RemoteOutcome::Done(answer) => answer.size(),
-            RemoteOutcome::Failed(_) => 0,
-        };
-        if bytes > self.entry_bytes {
-            return too_large(bytes);
-        }
-        let whole = encode(&outcome);
-        let over = whole.len_u64().saturating_sub(self.entry_bytes);
-        match outcome {
-            _ if over == 0 => whole,
-            RemoteOutcome::Done(_) => too_large(bytes),
-            RemoteOutcome::Failed(error) => encode(&RemoteOutcome::Failed(error.shortened(over))),
-        }
-    }
 }
 
 impl ActiveOperation {
@@ -552,10 +504,25 @@ impl ActiveOperation {
     /// So a store that executes only the beginning of each batch does not get, and perhaps read, the whole rest again
     /// and again.
     fn adapt_to(&mut self, executed: usize) {
-        let has_left_some =
-            matches!(self.stage, Stage::Called { operations, .. } if executed < operations);
+        let has_left_some = executed < self.called_operations();
         if has_left_some || self.max_operations < 2 * executed {
             self.max_operations = 2 * executed;
+        }
+    }
+
+    fn called_operations(&self) -> usize {
+        let Stage::Called { operations, .. } = self.stage else {
+            unreachable!("only a call has a result")
+        };
+        operations
+    }
+
+    /// Handles a call whose effect is not known.
+    fn abandon_call(&mut self) {
+        self.may_have_run = true;
+        self.good_probes = 0;
+        if self.purpose != Purpose::GiveUp {
+            self.purpose = Purpose::Execute;
         }
     }
 
@@ -571,6 +538,10 @@ impl ActiveOperation {
 const SCAN_COST: u64 = 64;
 /// The most operations in the first call after the queue was empty.
 const FIRST_BATCH: usize = 64;
+/// The cost of a review, which may append a report.
+const REVIEW_COST: u64 = 512;
+/// Maps can be dropped, so the experiences need a bound. To learn one again takes a few calls.
+const MAX_EXPERIENCES: usize = 1024;
 
 #[cfg(test)]
 mod tests {
@@ -578,9 +549,11 @@ mod tests {
 
     use super::*;
     use crate::commands::{
-        CollectionCommand, Operation, RemoteCall, RemoteCommand, RemoteOperation, StoreError,
+        CollectionCommand, Command, Operation, RemoteAnswer, RemoteCall, RemoteCommand,
+        RemoteOutcome, RemoteResult,
     };
     use crate::config::{Bootstrap, RemoteQueueLimits, SessionLimits};
+    use crate::interface::Event;
     use crate::types::{Identity, Incarnation, Life, NodeId, Peer, Sequence, SessionId, Ticks};
 
     fn config() -> Config {
@@ -674,6 +647,7 @@ mod tests {
         }
     }
 
+    const PATIENCE: u64 = 100;
     const DONE: RemoteResult = RemoteResult::Completed(RemoteOutcome::Done(RemoteAnswer::Count(1)));
 
     /// Returns the maps of the calls.
@@ -737,7 +711,7 @@ mod tests {
         let mut driver = Driver::new(&maps, |config| config.max_remote_calls = 2);
         let first = driver.advance(0, true);
         assert_eq!(called(&first), ["d", "c"]);
-        assert_eq!((driver.execution.next_alarm(), driver.has_work_left(0)), (u64::MAX, false));
+        assert_eq!((driver.execution.next_alarm(), driver.has_work_left(0)), (PATIENCE, false));
         let [Output::Remote(of_d), Output::Remote(of_c)] = &first[..] else { unreachable!() };
         // A retry comes after the operations that are due earlier.
         driver.result(of_c.id, RemoteResult::Unanswered, 1);
@@ -757,7 +731,7 @@ mod tests {
         let first = only(&driver.advance(0, true)).id;
         assert_eq!(driver.advance(1, false), []);
         assert_eq!((driver.advance(2, true), driver.execution.len()), (vec![], 1));
-        assert_eq!((driver.execution.next_alarm(), driver.has_work_left(2)), (u64::MAX, false));
+        assert_eq!((driver.execution.next_alarm(), driver.has_work_left(2)), (2 + PATIENCE, false));
         driver.result(first, DONE, 3);
         assert_eq!(called(&driver.advance(3, true)), ["m"]);
     }

@@ -15,8 +15,19 @@ use crate::types::{Bytes, SortedSet};
 /// An external store that only reads and writes entries, and so needs no transaction.
 ///
 /// Pass it to [`Cluster::set_plain_store`](crate::Cluster::set_plain_store), to `Builder::plain_store` of
-/// `hamok-tokio`, or to [`RemoteCall::perform_on`]. Each method gets the name of the map, and no empty list. All
+/// `hamok-tokio`, or to [`RemoteCall::run_on`]. Each method gets the name of the map, and no empty list. All
 /// members of a group must use the same kind of store.
+///
+/// # Errors
+///
+/// Choose a [`PlainError`] for each error of your store. A change that is `Rejected` fails, and one that is `Unavailable`
+/// waits, with all later ones. It also fails if `read` keeps failing for its keys while other reads work.
+/// [`give_up`](crate::RemoteMap::give_up) ends any other wait.
+///
+/// # Do not block
+///
+/// With `hamok-tokio`, all stores of a process share two threads, so two blocked calls delay all remote maps. Use an
+/// asynchronous client, or put the blocking work into `tokio::task::spawn_blocking`. Give each call a timeout.
 ///
 /// # Guarantees
 ///
@@ -79,7 +90,11 @@ pub struct PlainPage {
     pub next: Option<Bytes>,
 }
 
-/// Why a method of a [`PlainStore`] has failed. `?` turns any error into `Unavailable`.
+/// Why a method of a [`PlainStore`] has failed.
+///
+/// `?` turns any error into `Unavailable`, which loses no change. But an error that lasts, such as that of a
+/// constraint, then blocks the map. So convert your errors with a function that
+/// [chooses](crate::manual::remote_maps#a-plain-store).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PlainError {
@@ -96,25 +111,35 @@ pub const PLAIN_STORE_WARNING: &str = "this plain store has no transactions: aft
     response, a change may run twice, and a late write may overwrite an acknowledged one";
 
 impl RemoteCall {
-    /// Performs this call on a plain store.
+    /// Performs this call on a plain store, and returns the result for the node.
+    pub async fn run_on(&self, store: &impl PlainStore) -> RemoteResult {
+        let map = self.map();
+        match self.action() {
+            RemoteAction::Execute { operation, .. } => execute(store, map, operation).await,
+            // A store may execute only the first operation, which keeps the repetitions to one.
+            RemoteAction::ExecuteBatch { batch, .. } => {
+                let (_, first) = &batch.operations()[0];
+                execute(store, map, first).await
+            }
+            RemoteAction::Fail { error, .. } => {
+                RemoteResult::PlainCompleted(RemoteOutcome::Failed(error.clone()))
+            }
+            RemoteAction::Read(query) => outcome(read(store, map, query).await)
+                .map_or_else(RemoteResult::Unavailable, RemoteResult::PlainRead),
+        }
+    }
+
+    /// Use [`run_on`](Self::run_on). This method keeps the errors from the node, which then can neither name them nor
+    /// detect a bad key.
     ///
     /// # Errors
     /// The message of [`PlainError::Unavailable`]. Log it, and pass [`RemoteResult::Unanswered`] to the node.
     pub async fn perform_on(&self, store: &impl PlainStore) -> Result<RemoteResult, String> {
-        let map = self.map();
-        Ok(match self.action() {
-            RemoteAction::Execute { operation, .. } => {
-                RemoteResult::PlainCompleted(outcome(execute(store, map, operation).await)?)
-            }
-            // A store may execute only the first operation, which keeps the repetitions to one.
-            RemoteAction::ExecuteBatch { batch, .. } => {
-                let (_, first) = &batch.operations()[0];
-                RemoteResult::PlainCompleted(outcome(execute(store, map, first).await)?)
-            }
-            RemoteAction::Read(query) => {
-                RemoteResult::PlainRead(outcome(read(store, map, query).await)?)
-            }
-        })
+        let result = self.run_on(store).await;
+        if let RemoteResult::Unavailable(error) | RemoteResult::Unreadable(error) = result {
+            return Err(error.into());
+        }
+        Ok(result)
     }
 }
 
@@ -125,9 +150,7 @@ pub(super) fn outcome_of_repetition(
 ) -> RemoteOutcome {
     match &outcome {
         RemoteOutcome::Done(answer) if !may_show_earlier_run(operation, answer) => outcome,
-        RemoteOutcome::Done(_) | RemoteOutcome::Failed(_) => {
-            RemoteOutcome::Done(RemoteAnswer::TooLarge { bytes: 0 })
-        }
+        RemoteOutcome::Done(_) | RemoteOutcome::Failed(_) => RemoteOutcome::UNKNOWN,
     }
 }
 
@@ -144,21 +167,31 @@ fn may_show_earlier_run(operation: &RemoteOperation, answer: &RemoteAnswer) -> b
         }
         (_, RemoteAnswer::Values(found)) => found.contains(&None),
         (_, RemoteAnswer::Flags(flags)) => flags.contains(&false),
-        (RemoteOperation::Adopt, _) => false,
+        (RemoteOperation::Adopt, _) | (_, RemoteAnswer::Uncertain(_)) => false,
         (_, _) => true,
     }
 }
 
-async fn execute(
+async fn execute(store: &impl PlainStore, map: &str, operation: &RemoteOperation) -> RemoteResult {
+    let keys = operation.keys();
+    let result = match values(store, map, &keys).await {
+        Ok(values) => {
+            let found = keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?)));
+            let staged = StagedEntries::new(found);
+            write(store, map, operation, staged).await
+        }
+        Err(PlainError::Unavailable(message)) => return RemoteResult::Unreadable(message.into()),
+        Err(rejected @ PlainError::Rejected(_)) => Err(rejected),
+    };
+    outcome(result).map_or_else(RemoteResult::Unavailable, RemoteResult::PlainCompleted)
+}
+
+async fn write(
     store: &impl PlainStore,
     map: &str,
     operation: &RemoteOperation,
+    mut staged: StagedEntries,
 ) -> Result<RemoteAnswer, PlainError> {
-    let keys = operation.keys();
-    let values = values(store, map, &keys).await?;
-    let found = keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?)));
-    let mut staged = StagedEntries::new(found);
-
     let Some(answer) = staged.execute(operation) else {
         let count = store.count(map).await?;
         store.clear(map).await?;
@@ -214,11 +247,11 @@ async fn values(
     Ok(values)
 }
 
-fn outcome(result: Result<RemoteAnswer, PlainError>) -> Result<RemoteOutcome, String> {
+fn outcome(result: Result<RemoteAnswer, PlainError>) -> Result<RemoteOutcome, StoreError> {
     match result {
         Ok(answer) => Ok(RemoteOutcome::Done(answer)),
         Err(PlainError::Rejected(error)) => Ok(RemoteOutcome::Failed(error)),
-        Err(PlainError::Unavailable(message)) => Err(message),
+        Err(PlainError::Unavailable(message)) => Err(message.into()),
     }
 }
 

@@ -79,6 +79,7 @@ impl ReplicatedState {
             Command::EndOwners(owners) => applied.changes = self.end_owners(index, owners),
             Command::DefaultLimit(_) if self.has_chosen_limit() => {}
             Command::DefaultLimit(bytes) => self.set_limit(Some(*bytes)),
+            Command::ReportStall { operation, error } => self.on_stall_reported(*operation, error),
             &Command::AnnounceStore { member, executes_batches } => {
                 self.on_store_announced(member, executes_batches);
             }
@@ -190,7 +191,7 @@ impl Executor<'_> {
         let lacks_events = self
             .state
             .collection(name.as_str())
-            .is_some_and(|map| remote_map::lacks_events(map, outcome));
+            .is_some_and(|map| remote_map::lacks_events(map, operation, outcome));
         let completed = self.edit(name, CollectionKind::RemoteMap, |map| {
             remote_map::complete(map, operation, outcome)
         });
@@ -201,6 +202,7 @@ impl Executor<'_> {
             self.state.marks.add(self.index, Mark::Replaced(name.clone()));
         }
         self.state.queued.remove(operation);
+        self.state.stalls.remove(&operation);
         let answer = Answer(AnswerData::Remote(outcome.clone()));
         self.state.sessions.complete_queued(command, operation, answer.clone());
         Effect::Completed { operation, outcome: Outcome::Done { index: operation, answer } }
@@ -234,10 +236,7 @@ impl Executor<'_> {
                 Ok(Answer(AnswerData::Index(self.index)))
             }
             Operation::Collection { name, command: CollectionCommand::RemoteMap(command) } => {
-                match self.enqueue(name, id, command) {
-                    Ok(()) => return StoredResult::Queued,
-                    Err(reason) => Err(reason),
-                }
+                return self.run_remote(name, id, command).unwrap_or_else(StoredResult::Refused);
             }
             Operation::Collection { name, command: CollectionCommand::Map(command) }
                 if !matches!(command, MapCommand::Renew(_)) =>
@@ -442,18 +441,23 @@ impl Executor<'_> {
         edited.map_err(|actual| Refusal::WrongKind { actual })?
     }
 
-    fn enqueue(
+    #[inline(never)]
+    fn run_remote(
         &mut self,
         name: &Name,
         id: CommandId,
         command: &RemoteCommand,
-    ) -> Result<(), Refusal> {
+    ) -> Result<StoredResult, Refusal> {
+        if matches!(command, RemoteCommand::GiveUp) {
+            return Ok(StoredResult::Answer(Answer(AnswerData::Flag(self.state.give_up(name)?))));
+        }
+
         let limits = self.state.remote_queue;
         self.edit(name, CollectionKind::RemoteMap, |map| {
             remote_map::enqueue(map, id, command, limits)
         })??;
         self.state.queued.insert(self.index, name.clone());
-        Ok(())
+        Ok(StoredResult::Queued)
     }
 
     /// Empties a job queue or a schedule. Their users see the same event as after a drop.

@@ -76,6 +76,7 @@ impl ReplicatedState {
             });
         }
         self.queued = QueuedOperations::default();
+        self.stalls.clear();
         let leases = self.collections.owners().leases_after(None).map(Owner::Lease);
         let owners: Vec<Owner> = self.owners().map(Owner::Process).chain(leases).collect();
         self.end_owners(index, &owners);

@@ -64,6 +64,7 @@ impl ChunkBuilder {
             | Item::Time { .. }
             | Item::StateLimit(_)
             | Item::BatchMembers(_)
+            | Item::Stall(..)
             | Item::Session { .. }
             | Item::ClientSession { .. }
             | Item::Reply { .. }

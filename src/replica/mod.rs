@@ -38,6 +38,7 @@ mod shapes;
 mod snapshot_chunks;
 mod snapshot_items;
 mod snapshot_loader;
+mod stalls;
 mod state;
 mod state_machine;
 mod transactions;

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::session::{Executed, StoredReply, StoredResult};
+use super::stalls::Stall;
 use crate::commands::{Answer, AnswerData, Refusal};
 use crate::config::{RemoteQueueLimits, SessionLimits};
 use crate::tables::{Metadata, SnapshotSlot};
@@ -67,6 +68,8 @@ pub(super) enum Item {
     },
     /// The members whose stores execute batches, if there are any. Precedes the sessions. From format version 6 on.
     BatchMembers(Vec<Peer>),
+    /// A stalled operation of a remote map. Precedes the sessions. From format version 7 on.
+    Stall(Index, Stall),
 }
 
 /// The limit of the state of a group in which one was set or removed.

@@ -81,7 +81,11 @@ impl Loader {
         let in_sessions = self.section == Section::Sessions;
         let in_collections = self.section == Section::Collections;
         let (is_valid, section) = match item {
-            Item::Limits(..) | Item::Time { .. } | Item::StateLimit(_) | Item::BatchMembers(_) => {
+            Item::Limits(..)
+            | Item::Time { .. }
+            | Item::StateLimit(_)
+            | Item::BatchMembers(_)
+            | Item::Stall(..) => {
                 return self.add_head(&item);
             }
             Item::Session { id, owner, last_used, answered_below } => {
@@ -142,6 +146,13 @@ impl Loader {
             }
             (Section::Sessions, Item::StateLimit(limit)) if state.sessions.len() == 0 => {
                 state.limit.replace(*limit).is_none().then_some(Section::Sessions)
+            }
+            (Section::Sessions, Item::Stall(operation, stall)) if state.sessions.len() == 0 => {
+                state
+                    .stalls
+                    .insert(*operation, stall.clone())
+                    .is_none()
+                    .then_some(Section::Sessions)
             }
             (Section::Sessions, Item::BatchMembers(members)) if state.sessions.len() == 0 => {
                 let is_valid = state.batch_members.is_empty() && !members.is_empty();

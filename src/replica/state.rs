@@ -11,6 +11,7 @@ use super::marks::Marks;
 use super::sessions::Sessions;
 use super::snapshot_chunks::SnapshotWriter;
 use super::snapshot_items::{Item, StateLimit};
+use super::stalls::Stall;
 use crate::collections;
 use crate::collections::emitter::state as emitter;
 use crate::collections::remote_map::state as remote_map;
@@ -22,7 +23,7 @@ use crate::tables::{CollectionRef, Collections, Directory, Discarded, Next, Slot
 use crate::types::Owner;
 use crate::types::{
     Bytes, Configuration, Digest, Element, Identity, Index, Name, Peer, Sequence, SessionId,
-    SortedSet,
+    SortedMap, SortedSet,
 };
 
 /// The replicated state.
@@ -45,6 +46,8 @@ pub(crate) struct ReplicatedState {
     pub(super) queued: QueuedOperations,
     /// The members that have announced that their stores execute batches, in the order of that.
     pub(super) batch_members: Vec<Peer>,
+    /// By operation.
+    pub(super) stalls: SortedMap<Index, Stall>,
     /// The progress of the snapshot, while one is written.
     writer: Option<SnapshotWriter>,
     pub(crate) marks: Marks,
@@ -69,6 +72,7 @@ impl ReplicatedState {
             members: Arc::default(),
             queued: QueuedOperations::default(),
             batch_members: Vec::new(),
+            stalls: SortedMap::new(),
             writer: None,
             marks: Marks::default(),
             expired_requests: ExpiredRequests::default(),
@@ -180,6 +184,7 @@ impl ReplicatedState {
         let state = self.batch_members.iter().fold(state, |state, member| {
             state.number(member.id.get()).number(member.incarnation.get())
         });
+        let state = if self.stalls.is_empty() { state } else { self.add_stalls(state) };
         let state = self.limit.map_or(state, |StateLimit { bytes, last_refusal }| {
             state
                 .number(bytes.is_some().into())
@@ -398,6 +403,9 @@ impl ReplicatedState {
         items.extend(self.limit.map(Item::StateLimit));
         if !self.batch_members.is_empty() {
             items.push(Item::BatchMembers(self.batch_members.clone()));
+        }
+        for (operation, stall) in self.stalls.iter() {
+            items.push(Item::Stall(*operation, stall.clone()));
         }
         items
     }

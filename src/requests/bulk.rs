@@ -159,10 +159,9 @@ impl Items {
 /// cannot be merged with the other results.
 pub(super) fn outcome_of_part(outcome: Outcome) -> Outcome {
     match outcome {
-        Outcome::Done {
-            answer: Answer(AnswerData::Remote(RemoteOutcome::Done(RemoteAnswer::TooLarge { .. }))),
-            ..
-        } => Outcome::Unknown(Unknown::ResultUnavailable),
+        Outcome::Done { answer: Answer(AnswerData::Remote(remote)), .. } if remote.is_unknown() => {
+            Outcome::Unknown(Unknown::ResultUnavailable)
+        }
         Outcome::Done { .. }
         | Outcome::Refused { .. }
         | Outcome::NotExecuted(_)
@@ -201,7 +200,7 @@ fn part(operation: &Operation, from: u64, limit: u64) -> Option<Operation> {
             CollectionCommand::RemoteMap(RemoteCommand::Run { operation, events: *events })
         }
         CollectionCommand::Record(_)
-        | CollectionCommand::RemoteMap(RemoteCommand::Adopt)
+        | CollectionCommand::RemoteMap(RemoteCommand::Adopt | RemoteCommand::GiveUp)
         | CollectionCommand::Queue(QueueCommand::Clear)
         | CollectionCommand::Emitter { .. }
         | CollectionCommand::Create(_)

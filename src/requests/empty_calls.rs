@@ -70,7 +70,7 @@ fn of_command(command: &CollectionCommand) -> Option<AnswerData> {
         | CollectionCommand::ExpiringMap { .. }
         | CollectionCommand::Record(_)
         | CollectionCommand::Queue(QueueCommand::Clear)
-        | CollectionCommand::RemoteMap(RemoteCommand::Adopt)
+        | CollectionCommand::RemoteMap(RemoteCommand::Adopt | RemoteCommand::GiveUp)
         | CollectionCommand::Emitter { .. }
         | CollectionCommand::Create(_)
         | CollectionCommand::Import { .. }

@@ -108,7 +108,10 @@ impl Requests {
     /// Ends the requests whose deadline has passed, and schedules the retries.
     pub(crate) fn on_tick(&mut self, now: u64, raft: &Raft) {
         let (ended, retried) = self.take_due(now);
-        ended.into_iter().for_each(|key| self.time_out(key, raft));
+        for key in ended {
+            self.report_if_failing(key, now);
+            self.time_out(key, raft);
+        }
         for key in retried {
             if self.waits_for_link(key, raft) {
                 self.retry_later(key, now)

@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::bulk::BulkCall;
-use crate::commands::{Answer, AnswerData, Operation, PopBound, Query};
+use crate::commands::{Answer, AnswerData, Operation, PopBound, Query, StoreError};
 use crate::delivery::SendWindows;
 use crate::interface::ExpectedTypes;
 use crate::interface::{
@@ -105,6 +105,10 @@ pub(super) struct PendingRemoteRead {
     pub(super) stage: RemoteReadStage,
     /// How long to wait before the next retry of the call.
     pub(super) backoff: u64,
+    /// When the store was first called.
+    pub(super) called_at: Option<u64>,
+    /// The last error of the store.
+    pub(super) error: Option<StoreError>,
 }
 
 /// What a read of an external store waits for.
@@ -323,7 +327,7 @@ impl PendingRemoteRead {
         } else {
             RemoteReadStage::Call { is_retry: false }
         };
-        Self { read, stage, backoff }
+        Self { read, stage, backoff, called_at: None, error: None }
     }
 }
 

@@ -9,16 +9,17 @@
 //! may have executed it before that read began.
 
 use alloc::borrow::ToOwned;
+use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::ops::Range;
 
 use super::pending::{RemoteReadStage, RequestKey};
-use super::table::{CalledRead, Requests};
+use super::table::{CalledRead, FailingRead, Requests};
 use crate::commands::{
     Answer, AnswerData, Calls, CollectionKind, Refusal, RemoteAction, RemoteAnswer, RemoteCall,
-    RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult,
+    RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, StoreError,
 };
-use crate::interface::{Event, Outcome, Output};
+use crate::interface::{Event, Outcome, Output, Problem};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
 use crate::tables::CollectionRef;
@@ -26,6 +27,8 @@ use crate::types::{GroupId, Index, RemoteCallId, SortedSet};
 
 /// The most keys in a shared call. A store serves no other call while it reads them.
 const MAX_SHARED_KEYS: usize = 128;
+
+const BEHIND: &str = "the store lacks completed changes; if it has lost them, call `adopt`";
 
 impl Requests {
     /// Handles the result of a call. Returns the result if the call was not made by a read.
@@ -73,13 +76,18 @@ impl Requests {
         };
         assert_eq!(awaited, call, "a read has one call at a time");
 
-        let is_unanswered = result == RemoteResult::Unanswered;
+        let mut is_unanswered = result == RemoteResult::Unanswered;
         let checked = match result {
             RemoteResult::Read { row, outcome } => {
                 Some((check_row(row, min_executed, group), outcome))
             }
             RemoteResult::PlainRead(outcome) => {
                 Some((Ok(min_executed.unwrap_or_default()), outcome))
+            }
+            RemoteResult::Unavailable(error) | RemoteResult::Unreadable(error) => {
+                remote.error = Some(error);
+                is_unanswered = true;
+                None
             }
             RemoteResult::Completed(_)
             | RemoteResult::PlainCompleted(_)
@@ -96,18 +104,40 @@ impl Requests {
                 return true;
             }
             Some((Err(Some(reason)), _)) => {
+                remote.error = Some(reason.to_string().into());
                 let collection = remote.read.map.as_str().to_owned();
                 let event = Event::RemoteRefused { collection, operation: None, reason };
                 self.outputs.push(Output::Event(event));
             }
-            Some((Err(None), _)) | None => {}
+            Some((Err(None), _)) => remote.error = Some(StoreError::new(BEHIND)),
+            None => {}
         }
 
         remote.stage = RemoteReadStage::Backoff;
         let retry = now.saturating_add(remote.backoff);
         remote.backoff = remote.backoff.saturating_mul(2).min(self.limits.max_remote_retry);
         self.set_retry(key, Some(retry));
+        self.report_if_failing(key, now);
         is_used
+    }
+
+    /// Reports a problem if this is a read that has long been calling its store.
+    pub(super) fn report_if_failing(&mut self, key: RequestKey, now: u64) {
+        let patience = self.limits.store_patience;
+        if let Some(remote) = self.pending.get_mut(&key).and_then(|it| it.remote_read_mut())
+            && remote.called_at.is_some_and(|at| now - at >= patience / 2)
+        {
+            let error =
+                remote.error.as_ref().map_or_else(StoreError::silence, StoreError::for_problem);
+            let problem = Problem::failing_read(&remote.read.map, &error);
+            let until = now.saturating_add(2 * patience);
+            self.remote_reads.failing = Some(FailingRead { problem, until });
+        }
+    }
+
+    pub(crate) fn read_problem(&self, now: u64) -> Option<Problem> {
+        let failing = self.remote_reads.failing.as_ref()?;
+        (now < failing.until).then(|| failing.problem.clone())
     }
 
     /// Calls the stores for the reads that are due.
@@ -116,6 +146,7 @@ impl Requests {
         applied: Index,
         state: &ReplicatedState,
         calls: &mut Calls,
+        now: u64,
     ) {
         let reads = &mut self.remote_reads;
         let mut ready = Vec::new();
@@ -133,7 +164,7 @@ impl Requests {
 
         let mut shared = None;
         while let Some(key) = self.remote_reads.due.pop_first() {
-            self.read_store(key, applied, state, calls, &mut shared);
+            self.read_store(key, applied, state, calls, &mut shared, now);
         }
         self.outputs.extend(shared.map(Output::Remote));
     }
@@ -203,6 +234,7 @@ impl Requests {
         state: &ReplicatedState,
         calls: &mut Calls,
         shared: &mut Option<RemoteCall>,
+        now: u64,
     ) {
         let Some(remote) = self.pending.get_mut(&key).and_then(|pending| pending.remote_read_mut())
         else {
@@ -223,6 +255,7 @@ impl Requests {
         let is_retry = matches!(remote.stage, RemoteReadStage::Call { is_retry: true });
         self.remote_reads.repeated += u64::from(is_retry);
         let min_executed = read.ordered.then_some(executed);
+        remote.called_at.get_or_insert(now);
 
         // A retry has its own call, so a key that makes the store fail affects no other read for long.
         let keys = match &query {
@@ -268,6 +301,7 @@ fn part_of(result: &RemoteResult, keys: Range<usize>, total: usize) -> RemoteRes
             part(outcome).map(|outcome| RemoteResult::Read { row: *row, outcome })
         }
         RemoteResult::PlainRead(outcome) => part(outcome).map(RemoteResult::PlainRead),
+        RemoteResult::Unavailable(_) | RemoteResult::Unreadable(_) => Some(result.clone()),
         RemoteResult::Completed(_)
         | RemoteResult::PlainCompleted(_)
         | RemoteResult::Refused(_)

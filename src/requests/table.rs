@@ -9,7 +9,7 @@ use super::usage::{Usage, Usages};
 use crate::config::Config;
 use crate::delivery::SendWindows;
 use crate::interface::{
-    AdminRequest, CommandId, Emission, Output, OutsideField, WaitsFor, move_outputs,
+    AdminRequest, CommandId, Emission, Output, OutsideField, Problem, WaitsFor, move_outputs,
 };
 use crate::types::{
     Identity, Index, List, Name, RecentMap, RemoteCallId, RequestId, Sequence, SessionId,
@@ -79,6 +79,7 @@ pub(super) struct Limits {
     pub(super) retry: u64,
     pub(super) remote_retry: u64,
     pub(super) max_remote_retry: u64,
+    pub(super) store_patience: u64,
     pub(super) shares_reads: bool,
     pub(super) bulk: BulkLimits,
     pub(super) newest_version: u8,
@@ -125,6 +126,15 @@ pub(super) struct RemoteReads {
     /// The calls without a result, and their reads, which may have ended.
     pub(super) calls: SortedMap<RemoteCallId, Vec<CalledRead>>,
     pub(super) repeated: u64,
+    pub(super) failing: Option<FailingRead>,
+}
+
+/// The last read that its store has failed for a long time.
+#[derive(Debug)]
+pub(super) struct FailingRead {
+    pub(super) problem: Problem,
+    /// The end of the report. It outlasts the pause before the next attempt.
+    pub(super) until: u64,
 }
 
 /// A read for which the store was called.
@@ -331,6 +341,7 @@ impl Limits {
             entry_bytes: config.max_entry_bytes,
             timeout: config.request_timeout.get(),
             retry: config.election_timeout.get(),
+            store_patience: config.store_patience(),
             shares_reads: config.store_executes_batches,
             remote_retry: config.remote_retry.get(),
             max_remote_retry: config.max_remote_retry.get().max(config.remote_retry.get()),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_channel::oneshot;
-use hamok::{Demand, Failure, NotExecuted, Reply, Request, WaitsFor};
+use hamok::{Demand, Failure, NotExecuted, Reply, Request, Ticks, WaitsFor};
 
 use crate::pops::PopPermit;
 use crate::retry::Persistence;
@@ -35,6 +35,7 @@ pub(super) const GROUP_LANE: usize = 0;
 pub(super) const HELD_LANE: usize = 4;
 /// What a waiting call counts besides its keys and values.
 const CALL_BYTES: u64 = 128;
+const MAX_DOUBLINGS: u32 = 8;
 
 impl Pending {
     pub(super) fn waiting_bytes(&self) -> u64 {
@@ -44,6 +45,18 @@ impl Pending {
     pub(super) fn review_interval(&self, shared: &Shared) -> Duration {
         let default = shared.settings.config.request_timeout;
         shared.settings.duration(self.demand.timeout.map_or(default, |it| it.min(default)))
+    }
+
+    /// Returns whether it is a read of a remote map that is being repeated.
+    pub(super) fn repeats_read(&self) -> bool {
+        self.pauses > 0 && self.demand.waits_for == Some(WaitsFor::ExternalStore)
+    }
+
+    /// Doubles the timeout with each attempt. A read waits for the changes before it, and a new attempt begins at the
+    /// end of their queue. So a fixed timeout might never suffice.
+    pub(super) fn read_timeout(&self, shared: &Shared) -> Ticks {
+        let first = self.demand.timeout.unwrap_or(shared.settings.config.request_timeout);
+        Ticks::new(first.get().saturating_mul(1 << self.pauses.min(MAX_DOUBLINGS)))
     }
 
     pub(super) fn lane(&self) -> usize {

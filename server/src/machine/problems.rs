@@ -82,7 +82,9 @@ impl Problems {
         }
         self.logged = Some(Line { problem: problem.clone(), at: now, delay });
 
-        let level = if problem.kind() != ProblemKind::Waiting {
+        let level = if problem.kind() == ProblemKind::StoreFailing {
+            Level::Warn
+        } else if problem.kind() != ProblemKind::Waiting {
             Level::Error
         } else if delay > FIRST_REPETITION {
             Level::Warn

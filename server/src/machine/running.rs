@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use hamok::clients::GatewayInput;
 use hamok::{
-    Bootstrap, Config, Envelope, Event, Input, Node, NodeId, RemoteResult, Role, Status, Ticks,
+    Bootstrap, Config, Envelope, Event, Input, Node, NodeId, RemoteResult, Role, Status,
+    StoreError, Ticks,
 };
 
 use super::context::Context;
@@ -265,7 +266,8 @@ impl Running {
                     context.outputs.push(Output::Remote(call));
                 }
                 hamok::Output::Remote(call) => {
-                    self.stepper().push(Input::Remote(call.id(), RemoteResult::Unanswered));
+                    let error = StoreError::new("this server was started without a store");
+                    self.stepper().push(Input::Remote(call.id(), RemoteResult::Unavailable(error)));
                 }
             }
         }

@@ -49,7 +49,10 @@ fn usefulness(problem: &Problem) -> Usefulness {
         || problem.kind().is_refusal()
     {
         Usefulness::Decisive
-    } else if matches!(problem.kind(), ProblemKind::Waiting | ProblemKind::DiskSlow) {
+    } else if matches!(
+        problem.kind(),
+        ProblemKind::Waiting | ProblemKind::DiskSlow | ProblemKind::StoreFailing
+    ) {
         Usefulness::Symptom
     } else {
         Usefulness::Cause

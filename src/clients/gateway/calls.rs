@@ -8,7 +8,7 @@ use super::inbox::{Read, WaitingCall};
 use super::pops::Reservation;
 use super::requests::{CallKind, PendingCall, Purpose};
 use crate::clients::ids::{CallId, ConnectionId};
-use crate::commands::{Operation, Refusal};
+use crate::commands::{Answer, AnswerData, Operation, Refusal, RemoteAnswer, RemoteOutcome};
 use crate::interface::{
     Input, NodeRequest, NotExecuted, Outcome, Request, RequestKind, Unknown, WaitsFor,
 };
@@ -82,6 +82,13 @@ impl Gateway {
             && self.connections.get(&id).is_some_and(|connection| !connection.holdings.takes_parts)
         {
             *reason = Refusal::StateFull { limit };
+        }
+
+        // The protocol has one form for all unknown results of a store.
+        if let Outcome::Done { answer: Answer(AnswerData::Remote(remote)), .. } = &mut outcome
+            && let RemoteOutcome::Done(RemoteAnswer::Uncertain(_)) = remote
+        {
+            *remote = RemoteOutcome::UNKNOWN;
         }
         self.add_reply(id, &ToClient::Reply(call.0, Lenient(Some(outcome))));
     }

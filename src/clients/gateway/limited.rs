@@ -16,7 +16,7 @@ use crate::interface::{CommandId, Follow, NotExecuted, Outcome, Unknown};
 use crate::node::Serving;
 use crate::protocol::{Call, Method};
 use crate::tables::CollectionRef;
-use crate::types::{List, Name};
+use crate::types::{List, Name, Ticks};
 
 /// What happens to the call of a limited client.
 pub(super) enum Screened {
@@ -87,7 +87,8 @@ impl Gateway {
                 pay(now, price, call, user, node);
                 let connection = self.connections.get_mut(&id).expect("it has sent the call");
                 connection.opens_lease |= call.method.0 == Some(Method::OpenOwnLease);
-                call.timeout = call.timeout.map(|timeout| timeout.min(self.request_timeout));
+                let longest = longest_timeout(call, self.request_timeout);
+                call.timeout = call.timeout.map(|timeout| timeout.min(longest));
                 Screened::Passes
             }
         }
@@ -338,3 +339,11 @@ const MAX_WAITING_CALLS: usize = 256;
 const MAX_LIMITED_LEASES: u64 = 49_152;
 /// What an entry adds to contents, apart from its key and its value.
 const ITEM_BYTES: u64 = 32;
+
+/// Returns how long a call of a limited client may wait. A repeated read of a remote map would lose its place behind
+/// the queued changes, so it gets more time.
+fn longest_timeout(call: &Call, default: Ticks) -> Ticks {
+    const FACTOR_FOR_STORES: u64 = 32;
+    let reads_store = matches!(call.method.0, Some(Method::RemoteRead(_)));
+    if reads_store { Ticks::new(default.get() * FACTOR_FOR_STORES) } else { default }
+}

@@ -38,6 +38,8 @@ use crate::types::{Bytes, Index, KeyValue};
 ///   [`RemoteFence`](crate::RemoteFence).
 /// - While the store is unavailable, operations wait in order. A call that times out meanwhile ends
 ///   as [`Unknown::TimedOut`](crate::Unknown), and its operation may take effect later.
+/// - The members then report [`StoreFailing`](crate::ProblemKind::StoreFailing). [`give_up`](Self::give_up) ends an
+///   operation that the store will never execute.
 /// - If the queue exceeds [`RemoteQueueLimits`](crate::RemoteQueueLimits), calls are
 ///   [refused](crate::Refusal::RemoteQueueFull).
 /// - A permanent failure of the store is [`Failure::Store`](crate::Failure).
@@ -139,13 +141,33 @@ impl<K, V, C> RemoteMap<K, V, C> {
     /// Call it when the entries belong to another group or to an earlier group of the same nodes,
     /// after the map was dropped, or after the store was restored from a backup. Until then the
     /// store [refuses](crate::Event::RemoteRefused) every operation, except those that were queued
-    /// before this call. Emits no event.
+    /// before this call.
+    ///
+    /// Streams report a [gap](crate::Event::Unreported), since the stored entries may differ from those that they have shown.
     ///
     /// The other group must no longer exist: if two groups adopt the entries alternately, the
     /// operations of both take effect. In a group that was [recovered](crate::Node::recover), an
     /// operation takes effect twice if it was executed but its outcome was lost.
     pub fn adopt(&self) -> Call<()> {
         self.queue(RemoteCommand::Adopt, nothing)
+    }
+
+    /// Gives up the change that blocks this map, so that the later ones continue. Returns whether there was one.
+    ///
+    /// It only affects the first change of the queue, and only once the group has the problem
+    /// [`StoreFailing`](crate::ProblemKind::StoreFailing) for it. Use it if the store will never execute that change.
+    /// During an outage it does not help, and it loses a change that would have succeeded.
+    ///
+    /// The call of that change ends with [`Unknown::ResultUnavailable`](crate::Unknown), and streams report a gap.
+    /// [`sync`](Self::sync) waits for that.
+    ///
+    /// - A store with a [row](crate::RemoteRow) must first record the end there, so no late copy takes effect. If it had
+    ///   executed the change before, the call may get its true result.
+    /// - A [plain store](crate::PlainStore) may still execute a call that is under way.
+    ///
+    /// Needs format version 7.
+    pub fn give_up(&self) -> Call<bool> {
+        Call::new(self.request(RemoteCommand::GiveUp), crate::collections::results::flag)
     }
 
     /// Completes once the store has executed everything that was committed when the call was made.

@@ -150,7 +150,8 @@ fn had_values(answer: Answer) -> Result<Vec<bool>, Failure> {
         | RemoteAnswer::Count(_)
         | RemoteAnswer::Keys { .. }
         | RemoteAnswer::Entries { .. }
-        | RemoteAnswer::TooLarge { .. } => Err(Failure::WrongReply),
+        | RemoteAnswer::TooLarge { .. }
+        | RemoteAnswer::Uncertain(_) => Err(Failure::WrongReply),
     }
 }
 
@@ -165,10 +166,7 @@ fn flags(answer: Answer) -> Result<Vec<bool>, Failure> {
 fn outcome(answer: Answer) -> Result<RemoteAnswer, Failure> {
     let AnswerData::Remote(outcome) = answer.0 else { return Err(Failure::WrongReply) };
     match outcome {
-        // The operation took effect, but its result is lost.
-        RemoteOutcome::Done(RemoteAnswer::TooLarge { .. }) => {
-            Err(Failure::Unknown(Unknown::ResultUnavailable))
-        }
+        _ if outcome.is_unknown() => Err(Failure::Unknown(Unknown::ResultUnavailable)),
         RemoteOutcome::Done(answer) => Ok(answer),
         RemoteOutcome::Failed(error) => Err(Failure::Store(error)),
     }

@@ -101,6 +101,7 @@ pub(crate) fn enqueue(
     let (operation, events, adopts) = match command {
         RemoteCommand::Run { operation, events } => (operation.clone(), *events, false),
         RemoteCommand::Adopt => (RemoteOperation::Adopt, false, true),
+        RemoteCommand::GiveUp => unreachable!("it is answered at once"),
     };
     let CommandId { session, sequence, answered_below } = id;
     let queued = QueuedOperation { session, sequence, answered_below, events, operation }.encode();
@@ -125,9 +126,12 @@ pub(crate) fn enqueue(
     Ok(())
 }
 
-/// Returns whether the first operation should report its changes, but this outcome lacks their values.
-pub(crate) fn lacks_events(map: CollectionRef<'_>, outcome: &RemoteOutcome) -> bool {
-    if let RemoteOutcome::Done(RemoteAnswer::TooLarge { .. }) = outcome {
+/// Returns whether the first operation should report changes that this outcome does not show.
+pub(crate) fn lacks_events(map: CollectionRef<'_>, first: Index, outcome: &RemoteOutcome) -> bool {
+    // After an adoption, the store may contain any entries.
+    if first == map.progress().adopted || *outcome == RemoteOutcome::Done(RemoteAnswer::Nothing) {
+        true
+    } else if outcome.is_unknown() {
         queue(map).next().is_some_and(|(_, queued)| queued.events)
     } else if let RemoteOutcome::Done(RemoteAnswer::Flags(flags)) = outcome {
         // No handle asks for the events of a `Delete`, but the protocol of clients allows it.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{GroupId, Index, NodeId, Peer, Severity, Status, Term};
+use hamok::{GroupId, Index, NodeId, Peer, ProblemKind, Severity, Status, Term};
 use hamok_server::health::{Finding, highest_state_limit, is_changing, spare_voters};
 use hamok_server::{MemberReport, Server};
 use serde::{Deserialize, Serialize};
@@ -142,6 +142,9 @@ impl GroupStatus {
         let error = problems.iter().find(|it| it.severity == Severity::Error).map(|it| {
             it.server.as_ref().map_or_else(|| it.text.clone(), |at| format!("{at}: {}", it.text))
         });
+        // This warning is among `problems`, and leaves the group healthy.
+        let own_problem =
+            status.problem.as_ref().filter(|it| it.kind() != ProblemKind::StoreFailing);
         let own_limit = server.runner().map(|it| it.settings().config.max_snapshot_bytes);
         let accepted = reports.iter().filter_map(|it| it.max_snapshot_bytes).chain(own_limit).min();
         Self {
@@ -156,7 +159,7 @@ impl GroupStatus {
             may_fail: spare(configuration.old_voters().map(state), has_leader)
                 .min(spare(configuration.new_voters().map(state), has_leader)),
             is_changing: is_changing(configuration),
-            problem: status.problem.as_ref().map(ToString::to_string).or(error),
+            problem: own_problem.map(ToString::to_string).or(error),
             problems,
             state: accepted.map(|accepted| StateSize {
                 bytes: status.load.data_bytes,

@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, Once, PoisonError};
 use std::{fmt, io};
 
-use hamok::{PlainStore, RemoteCall, RemoteResult};
+use hamok::{PlainStore, RemoteCall, RemoteResult, StoreError};
 use hamok_server::Input;
 use tokio::runtime::{self, Handle, Runtime};
 use tracing::instrument::WithSubscriber;
@@ -17,14 +17,30 @@ use crate::inbox::Inbox;
 /// `RedisStore` and `PostgresStore` implement it with the features `redis` and `postgres`.
 /// [`RemoteCall`] explains what another store must do. A store without transactions implements [`PlainStore`] instead.
 ///
-/// Calls run in a separate tokio runtime with two threads, which all nodes of the process share.
+/// Calls run in a separate tokio runtime with two threads, which all nodes of the process share. So they must not
+/// block; put blocking work into `tokio::task::spawn_blocking`.
 pub trait RemoteStore: Send + Sync + 'static {
-    /// Performs a call. Calls run concurrently, but at most one per map changes entries.
+    /// Performs a call. Calls run concurrently, but at most one per map changes entries, unless that one was
+    /// [given up](hamok::RemoteMap::give_up).
     ///
     /// If the outcome is not known, for example because the connection was lost, return
-    /// [`RemoteResult::Unanswered`]. The node then makes the call again. An implementation must
+    /// [`RemoteResult::Unavailable`] or `Unanswered`. The node then makes the call again. An implementation must
     /// detect lost connections: the node waits for each result.
     fn perform(&self, call: &RemoteCall) -> impl Future<Output = RemoteResult> + Send;
+
+    /// Like [`perform`](Self::perform), but returns the cause in place of `Unanswered`. The node calls this method,
+    /// whose default calls `perform`.
+    ///
+    /// A store that wraps another one should forward both.
+    ///
+    /// # Errors
+    /// If the outcome is not known. The node treats the error as [`RemoteResult::Unavailable`].
+    fn perform_or_explain(
+        &self,
+        call: &RemoteCall,
+    ) -> impl Future<Output = Result<RemoteResult, StoreError>> + Send {
+        async { Ok(self.perform(call).await) }
+    }
 
     /// Returns whether [`perform`](Self::perform) executes [batches](hamok::RemoteBatch), which are many times
     /// faster under load. The default is false.
@@ -57,10 +73,11 @@ impl<S> Plain<S> {
 impl<S: PlainStore + Send + Sync + 'static> RemoteStore for Plain<S> {
     async fn perform(&self, call: &RemoteCall) -> RemoteResult {
         self.warning.call_once(|| tracing::warn!("{}", hamok::PLAIN_STORE_WARNING));
-        call.perform_on(&self.store).await.unwrap_or_else(|error| {
+        let result = call.run_on(&self.store).await;
+        if let RemoteResult::Unavailable(error) | RemoteResult::Unreadable(error) = &result {
             tracing::warn!(map = call.map(), %error, "the store did not execute a call");
-            RemoteResult::Unanswered
-        })
+        }
+        result
     }
 }
 
@@ -73,7 +90,9 @@ impl AnyStore {
         let store = Arc::new(store);
         let perform: Arc<Perform> = Arc::new(move |call| {
             let store = Arc::clone(&store);
-            Box::pin(async move { store.perform(&call).await })
+            Box::pin(async move {
+                store.perform_or_explain(&call).await.unwrap_or_else(RemoteResult::Unavailable)
+            })
         });
         Self { perform, executes_batches }
     }
@@ -95,7 +114,8 @@ impl AnyStore {
         let result = runtime.spawn((self.perform)(call).with_current_subscriber());
         tokio::spawn(async move {
             // The node needs a result even if the store panicked.
-            let result = result.await.unwrap_or(RemoteResult::Unanswered);
+            let panicked = |_| RemoteResult::Unavailable(StoreError::new("the store has panicked"));
+            let result = result.await.unwrap_or_else(panicked);
             if let RemoteResult::Refused(_) = result {
                 tracing::debug!(map, "the store returned: {result}");
             }

@@ -1,0 +1,124 @@
+//! The error of an external store.
+
+use alloc::string::String;
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// The error message of an external store. At most 1 KiB long.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub struct StoreError(String);
+
+const MAX_ERROR_BYTES: usize = 1 << 10;
+/// Problems travel in handshakes, whose size is limited.
+const MAX_PROBLEM_BYTES: u64 = 300;
+
+impl StoreError {
+    /// Creates an error from a message, of which it keeps the first 1 KiB.
+    #[must_use]
+    pub fn new(text: &str) -> Self {
+        let mut end = text.len().min(MAX_ERROR_BYTES);
+        while !text.is_char_boundary(end) {
+            end -= 1;
+        }
+        Self(text[..end].into())
+    }
+
+    /// Returns the error with at least `by` bytes removed from the end of its message.
+    pub(crate) fn shortened(&self, by: u64) -> Self {
+        let by = usize::try_from(by).unwrap_or(usize::MAX);
+        let mut end = self.0.len().saturating_sub(by);
+        while !self.0.is_char_boundary(end) {
+            end -= 1;
+        }
+        Self(self.0[..end].into())
+    }
+
+    /// Returns the cause of a wait for which the store has given none.
+    pub(crate) fn silence() -> Self {
+        Self::new("the store has not responded")
+    }
+
+    /// Returns the message as one short line. Many libraries quote their connection string, so its secrets are left out.
+    pub(crate) fn for_problem(&self) -> Self {
+        let mut line = String::new();
+        for word in self.0.split_ascii_whitespace() {
+            if !line.is_empty() {
+                line.push(' ');
+            }
+            push_without_credentials(&mut line, word);
+        }
+
+        // A password may contain spaces, so its end is not known.
+        const PASSWORD: &str = "password=";
+        if let Some(at) = line.to_ascii_lowercase().find(PASSWORD) {
+            line.truncate(at + PASSWORD.len());
+            line.push('…');
+        }
+
+        let excess = (line.len() as u64).saturating_sub(MAX_PROBLEM_BYTES);
+        Self(line).shortened(excess)
+    }
+
+    /// Returns the message.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+/// Appends a word. Of a URL, leaves out the user, the password and the query.
+fn push_without_credentials(line: &mut String, word: &str) {
+    let Some((scheme, mut rest)) = word.split_once("://") else { return line.push_str(word) };
+    line.push_str(scheme);
+    line.push_str("://");
+
+    if let Some((_, host)) = rest.rsplit_once('@') {
+        line.push_str("…@");
+        rest = host;
+    }
+    match rest.split_once('?') {
+        Some((path, _)) => line.extend([path, "?…"]),
+        None => line.push_str(rest),
+    }
+}
+
+impl From<String> for StoreError {
+    fn from(text: String) -> Self {
+        Self::new(&text)
+    }
+}
+
+impl From<StoreError> for String {
+    fn from(error: StoreError) -> Self {
+        error.0
+    }
+}
+
+impl core::error::Error for StoreError {}
+
+impl fmt::Display for StoreError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_problem_has_one_short_line_without_passwords() {
+        for (error, shown) in [
+            ("no route to\n  db:5432", "no route to db:5432"),
+            ("at postgres://ada:p@ss/w@db/game: refused", "at postgres://…@db/game: refused"),
+            ("GET https://db/users?token=abc failed", "GET https://db/users?… failed"),
+            ("host=db Password='a b' user=ada", "host=db Password=…"),
+            ("password authentication failed", "password authentication failed"),
+        ] {
+            assert_eq!(StoreError::new(error).for_problem().as_str(), shown);
+        }
+        assert_eq!(StoreError::new(&"é ".repeat(500)).for_problem().as_str().len(), 300);
+    }
+}

@@ -1,0 +1,66 @@
+//! The operations of remote maps that the leader has reported as stalled. From format version 7 on.
+//!
+//! Only a stalled operation can be given up. So `give_up` harms no healthy map, and if all members call it for one
+//! problem, only one operation ends.
+
+use serde::{Deserialize, Serialize};
+
+use super::state::ReplicatedState;
+use crate::commands::{CollectionKind, Refusal, StoreError};
+use crate::interface::Problem;
+use crate::types::{Digest, Index, Name};
+
+/// The first operation of a map, which its store has not completed in time.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Stall {
+    error: StoreError,
+    /// Whether the leader no longer passes it to the store.
+    is_given_up: bool,
+}
+
+impl ReplicatedState {
+    /// Records a stall, unless the operation has completed meanwhile.
+    #[cold]
+    pub(super) fn on_stall_reported(&mut self, operation: Index, error: &StoreError) {
+        let first = self.queued.map_of(operation).and_then(|map| self.first_queued_index(map));
+        if first == Some(operation) {
+            let is_given_up = self.is_given_up(operation);
+            self.stalls.insert(operation, Stall { error: error.clone(), is_given_up });
+        }
+    }
+
+    /// Gives up the stalled operation of a map. Returns whether it has one.
+    #[cold]
+    pub(super) fn give_up(&mut self, map: &Name) -> Result<bool, Refusal> {
+        if let Some(found) = self.collection(map.as_str())
+            && found.kind() != CollectionKind::RemoteMap
+        {
+            return Err(Refusal::WrongKind { actual: found.kind() });
+        }
+
+        let first = self.first_queued_index(map);
+        let Some(stall) = first.and_then(|first| self.stalls.get_mut(&first)) else {
+            return Ok(false);
+        };
+        stall.is_given_up = true;
+        Ok(true)
+    }
+
+    pub(crate) fn is_given_up(&self, operation: Index) -> bool {
+        self.stalls.get(&operation).is_some_and(|stall| stall.is_given_up)
+    }
+
+    /// Returns the problem of the oldest stalled operation.
+    pub(crate) fn stall_problem(&self) -> Option<Problem> {
+        let (operation, stall) = self.stalls.iter().next()?;
+        Some(Problem::stalled_change(self.queued.map_of(*operation)?, *operation, &stall.error))
+    }
+
+    /// Leaves out the errors, which decide nothing.
+    pub(super) fn add_stalls(&self, mut digest: Digest) -> Digest {
+        for (operation, stall) in self.stalls.iter() {
+            digest = digest.number(operation.get()).number(stall.is_given_up.into());
+        }
+        digest
+    }
+}
