@@ -85,6 +85,7 @@ export type ErrorCode =
   | 'Stopped'
   | 'StorageFailed'
   | 'StoreFailed'
+  | 'StoreFailing'
   | 'StoreRefused'
   | 'StoreUnavailable'
   | 'TimedOut'
@@ -186,10 +187,14 @@ export function messageOf(error: unknown): string {
   }
 }
 
-/** Reports the failure of a store or a storage, whose client may put its password into an error. */
+/** Returns the message of a store or a storage, whose client may put its password into an error. */
+export function reasonOf(cause: unknown): string {
+  return messageOf(cause).replace(/:\/\/\S*[@?]\S*|, with args.*/gs, ' (not shown)');
+}
+
+/** Reports the failure of a store or a storage. */
 export function failureOf(code: ErrorCode, subject: string, cause: unknown): HamokError {
-  const reason = messageOf(cause).replace(/:\/\/\S*[@?]\S*|, with args.*/gs, ' (not shown)');
-  const error = new HamokError(code, `${subject} has failed: ${reason}`, 'unknown');
+  const error = new HamokError(code, `${subject} has failed: ${reasonOf(cause)}`, 'unknown');
   // `console.log` and `util.inspect` do not call a getter.
   return Object.defineProperty(error, 'cause', { get: () => cause, configurable: true });
 }

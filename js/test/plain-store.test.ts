@@ -1,7 +1,7 @@
 // Stores with the methods of the original library.
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { RemoteMap } from 'hamok/lib/collections/RemoteMap';
 import { Group, record } from './support/group.js';
 
@@ -82,7 +82,7 @@ test('a slow change of a plain store runs once', async (t) => {
   assert.equal(await group.run(set), undefined);
 });
 
-test('a plain store that rejects a value blocks nothing, and a part of a change is a gap', async (t) => {
+test('a plain store that throws for a value blocks nothing, and causes a gap', async (t) => {
   t.mock.method(console, 'warn', () => {});
   const entries = new Map<string, number>();
   const group = await Group.of(t, 1);
@@ -97,13 +97,17 @@ test('a plain store that rejects a value blocks nothing, and a part of a change 
   const events = record(map, 'insert', 'missed');
   map.on('error', () => {});
 
-  await assert.rejects(group.run(map.set('x', -1)), { code: 'StoreFailed', message: /negative/ });
+  await assert.rejects(group.run(map.set('x', -1)), {
+    code: 'StoreFailed',
+    message: /negative/,
+    outcome: 'unknown',
+  });
   const both = map.setAll(new Map(Object.entries({ y: 1, z: -1 })));
   await assert.rejects(group.run(both), { code: 'ResultUnavailable' });
   await group.run(map.set('x', 2));
 
   assert.deepEqual(Object.fromEntries(entries), { y: 1, x: 2 });
-  assert.deepEqual(events, [['missed'], ['insert', 'x', 2]]);
+  assert.deepEqual(events, [['missed'], ['missed'], ['insert', 'x', 2]]);
 });
 
 test('only a store with all methods, and without token and commit, is plain', async (t) => {
@@ -115,4 +119,94 @@ test('only a store with all methods, and without token and commit, is plain', as
   assert.throws(create({ ...store, keys: undefined }), /lacks token, commit/);
   assert.throws(create({ ...store, token: async () => undefined }), /lacks commit/);
   assert.throws(create({ ...store, commit: async () => true }), /lacks token/);
+});
+
+/** A database whose errors have the codes of PostgreSQL. `codeOf` returns the code with which a call fails. */
+async function database(t: TestContext, classifies: boolean) {
+  t.mock.method(console, 'warn', () => {});
+  const entries = new Map([['used', 0]]);
+  const inner = plainStore(entries, []);
+  const faults = { codeOf: (_method: string, _key: string): string | false => false };
+  const checked = (method: string, keys: Iterable<string>) => {
+    const all = [...keys];
+    const code = all.map((key) => faults.codeOf(method, key)).find(Boolean);
+    if (code) throw Object.assign(new Error(`error ${code}`), { code });
+    return all.values();
+  };
+  const remoteMap: typeof inner = {
+    ...inner,
+    getAll: async (keys) => inner.getAll(checked('get', keys)),
+    setAll: async (written) => (checked('set', written.keys()), inner.setAll(written)),
+    removeAll: async (keys) => inner.removeAll(checked('remove', keys)),
+  };
+  if (classifies) remoteMap.classifyError = classifyError;
+
+  const group = await Group.of(t, 3);
+  const config = { mapId: 'm', remoteMap, requestTimeoutInMs: 120_000 };
+  const maps = group.each((node) => node.createRemoteMap(config));
+  maps.forEach((map) => map.on('error', () => {}));
+  return { group, entries, faults, map: maps[1], gaps: record(maps[2], 'missed') };
+}
+
+// As in the manual.
+function classifyError(error: unknown) {
+  const { code = '' } = error as { code?: string };
+  return /^(22|23|54)/.test(code) ? 'rejected' : 'unavailable';
+}
+
+const REJECTED = { code: 'StoreFailed', outcome: 'not-executed', message: /error 2/ };
+
+for (const classifies of [true, false]) {
+  test(`100 bad keys fail among good writes, ${classifies ? 'with' : 'without'} classifyError`, async (t) => {
+    const { group, entries, faults, map, gaps } = await database(t, classifies);
+    faults.codeOf = (_, key) => key.includes('\0') && '22021';
+    const calls = Array.from({ length: 100 }, (_, at) => [
+      assert.rejects(map.set(`\0${at}`, at), REJECTED),
+      map.set(`${at}`, at),
+    ]);
+    await group.run(Promise.all(calls.flat()));
+    assert.deepEqual([entries.size, gaps], [101, []]);
+  });
+}
+
+test('a plain store can reject a read, a write and a removal', async (t) => {
+  const { group, faults, map, gaps } = await database(t, true);
+  const calls = {
+    get: () => map.get('used'),
+    set: () => map.set('used', 1),
+    remove: () => map.remove('used'),
+  };
+  for (const [failing, call] of Object.entries(calls)) {
+    faults.codeOf = (method) => method === failing && '23503';
+    await assert.rejects(group.run<unknown>(call()), REJECTED);
+  }
+  assert.deepEqual([await group.run(map.get('used')), gaps], [0, []]);
+});
+
+test('changes wait for a minute in which the store only reads, and a problem says why', async (t) => {
+  const { group, entries, faults, map } = await database(t, true);
+  faults.codeOf = (method) => method !== 'get' && '25006';
+  const calls = Promise.all([map.set('a', 1), map.remove('used'), map.set('a', 2)]);
+  await group.pass(60_000);
+  assert.equal(group.followers[0].status.problem?.code, 'StoreFailing');
+  assert.match(group.followers[0].status.problem.message, /error 25006/);
+
+  faults.codeOf = () => false;
+  assert.deepEqual(await group.run(calls), [undefined, true, 1]);
+  assert.deepEqual([...entries], [['a', 2]]);
+});
+
+test('giveUp ends a removal that always fails, also behind more calls than a node admits', async (t) => {
+  const { group, entries, faults, map, gaps } = await database(t, false);
+  faults.codeOf = (method) => method === 'remove' && '23503';
+  const removed = assert.rejects(map.remove('used'), {
+    code: 'ResultUnavailable',
+    outcome: 'unknown',
+  });
+  const later = Array.from({ length: 1100 }, (_, at) => map.set('a', at));
+  await group.until(() => group.followers[0].status.problem);
+
+  assert.equal(await group.run(map.giveUp()), true);
+  await group.run(Promise.all([removed, ...later]));
+  assert.deepEqual([entries.get('a'), gaps], [1099, [['missed']]]);
 });

@@ -139,7 +139,9 @@ test('a store of another group is refused until it is adopted', async (t) => {
     [(errors[0]![0]![1] as { code: string }).code, store.changes],
     ['StoreRefused', 1],
   );
+  const gaps = maps.map((map) => record(map, 'missed'));
   await group.run(maps[0].adopt());
+  await group.until(() => gaps.every((seen) => seen.length === 1));
   assert.equal(await group.run(write), 1);
 });
 
@@ -194,6 +196,10 @@ test('the error of a store does not show its password', async (t) => {
   assert.match(error.message, /has failed: cannot reach redis/);
   assert.doesNotMatch(inspect(error, { depth: Infinity, showHidden: true }), /hunter2/);
   assert.equal(error.cause, cause);
+
+  await group.until(() => group.followers[0].status.problem);
+  assert.match(group.followers[0].status.problem!.message, /cannot reach redis/);
+  assert.doesNotMatch(group.followers[0].status.problem!.message, /hunter2/);
 });
 
 test('a result that is too large for the log has `missed` in place of its events', async (t) => {
@@ -285,4 +291,67 @@ test('a full store and a bad value fail only their own changes of a batch', asyn
     [1, true, 'failed', 'failed', true, 1],
   );
   assert.deepEqual([...store.entries.keys()], ['c', 'bad']);
+});
+
+type Change = RemoteChange<string, number>;
+
+/** Lets `commit` throw for some changes, and returns those. */
+function refuse(store: Store, isRefused: (change: Change) => boolean) {
+  const { commit } = store;
+  const refused: Change[] = [];
+  store.commit = async (change) => {
+    if (!isRefused(change)) return commit(change);
+    refused.push(change);
+    throw new RangeError(`refused${', with a long explanation'.repeat(9)}`);
+  };
+  return { refused, commit };
+}
+
+const LIMITS = {
+  items: ({ set }: Change) => set.length > 24,
+  characters: ({ token }: Change) => token.length > 255,
+};
+for (const [name, exceeds] of Object.entries(LIMITS)) {
+  test(`a burst completes in a store with a limit of ${name}`, async (t) => {
+    const { group, store, maps } = await setUp(t);
+    await group.run(maps[0].set('0', 0));
+    const { refused } = refuse(store, exceeds);
+    await group.run(Promise.all(Array.from({ length: 400 }, (_, at) => maps[0].set(`${at}`, at))));
+    assert.equal(store.entries.size, 400);
+    assert(refused.length > 0 && refused.length < 10, `${refused.length} refusals`);
+  });
+}
+
+test('only the rejected change of a batch fails, and a short token excludes its late copy', async (t) => {
+  const classifyError = () => 'rejected' as const;
+  const { group, store, maps, errors } = await setUp(
+    t,
+    Object.assign(new Store(), { classifyError }),
+  );
+  await group.run(maps[0].set('a', 0));
+  const isBad = (change: Change) =>
+    LIMITS.characters(change) || change.set.some(([key]) => key === 'c');
+  const { refused, commit } = refuse(store, isBad);
+
+  const results = await group.run(
+    Promise.allSettled([...'abcde'].map((key) => maps[0].set(key, 1))),
+  );
+  const outcomes = results.map((result) => result.status === 'fulfilled' || result.reason.outcome);
+  assert.deepEqual(outcomes, [true, true, 'not-executed', true, true]);
+  for (const late of refused) assert.equal(await commit(late), false);
+  assert.deepEqual([[...store.entries.keys()].join(''), errors.flat()], ['abde', []]);
+});
+
+test('the token records a change with an unreadable key, and one that is given up', async (t) => {
+  const { group, store, maps } = await setUp(t);
+  const { getAll } = store;
+  store.getAll = (keys) => (keys.includes('\0') ? Promise.reject(new Error('zero')) : getAll(keys));
+  await assert.rejects(group.run(maps[1].set('\0', 1)), { code: 'StoreFailed', message: /zero/ });
+  assert(store.stored);
+
+  const { refused, commit } = refuse(store, ({ set }) => set.length > 0);
+  const stalled = assert.rejects(maps[1].set('a', 1), { code: 'ResultUnavailable' });
+  await group.until(() => group.followers[0].status.problem);
+  await group.run(Promise.all([maps[2].giveUp(), stalled]));
+  assert.equal(await commit(refused[0]!), false);
 });

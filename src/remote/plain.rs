@@ -167,7 +167,7 @@ fn may_show_earlier_run(operation: &RemoteOperation, answer: &RemoteAnswer) -> b
         }
         (_, RemoteAnswer::Values(found)) => found.contains(&None),
         (_, RemoteAnswer::Flags(flags)) => flags.contains(&false),
-        (RemoteOperation::Adopt, _) | (_, RemoteAnswer::Uncertain(_)) => false,
+        (RemoteOperation::Adopt, _) => false,
         (_, _) => true,
     }
 }

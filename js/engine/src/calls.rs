@@ -69,7 +69,11 @@ fn run(node: AppNode, call: Result<Untyped, EncodeError>, timeout: Option<Ticks>
             Some(timeout) => node.call_raw(request.with_timeout(timeout)).await,
             None => node.retry_raw(request).await,
         };
-        Ok(redeem(reply?)?)
+        let reply = reply?;
+        if let Some(error) = reply.uncertain_store_error() {
+            return Err(Error::of_uncertain_write(error));
+        }
+        Ok(redeem(reply)?)
     })
 }
 
@@ -246,6 +250,7 @@ fn on_remote_map(map: RemoteMap, method: &str, from: &mut Arguments) -> Made {
         "clear" => made(map.clear()),
         "sync" => made(map.sync()),
         "adopt" => made(map.adopt()),
+        "giveUp" => made(map.give_up()),
         "readAll" => made(map.read_all(from.each(Arguments::data)?)),
         "readSize" => made(map.read_len()),
         _ => on_any(&map, method),

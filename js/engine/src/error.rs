@@ -47,6 +47,11 @@ impl Error {
     pub(crate) fn fatal(code: &str, message: &dyn Display) -> Self {
         Self::new(code, message, UNKNOWN)
     }
+
+    pub(crate) fn of_uncertain_write(error: &hamok::StoreError) -> Self {
+        let message = format!("the external store failed, but may still make the change: {error}");
+        Self::new("StoreFailed", &message, UNKNOWN)
+    }
 }
 
 impl From<Error> for Value {

@@ -49,6 +49,10 @@ impl RemoteCalls {
                     batch.operations().iter().map(|(_, operation)| describe(operation));
                 list!["change", Value::list(operations), batch.budget()]
             }
+            RemoteAction::Fail { fence, error } => {
+                pending.fence = Some(*fence);
+                list!["fail", list![], 0_u64, error.as_str()]
+            }
             RemoteAction::Read(query) => list!["read", list![describe_query(query)], 0_u64],
             _ => list!["read", list![list!["unsupported"]], 0_u64],
         };
@@ -82,26 +86,31 @@ impl RemoteCalls {
         Ok(format!("{}.{}.{}.{outcome}", group.get(), term.get(), last.get()).into())
     }
 
-    /// Takes the id of a call, and the kind of the store if that has responded.
+    /// Takes the id of a call, and the kind of its result:
     ///
-    /// A plain store adds the answer. Any other adds the token that it contains now, and the answer of a read. The kind
-    /// `running` does not end the call, but removes its deadline.
+    /// - `plain` adds the answer.
+    /// - `token` adds the token that the store contains now, and the answer of a read.
+    /// - `unavailable` and `unreadable` add the error.
+    /// - `running` does not end the call, but removes its deadline.
     pub(crate) fn end(&mut self, from: &mut Arguments) -> Result<Option<Input>, Error> {
         let id = from.number()?;
-        let kind = from.optional(Arguments::text)?;
-        if kind.as_deref() == Some("running") {
+        let kind = from.text()?;
+        if kind == "running" {
             self.remove_deadline(id);
             return Ok(None);
         }
 
         let Some(Call { fence, .. }) = self.0.remove(&id) else { return Ok(None) };
-        let result = match (kind.as_deref(), fence) {
-            (None, _) => Ok(RemoteResult::Unanswered),
-            (Some("plain"), None) => outcome(from).map(RemoteResult::PlainRead),
-            (Some("plain"), Some(_)) => outcome(from).map(RemoteResult::PlainCompleted),
-            (Some(_), _) => result(fence, from),
+        let result = match (kind.as_str(), fence) {
+            ("unavailable", _) => from.text().map(|error| RemoteResult::Unavailable(error.into())),
+            ("unreadable", _) => from.text().map(|error| RemoteResult::Unreadable(error.into())),
+            ("plain", None) => outcome(from).map(RemoteResult::PlainRead),
+            ("plain", Some(_)) => outcome(from).map(RemoteResult::PlainCompleted),
+            (_, _) => result(fence, from),
         };
-        Ok(Some(Input::Remote(RemoteCallId::new(id), result.unwrap_or(RemoteResult::Unanswered))))
+        let malformed =
+            |_| RemoteResult::Unavailable(StoreError::new("its token or its answer is malformed"));
+        Ok(Some(Input::Remote(RemoteCallId::new(id), result.unwrap_or_else(malformed))))
     }
 
     /// Ends the calls whose deadline has passed.
@@ -138,7 +147,9 @@ fn result(fence: Option<RemoteFence>, from: &mut Arguments) -> Result<RemoteResu
         }
         Some(RemoteVerdict::Repeat(outcome)) => RemoteResult::Completed(outcome),
         Some(RemoteVerdict::Refuse(reason)) => RemoteResult::Refused(reason),
-        Some(RemoteVerdict::Execute) => RemoteResult::Unanswered,
+        Some(RemoteVerdict::Execute) => {
+            RemoteResult::Unavailable(StoreError::new("`commit` has returned false"))
+        }
     })
 }
 
@@ -179,6 +190,7 @@ fn outcome(from: &mut Arguments) -> Result<RemoteOutcome, Error> {
         "flags" => RemoteAnswer::Flags(from.each(|from| Ok(from.flag()))?),
         "count" => RemoteAnswer::Count(from.number()?),
         "nothing" => RemoteAnswer::Nothing,
+        "uncertain" => RemoteAnswer::Uncertain(from.text()?.into()),
         _ => return Ok(RemoteOutcome::Failed(StoreError::new(&from.text()?))),
     }))
 }

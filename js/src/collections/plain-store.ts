@@ -3,8 +3,8 @@
 /**
  * A store of a {@link HamokRemoteMap} that needs no atomic `commit`. It gets one change at a time.
  *
- * A change has no time limit, so each method must throw if its connection is lost. If `setAll` throws
- * although the store responds and is unchanged, the call fails with `StoreFailed`.
+ * A change has no time limit, so each method must throw if its connection is lost.
+ * {@link classifyError} decides what happens then.
  *
  * Each change takes effect once, unless a method throws or the leader changes before the result is
  * committed. Then:
@@ -40,6 +40,20 @@ export interface PlainRemoteMap<K, V> {
   keys(): Promise<IterableIterator<K>>;
   /** Iterates over all entries. */
   iterator(): AsyncIterableIterator<[K, V]>;
+  /**
+   * Returns what an error of any method means:
+   *
+   * - `'rejected'`: the store has changed nothing, and would refuse the call again. The call fails with
+   *   `StoreFailed`, and has the outcome `not-executed`.
+   * - `'unavailable'`: the call is repeated, and later changes wait, as they should during a failover.
+   * - `undefined`, also without this method: the same, unless `setAll` throws while the store still
+   *   reads its old values. The call then fails with `StoreFailed`, and blocks nothing. The write may
+   *   still arrive, so the outcome is `unknown`, and the map emits `missed`. Before format version 7,
+   *   the code is `ResultUnavailable`.
+   *
+   * A change also fails if `getAll` keeps throwing for its keys while other reads work.
+   */
+  classifyError?(error: unknown): 'rejected' | 'unavailable' | undefined;
 }
 
 const METHODS = 'get getAll set setAll remove removeAll clear size keys iterator'.split(' ');

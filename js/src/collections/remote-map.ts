@@ -29,11 +29,12 @@ export type RemoteConfig<K, V> = HamokRemoteMapBuilderConfig<K, V, AnyStore<K, V
  * A map whose entries are in an external store. The group orders the changes, and the leader executes
  * each once. So every node that may lead must create this map. All reads are linearizable.
  *
- * While the store fails, the map emits `error`, and its calls wait.
+ * While the store fails, the map emits `error`, and its calls wait. After a few seconds, `status.problem`
+ * is `StoreFailing`.
  */
 export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> {
   static {
-    traceMethods(this, ['size', 'isEmpty', 'get', 'getAll', 'sync', 'adopt']);
+    traceMethods(this, ['size', 'isEmpty', 'get', 'getAll', 'sync', 'adopt', 'giveUp']);
   }
 
   readonly #store: AnyStore<K, V>;
@@ -106,10 +107,22 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
 
   /**
    * Takes over a store whose token is from another group, or from a backup. Until then, the map emits
-   * the error `StoreRefused`. Do not call it at every start: it also hides a loss of data.
+   * the error `StoreRefused`. Do not call it at every start: it also hides a loss of data. The map
+   * emits `missed` on all nodes.
    */
   adopt(): Promise<void> {
     return this.run(() => this.call('adopt', this.modifiers(), nothing));
+  }
+
+  /**
+   * Gives up the change that the problem `StoreFailing` names, so that the later ones continue. Returns
+   * whether this map has one. Use it if the store will never accept that change, and not in an outage.
+   *
+   * Its call fails with `ResultUnavailable`, and the map emits `missed`. A store with a token must first
+   * accept a `commit` without entries, which excludes a late copy. Needs format version 7.
+   */
+  giveUp(): Promise<boolean> {
+    return this.run(() => this.call('giveUp', this.modifiers(), same<boolean>));
   }
 
   /** @internal */

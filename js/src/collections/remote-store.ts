@@ -3,7 +3,7 @@
 import type { Coder } from '../codec.js';
 import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { messageOf } from '../error.js';
+import { reasonOf } from '../error.js';
 import { type PlainRemoteMap, isPlain } from './plain-store.js';
 import { type Evaluation, type Operation, StagedEntries } from './staged-entries.js';
 
@@ -12,6 +12,9 @@ import { type Evaluation, type Operation, StagedEntries } from './staged-entries
  *
  * Beside the entries, it keeps one string, the *token*. A leader repeats a change if a response is lost
  * or takes 10 seconds, or if it is new. The token names the last change, so that none takes effect twice.
+ *
+ * The store may limit the size of a `commit`. If one throws, the next one has half as many calls. The token
+ * of a single call needs up to 100 characters, and two more for each byte of the values that it returns.
  */
 export interface RemoteMap<K, V> {
   /** Returns the entries of those keys that have a value. */
@@ -30,9 +33,16 @@ export interface RemoteMap<K, V> {
   /**
    * Returns whether `commit` has thrown this error because the store is full. Calls that set entries
    * then fail with `StoreFailed`, once a `commit` without them has succeeded. So a full store must accept
-   * such a `commit`. After any other error the calls are repeated, and later changes wait.
+   * such a `commit`.
    */
   isFull?(error: unknown): boolean;
+  /**
+   * Returns `'rejected'` if the store would throw this error again for the same keys or values. The call
+   * then fails with `StoreFailed`, once a `commit` without entries has recorded that. So does a change
+   * for whose keys `getAll` keeps throwing while other reads work. After any other error the call is
+   * repeated, and later changes wait.
+   */
+  classifyError?(error: unknown): 'rejected' | 'unavailable' | undefined;
 }
 
 /**
@@ -48,7 +58,19 @@ export interface RemoteChange<K, V> {
   remove: K[];
 }
 
-type Action = [kind: 'change' | 'read', operations: Operation[], budget: number];
+type Action = [kind: Call['kind'], operations: Operation[], budget: number, reason?: string];
+
+/** A call of the engine. */
+interface Call {
+  id: number;
+  /** `fail` ends a change with `reason`, and has no operations. */
+  kind: 'change' | 'read' | 'fail';
+  operations: Operation[];
+  budget: number;
+  reason: string | undefined;
+  /** Whether the read of its keys has failed before any write. */
+  isUnreadable: boolean;
+}
 
 /** Returns what the first operations do in a store that is full, or is not. */
 type Evaluate<K, V> = (isFull: boolean) => Evaluation<K, V>;
@@ -74,57 +96,64 @@ export class RemoteStore<K, V> {
     this.#value = value;
   }
 
-  /** If this fails, the call counts as unanswered, and the engine repeats it. */
+  /** If this fails, the engine repeats the call. */
   async perform(id: number, action: Value[]): Promise<void> {
+    const [kind, operations, budget, reason] = action as Action;
+    const call: Call = { id, kind, operations, budget, reason, isUnreadable: false };
     try {
       const result = isPlain<K, V>(this.#store)
-        ? ['plain', await this.#performPlainly(this.#store, id, action as Action)]
-        : ['token', ...(await this.#performWithToken(this.#store, id, action as Action))];
+        ? ['plain', await this.#performPlainly(this.#store, call)]
+        : ['token', ...(await this.#performWithToken(this.#store, call))];
       this.#driver.command(['remote', id, ...result]);
     } catch (error) {
-      this.#driver.command(['remote', id]);
-      throw error;
+      const result = call.isUnreadable ? 'unreadable' : 'unavailable';
+      this.#driver.command(['remote', id, result, reasonOf(error)]);
+      // The engine divides a rejected batch, until one call gets the error.
+      if (operations.length <= 1 || !this.#isRejected(error)) throw error;
     }
   }
 
   /** Executes only the first operation, so that at most one can run twice. Returns its answer. */
-  async #performPlainly(store: PlainRemoteMap<K, V>, id: number, action: Action): Promise<Value> {
-    const [kind, operations] = action;
-    const evaluate = async () => (await this.#read(operations.slice(0, 1), 0))(false);
-    if (kind === 'change') this.#driver.command(['remote', id, 'running']);
-    const { answers, changes } = await evaluate();
+  async #performPlainly(store: PlainRemoteMap<K, V>, call: Call): Promise<Value> {
+    const first = call.operations.slice(0, 1);
+    if (call.kind === 'change') this.#driver.command(['remote', call.id, 'running']);
+    const { answers, changes } = (await this.#prepare(call, first))(false);
 
-    if (changes.clear) await store.clear();
-    if (changes.remove.length > 0) await store.removeAll(changes.remove.values());
     try {
+      if (changes.clear) await store.clear();
+      if (changes.remove.length > 0) await store.removeAll(changes.remove.values());
       if (changes.set.length > 0) await store.setAll(new Map(changes.set));
+      return answers[0];
     } catch (error) {
-      // A store that responds, and has changed nothing, has rejected the entries. Later changes must not wait.
-      const again = await evaluate();
+      const meaning = store.classifyError?.(error);
+      const isRejected = meaning === 'rejected';
+      const mayEnd = isRejected || (meaning !== 'unavailable' && changes.set.length > 0);
+      if (!mayEnd) throw error;
+
+      // If a part was written, the repetition ends with a gap.
+      const again = (await this.#read(first, 0))(false);
       if (JSON.stringify(again.answers) !== JSON.stringify(answers)) throw error;
-      return ['failed', messageOf(error)];
+      return [isRejected ? 'failed' : 'uncertain', reasonOf(error)];
     }
-    return answers[0];
   }
 
   /** Returns the token that the store contains afterwards, and the answer to a read. */
-  async #performWithToken(store: RemoteMap<K, V>, id: number, action: Action): Promise<Value[]> {
-    const [kind, operations, budget] = action;
-    if (kind === 'read') {
+  async #performWithToken(store: RemoteMap<K, V>, call: Call): Promise<Value[]> {
+    if (call.kind === 'read') {
       // The token is read first, so the entries are at least as recent.
       const token = (await store.token()) ?? undefined;
-      const evaluate = await this.#read(operations, budget);
+      const evaluate = await this.#prepare(call, call.operations);
       return [token, evaluate(false).answers[0]];
     }
 
-    const isBatch = operations.length > 1;
+    const isBatch = call.operations.length > 1;
     const guess = isBatch ? this.#ownToken : undefined;
     this.#ownToken = undefined;
 
     // The store refuses a change that expects a wrong token, so a guess does no harm.
-    let token = guess && (await this.#change(store, id, action, guess));
+    let token = guess && (await this.#change(store, call, guess));
     if (token === guess) {
-      token = await this.#change(store, id, action, (await store.token()) ?? undefined);
+      token = await this.#change(store, call, (await store.token()) ?? undefined);
     }
 
     if (isBatch) this.#ownToken = token;
@@ -134,8 +163,7 @@ export class RemoteStore<K, V> {
   /** Returns the new token, or `expectedToken` if the store is unchanged. */
   async #change(
     store: RemoteMap<K, V>,
-    id: number,
-    [, operations, budget]: Action,
+    call: Call,
     expectedToken: string | undefined,
   ): Promise<string | undefined> {
     // Every change replaces the token. So if it is still the same, so are the entries that were read.
@@ -144,19 +172,42 @@ export class RemoteStore<K, V> {
         ? token
         : expectedToken;
     const commitAnswers = ({ answers, changes }: Evaluation<K, V>) =>
-      commit(this.#driver.ask('nextToken', id, expectedToken, answers), changes);
+      commit(this.#driver.ask('nextToken', call.id, expectedToken, answers), changes);
 
-    const token = this.#driver.ask('nextToken', id, expectedToken);
+    const token = this.#driver.ask('nextToken', call.id, expectedToken);
     if (token !== true) return commit(token, { clear: false, set: [], remove: [] });
 
-    const evaluate = await this.#read(operations, budget);
+    const evaluate = await this.#prepare(call, call.operations);
     const evaluation = evaluate(false);
     try {
       return await commitAnswers(evaluation);
     } catch (error) {
-      if (evaluation.changes.set.length === 0 || !store.isFull?.(error)) throw error;
       // The new token keeps a late copy of the change from taking effect.
-      return commitAnswers(evaluate(true));
+      if (evaluation.changes.set.length > 0 && store.isFull?.(error)) {
+        return commitAnswers(evaluate(true));
+      }
+
+      // The token contains the message, for which a short column has no room.
+      const commitBriefly = () => commitAnswers(failed('rejected'));
+      if (call.kind === 'fail') return commitBriefly();
+      if (call.operations.length > 1 || !this.#isRejected(error)) throw error;
+      return commitAnswers(failed(reasonOf(error))).catch(commitBriefly);
+    }
+  }
+
+  #isRejected(error: unknown): boolean {
+    return this.#store.classifyError?.(error) === 'rejected';
+  }
+
+  /** Makes the first read of a call. A single operation fails if the store rejects its keys. */
+  async #prepare(call: Call, operations: Operation[]): Promise<Evaluate<K, V>> {
+    if (call.kind === 'fail') return () => failed(call.reason);
+    try {
+      return await this.#read(operations, call.budget);
+    } catch (error) {
+      if (operations.length === 1 && this.#isRejected(error)) return () => failed(reasonOf(error));
+      call.isUnreadable = true;
+      throw error;
     }
   }
 
@@ -177,4 +228,9 @@ export class RemoteStore<K, V> {
     }
     return (isFull) => staged.evaluate(budget, isFull);
   }
+}
+
+/** Returns the evaluation of one operation that fails, and changes nothing. */
+function failed<K, V>(message: string | undefined): Evaluation<K, V> {
+  return { answers: [['failed', message]], changes: { clear: false, set: [], remove: [] } };
 }

@@ -388,7 +388,8 @@ const isUpTo = (last: number, { id, task }: Call): boolean => (task.origin ?? id
 
 /** A request begins with the kind of a collection, its name and a method. */
 function laneOf(request: Value[]): 0 | 1 | 2 {
-  if (request[0] === 'remoteMap') return 1;
+  // The calls that end a wait for a store must not wait behind it.
+  if (request[0] === 'remoteMap') return request[2] === 'adopt' || request[2] === 'giveUp' ? 0 : 1;
   return request[0] === 'emitter' && (request[2] === 'publish' || request[2] === 'notify') ? 2 : 0;
 }
 
