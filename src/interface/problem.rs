@@ -187,7 +187,7 @@ kinds! {
     /// - A change is *stalled* if it has had no outcome for [`max_remote_retry`](crate::Config::max_remote_retry), and
     ///   at least three election timeouts. All members report the oldest one until it ends. Before format version 7,
     ///   only the leader does.
-    /// - A member also reports a read that has failed for half of that time, and stops a few seconds later.
+    /// - A member also reports a read that has failed for a quarter of that time, and stops twice that time later.
     ///
     /// It is a warning, so that it does not hold up the rolling restart that corrects a password.
     StoreFailing: "store_failing", Warning;

@@ -125,7 +125,7 @@ impl Requests {
     pub(super) fn report_if_failing(&mut self, key: RequestKey, now: u64) {
         let patience = self.limits.store_patience;
         if let Some(remote) = self.pending.get_mut(&key).and_then(|it| it.remote_read_mut())
-            && remote.called_at.is_some_and(|at| now - at >= patience / 2)
+            && remote.called_at.is_some_and(|at| now - at >= patience / 4)
         {
             let error =
                 remote.error.as_ref().map_or_else(StoreError::silence, StoreError::for_problem);

@@ -38,6 +38,9 @@ impl Store {
                     )
                 })
             }
+            RemoteAction::Fail { fence, error } => {
+                self.change(call.map(), fence, |_| RemoteOutcome::Failed(error.clone()))
+            }
             RemoteAction::Read(query) => {
                 let row = self.rows.get(call.map()).map(|row| (row.group, row.last));
                 let map = self.maps.entry(call.map().to_owned()).or_default();

@@ -190,6 +190,7 @@ fn remote(&Context { dice, ids, .. }: &Context<'_>) -> Option<Drawn> {
         remote.delete_all(dice.keys()),
         remote.clear(),
         remote.adopt(),
+        remote.give_up(),
         remote.sync(),
         remote.get(dice.key()),
         remote.get_all(dice.keys()),

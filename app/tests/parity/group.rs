@@ -1,6 +1,6 @@
 //! A group of one member, and its clients. Frames arrive at once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -26,6 +26,10 @@ pub(crate) struct Group {
     runner: Runner,
     clock: Arc<Clock>,
     store: Store,
+    /// The time that the store takes for a call.
+    pub(crate) store_delay: Duration,
+    /// Its results, by the time of their arrival.
+    store_results: VecDeque<(Duration, Input)>,
     /// The client of each open connection.
     links: BTreeMap<u64, usize>,
     last_link: u64,
@@ -80,6 +84,8 @@ impl Group {
             runner,
             clock,
             store: Store::default(),
+            store_delay: Duration::ZERO,
+            store_results: VecDeque::new(),
             links: BTreeMap::new(),
             last_link: 0,
         };
@@ -204,10 +210,16 @@ impl Group {
             match self.gateway.observe(output) {
                 Some(Output::Persist(write)) => self.runner.push(Input::Persisted(write.id())),
                 Some(Output::Remote(call)) => {
-                    self.runner.push(Input::Remote(call.id(), self.store.perform(&call)));
+                    let result = Input::Remote(call.id(), self.store.perform(&call));
+                    self.store_results.push_back((now + self.store_delay, result));
                 }
                 Some(_) | None => {}
             }
+        }
+
+        while self.store_results.front().is_some_and(|(at, _)| *at <= now) {
+            self.runner.push(self.store_results.pop_front().unwrap().1);
+            is_active = true;
         }
 
         let mut outputs = Vec::new();

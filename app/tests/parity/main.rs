@@ -14,4 +14,5 @@ mod services;
 #[expect(dead_code, reason = "the tests of the core use the rest")]
 #[path = "../../../tests/support/store.rs"]
 mod store;
+mod stores;
 mod waiters;

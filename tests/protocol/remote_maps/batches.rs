@@ -11,7 +11,7 @@ use crate::support::group::{Group, Pending, config, join};
 type Sets = Vec<Pending<Option<String>>>;
 
 /// Three nodes that have announced their stores. The test answers all further calls.
-fn group_with(configure: impl Fn(&mut Config)) -> Group {
+pub(super) fn group_with(configure: impl Fn(&mut Config)) -> Group {
     let mut group = Group::settled(3, |config| {
         config.store_executes_batches = true;
         config.request_timeout = Ticks::new(500);
@@ -262,4 +262,56 @@ fn reads_of_one_step_share_a_call_and_are_repeated_alone_if_it_fails() {
     assert_eq!(execute_all(&mut group).len(), 2);
     assert_eq!(results(&group), expected);
     assert!(!group.events.iter().any(|(_, it)| matches!(it, Event::RemoteResultIgnored { .. })));
+}
+
+/// Executes all calls with at most `limit` operations, and fails the others. Returns the sizes of both.
+fn execute_within(group: &mut Group, limit: usize) -> (Vec<usize>, Vec<usize>) {
+    let (mut executed, mut failed) = (Vec::new(), Vec::new());
+    while let Some((_, call)) = group.calls.front() {
+        let size = operations(call);
+        if size <= limit {
+            executed.push(size);
+            group.execute_next();
+        } else {
+            failed.push(size);
+            let (at, call) = group.only_call();
+            group.answer(at, &call, RemoteResult::Unanswered);
+        }
+    }
+    (executed, failed)
+}
+
+#[test]
+fn batches_stay_near_the_limit_of_the_store_also_in_the_next_burst() {
+    for limit in [1, 7, 25] {
+        let mut group = group_with(|_| {});
+        let leader = group.leader();
+        let sets = queue_sets(&mut group, leader, 500);
+
+        let (executed, failed) = execute_within(&mut group, limit);
+        assert_eq!(executed.iter().sum::<usize>(), 500);
+        assert!(executed.len() <= 2 * 500 / limit, "{executed:?}");
+        assert!(failed.len() <= 6 + executed.len() / 20, "{failed:?}");
+        assert_each_ran_once(&mut group, &sets);
+
+        group.executes_calls = false;
+        queue_sets(&mut group, leader, 64);
+        let (_, failed) = execute_within(&mut group, limit);
+        assert!(failed.len() <= 1, "{failed:?}");
+    }
+}
+
+#[test]
+fn batches_grow_again_after_an_outage_and_a_late_one_repeats_nothing() {
+    let mut group = group_with(|_| {});
+    let leader = group.leader();
+    let sets = queue_sets(&mut group, leader, 255);
+    let (_, late) = group.calls[0].clone();
+    assert_eq!(execute_within(&mut group, 0).1, [64, 32, 16, 8, 4, 2, 1]);
+
+    group.run_until(|group| !group.calls.is_empty());
+    group.execute_next();
+    group.store.perform(&late);
+    assert_eq!(execute_all(&mut group), [2, 4, 8, 16, 32, 64, 128]);
+    assert_each_ran_once(&mut group, &sets);
 }

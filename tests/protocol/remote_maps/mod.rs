@@ -4,6 +4,7 @@ mod batches;
 mod bounds;
 mod calls;
 mod damage;
+mod failing;
 mod many_maps;
 mod plain;
 mod schedules;

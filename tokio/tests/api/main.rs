@@ -5,6 +5,7 @@ mod folders;
 mod futures;
 mod lobbies;
 mod manual;
+mod manual_cache;
 #[cfg(feature = "clients")]
 mod manual_clients;
 #[path = "../support/ports.rs"]

@@ -16,7 +16,9 @@ const SCORES: Map<String, u64, Cbor> = Map::new("scores");
 
 #[test]
 fn the_manual_shows_these_programs() -> Result {
-    let tested = include_str!("manual_clients.rs").replace("\n    ", "\n");
+    let tested = include_str!("manual_clients.rs").replace("\n    ", "\n")
+        + include_str!("manual_cache.rs")
+        + include_str!("../../examples/plain_store/table.rs");
     for chapter in ["clients", "rights", "remote_maps"] {
         let path = format!("{}/../docs/{chapter}.md", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path)?;

@@ -6,6 +6,7 @@ mod clients;
 mod full;
 mod group;
 mod killed;
+mod manual;
 mod passwords;
 mod plain;
 mod postgres_setups;
