@@ -327,3 +327,20 @@ test('a slow token is used by the next attempt, and a token needs TLS or loopbac
     assert.throws(() => new Gateway(t, { urls: [url] }), { code: 'InvalidArgument' });
   }
 });
+
+test('a command that a busy server keeps refusing is sent less and less often', async (t) => {
+  const gateway = new Gateway(t, { requestTimeoutInMs: Infinity });
+  await gateway.admit('ada');
+  void gateway.client.createMap({ mapId: 'map' }).set(1, 1);
+  await gateway.answer(['Session', 5]);
+
+  const times = [];
+  for (let time = 0; time < 1000; time += 20) {
+    for (const { id } of await gateway.calls()) {
+      times.push(time);
+      await gateway.update(['Reply', id, ['NotExecuted', ['Busy']]]);
+    }
+    await gateway.runTimer(20);
+  }
+  assert.deepEqual(times, [0, 20, 60, 140, 300, 620, 940]);
+});

@@ -61,6 +61,8 @@ pub(super) struct Calls {
     opening_for: Option<CallId>,
     /// The end of the pause after a failed attempt.
     paused_until: Duration,
+    /// The last pause of the held commands. Zero once a command has got its result.
+    pause: Duration,
     next_deadline: Duration,
     /// No default timeout ends earlier, since a transfer may have delayed its call.
     earliest_default: Duration,
@@ -101,6 +103,7 @@ impl Calls {
             closing: None,
             opening_for: None,
             paused_until: Duration::ZERO,
+            pause: Duration::ZERO,
             next_deadline: Duration::MAX,
             earliest_default: Duration::ZERO,
             shapes: Shapes::default(),
@@ -255,8 +258,16 @@ impl Calls {
             pending.is_sent = false;
             self.held.insert(pending.sequence().expect("a sent command is numbered"));
             self.is_session_lost |= is_expired;
-            self.paused_until = now + PAUSE;
+
+            // The pause doubles in each round, since all held commands are sent again.
+            if self.held.len() == 1 {
+                self.pause = (2 * self.pause).clamp(PAUSE, LONGEST_PAUSE);
+            }
+            self.paused_until = now + self.pause.max(PAUSE);
             return;
+        }
+        if pending.class == Class::Command {
+            self.pause = Duration::ZERO;
         }
 
         if pending.class == Class::Opening {
@@ -590,3 +601,4 @@ fn is_temporary(outcome: &Outcome) -> bool {
 }
 
 const PAUSE: Duration = Duration::from_millis(20);
+const LONGEST_PAUSE: Duration = Duration::from_millis(320);

@@ -54,6 +54,8 @@ export class Calls {
   #openingFor: Pending | undefined;
   /** The end of the pause after a failed attempt. */
   #pausedUntil = 0;
+  /** The last pause of the held commands. Zero once a command has got its result. */
+  #pause = 0;
   #nextDeadline = Infinity;
 
   constructor(outbox: Outbox) {
@@ -141,9 +143,15 @@ export class Calls {
 
       call.isSent = false;
       this.#held.add(call);
-      this.#pausedUntil = now + PAUSE;
+
+      // The pause doubles in each round, since all held commands are sent again.
+      if (this.#held.size === 1) {
+        this.#pause = Math.min(Math.max(2 * this.#pause, PAUSE), LONGEST_PAUSE);
+      }
+      this.#pausedUntil = now + Math.max(this.#pause, PAUSE);
       return;
     }
+    if (call.class === 'Command') this.#pause = 0;
 
     this.#finish(call, outcome);
     if (call.class === 'Opening') this.#onOpened(now, outcome);
@@ -461,6 +469,7 @@ function firstOf(calls: Set<Pending>): Pending | undefined {
 }
 
 const PAUSE = 20;
+const LONGEST_PAUSE = 320;
 /** At the default rate, a user earns the next lookups in this time. */
 const PAUSE_AFTER_LOOKUP = 200;
 const MAX_LOOKUPS = 16;
