@@ -49,10 +49,13 @@ elseif last ~= previous and adopt == '0' then
     return {'out of order', last}
 end
 
--- This first write finds out whether Redis is full, for all operations. `update_row` undoes it.
+-- This first write finds out whether Redis is full, for all operations.
 local probe = redis.pcall('HSET', row, '', '')
 local is_full = type(probe) == 'table'
 if is_full and not string.find(probe.err, 'OOM ', 1, true) then return probe end
+-- Redis does not undo a script that fails. If an ACL lacks one of these commands, it must fail before any change.
+redis.call('HDEL', row, '')
+redis.call('HGET', row, '')
 
 -- The answer of the current operation: a list of numbers, or of values with false for a missing one.
 local answer

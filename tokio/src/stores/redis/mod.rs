@@ -11,7 +11,9 @@ use hamok::{
     RemoteQuery, RemoteRefusal, RemoteResult, StoreError, Term,
 };
 use redis::aio::MultiplexedConnection;
-use redis::{Client, ErrorKind, RedisError, RedisResult, Script, Value, from_redis_value};
+use redis::{
+    Client, ErrorKind, RedisError, RedisResult, Script, ScriptInvocation, Value, from_redis_value,
+};
 
 use self::servers::{Server, Servers};
 use super::change::Change;
@@ -24,8 +26,8 @@ use super::store::RemoteStore;
 /// [manual](hamok::manual::remote_maps) explains how to continue. Do not connect to a replica outside
 /// a Redis Cluster. All nodes that may lead or read must use the same server or cluster.
 ///
-/// The map `users` consists of the hashes `hamok:{users}:entries` and `hamok:{users}:row`. A connection is replaced
-/// if a response takes more than 5 seconds.
+/// The map `users` consists of the hashes `hamok:{users}:entries` and `hamok:{users}:row`, unless you set another
+/// [prefix](Self::key_prefix). A connection is replaced if a response takes more than 5 seconds.
 ///
 /// # TLS
 ///
@@ -38,7 +40,15 @@ use super::store::RemoteStore;
 /// Use a host name that leads to several servers of the cluster. After each failure, the store asks one of them which
 /// server has the map. A map is on one server, and calls may wait while its slot is moved. The name of a map must not
 /// begin with `}`.
+///
+/// # Errors of the server
+///
+/// A change fails with [`Failure::Store`](hamok::Failure::Store), and never takes effect, if it adds data to a server at
+/// `maxmemory`, or if the key of the entries is not a hash. After any other error, the change waits and is repeated.
+/// Examples are a failed login, a missing right, a read-only replica and a full disk. The store reports these errors
+/// without passwords, and without the keys and values of a map.
 pub struct RedisStore {
+    key_prefix: String,
     servers: Servers,
     execute: Script,
     read: Script,
@@ -87,22 +97,66 @@ impl RedisStore {
             url.split_once("://").and_then(|(_, it)| it.split_once(['/', '?', '#']));
         let hides_address = after_address.is_some_and(|(_, rest)| rest.contains('@'))
             || client.get_connection_info().addr().to_string().contains('=');
-        Ok(Self { servers: Servers::new(client), execute, read, hides_address })
+        let servers = Servers::new(client);
+        Ok(Self { key_prefix: "hamok:".into(), servers, execute, read, hides_address })
     }
 
-    fn log_failure(&self, map: &str, server: &Server, error: &RedisError) {
+    /// Sets the text with which all keys in Redis begin. The default is `hamok:`.
+    ///
+    /// With `game:`, the map `users` consists of `game:{users}:entries` and `game:{users}:row`. This ACL then suffices:
+    ///
+    /// ```text
+    /// ~game:* +evalsha +script|load +type +unlink +hget +hmget +hlen +hscan +hset +hdel
+    /// ```
+    ///
+    /// Add `+select` for another database than 0, and `+info` for the warning of an eviction policy.
+    ///
+    /// All nodes must use the same prefix. To change it, stop them, and rename both keys of each map. In a Redis Cluster,
+    /// use a prefix without braces, since those select the slot.
+    #[must_use]
+    pub fn key_prefix(mut self, prefix: impl Into<String>) -> Self {
+        self.key_prefix = prefix.into();
+        self
+    }
+
+    /// Performs a call. An error means that its outcome is unknown. It contains no password, key or value.
+    async fn perform_or_explain(&self, call: &RemoteCall) -> Result<RemoteResult, StoreError> {
+        let (map, mut redirections) = (call.map(), 0);
+        loop {
+            let server = self.servers.of(map);
+            let error = match self.try_perform(&server, call).await {
+                Ok(result) => return Ok(result),
+                Err(error) => error,
+            };
+            if redirections == MAX_REDIRECTIONS || !self.servers.follow(map, &server, &error) {
+                let error = describe(&error);
+                self.log_failure(map, &server, &error);
+                self.servers.on_failure(map, &server);
+                return Err(error.into());
+            }
+            redirections += 1;
+        }
+    }
+
+    fn log_failure(&self, map: &str, server: &Server, error: &str) {
         let hidden = "(not shown; check the URL, and percent-encode its password)";
         let address = if self.hides_address { hidden.into() } else { server.address().to_string() };
-        // A server quotes the arguments of an unknown command. Those of `HELLO` contain the password.
-        let text = error.to_string();
-        let error = text.split_once(", with args").map_or(&*text, |(start, _)| start);
         tracing::warn!(map, server = %address, %error, "Redis did not execute a call");
+    }
+
+    /// Prepares a call of a script on the two keys of a map.
+    fn invocation<'a>(&self, script: &'a Script, map: &str) -> ScriptInvocation<'a> {
+        let mut invocation = script.prepare_invoke();
+        for part in ["entries", "row"] {
+            invocation.key(format!("{}{{{map}}}:{part}", self.key_prefix));
+        }
+        invocation
     }
 
     async fn try_perform(&self, server: &Server, call: &RemoteCall) -> RedisResult<RemoteResult> {
         let mut connection = server.connect().await?;
         if let RemoteAction::Read(query) = call.action() {
-            return read(&self.read, &mut connection, call.map(), query).await;
+            return read(self.invocation(&self.read, call.map()), &mut connection, query).await;
         }
         match Change::of(call.action()) {
             Some(change) => self.execute(&mut connection, call.map(), &change).await,
@@ -117,8 +171,7 @@ impl RedisStore {
         change: &Change<'_>,
     ) -> RedisResult<RemoteResult> {
         let fence = change.fence;
-        let mut script = self.execute.prepare_invoke();
-        script.key(entries_of(map)).key(row_of(map));
+        let mut script = self.invocation(&self.execute, map);
         for number in [fence.group.get(), fence.term.get(), fence.previous.get()] {
             script.arg(format!("{number:020}"));
         }
@@ -163,20 +216,7 @@ impl fmt::Debug for RedisStore {
 
 impl RemoteStore for RedisStore {
     async fn perform(&self, call: &RemoteCall) -> RemoteResult {
-        let (map, mut redirections) = (call.map(), 0);
-        loop {
-            let server = self.servers.of(map);
-            let error = match self.try_perform(&server, call).await {
-                Ok(result) => return result,
-                Err(error) => error,
-            };
-            if redirections == MAX_REDIRECTIONS || !self.servers.follow(map, &server, &error) {
-                self.log_failure(map, &server, &error);
-                self.servers.on_failure(map, &server);
-                return RemoteResult::Unanswered;
-            }
-            redirections += 1;
-        }
+        self.perform_or_explain(call).await.unwrap_or(RemoteResult::Unanswered)
     }
 
     fn executes_batches(&self) -> bool {
@@ -207,12 +247,30 @@ fn check_authorities() -> RedisResult<()> {
     Err((ErrorKind::InvalidClientConfig, "cannot use the file in SSL_CERT_FILE", detail).into())
 }
 
-fn entries_of(map: &str) -> String {
-    format!("hamok:{{{map}}}:entries")
-}
+/// Returns a text for operators.
+fn describe(error: &RedisError) -> String {
+    // The client quotes such a response, with its keys and values.
+    if matches!(error.kind(), ErrorKind::Parse | ErrorKind::UnexpectedReturnType) {
+        return "the response has an unexpected form; check that the URL leads to Redis, and that no \
+            other program changes the row of the map".into();
+    }
 
-fn row_of(map: &str) -> String {
-    format!("hamok:{{{map}}}:row")
+    // A server quotes the arguments of an unknown command. Those of `HELLO` contain the password.
+    let text = error.to_string();
+    let text = text.split_once(", with args").map_or(&*text, |(start, _)| start);
+
+    // While it connects, the client discards the message of a server with too many connections.
+    let advice = if error.kind() == ErrorKind::AuthenticationFailed {
+        "; check the user and the password, and then whether the server is at `maxclients`"
+    } else if error.is_connection_dropped() && !error.is_connection_refusal() && !error.is_timeout()
+    {
+        "; if this repeats, check `maxclients`, `proto-max-bulk-len`, and whether the server requires TLS"
+    } else if error.code() == Some("NOPERM") {
+        "; the reference of `RedisStore::key_prefix` has the rules for an ACL"
+    } else {
+        ""
+    };
+    format!("{text}{advice}")
 }
 
 /// The name of an operation in the script, and its arguments.
@@ -279,13 +337,10 @@ fn values(detail: Value) -> RedisResult<Vec<Option<Bytes>>> {
 
 /// Reads the fence row and the requested entries at one moment.
 async fn read(
-    script: &Script,
+    mut script: ScriptInvocation<'_>,
     connection: &mut MultiplexedConnection,
-    map: &str,
     query: &RemoteQuery,
 ) -> RedisResult<RemoteResult> {
-    let mut script = script.prepare_invoke();
-    script.key(entries_of(map)).key(row_of(map));
     match query {
         RemoteQuery::Get(keys) => {
             keys.iter().fold(script.arg("HGET"), |script, key| script.arg(&**key))
