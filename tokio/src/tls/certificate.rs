@@ -29,7 +29,7 @@ pub(crate) enum Role {
 }
 
 /// The fields of a certificate. Its signature is not checked.
-pub(super) struct Fields<'a> {
+pub(crate) struct Fields<'a> {
     /// Version 1, which has no extensions, omits this field.
     pub(super) has_version: bool,
     subject: AnyRef<'a>,
@@ -38,7 +38,7 @@ pub(super) struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    pub(super) fn of(certificate: &'a [u8]) -> Option<Self> {
+    pub(crate) fn of(certificate: &'a [u8]) -> Option<Self> {
         let signed = items(AnyRef::from_der(certificate).ok()?).next()?;
         let has_version = items(signed).next()?.tag().is_context_specific();
         let mut fields = items(signed).skip(has_version.into());
@@ -46,9 +46,19 @@ impl<'a> Fields<'a> {
         Some(Self { has_version, subject, start: time(dates.next()?), end: time(dates.next()?) })
     }
 
-    pub(super) fn validity(&self, role: Role) -> Validity {
+    pub(crate) fn validity(&self, role: Role) -> Validity {
         Validity { role, subject: name(self.subject), start: self.start, end: self.end }
     }
+}
+
+/// Returns the encoded `subjectPublicKeyInfo` of a certificate of any version.
+#[cfg(feature = "postgres-tls")]
+pub(crate) fn public_key(certificate: &[u8]) -> Option<&[u8]> {
+    let signed = items(AnyRef::from_der(certificate).ok()?).next()?;
+    let mut reader = SliceReader::new(signed.value()).ok()?;
+    // It follows the serial number, the algorithm, the issuer, the dates and the subject.
+    let position = 5 + usize::from(Fields::of(certificate)?.has_version);
+    std::iter::from_fn(|| reader.tlv_bytes().ok()).nth(position)
 }
 
 /// Returns the items of a sequence or a set, up to the first malformed one.

@@ -3,7 +3,7 @@
 //! `pem.rs` splits the files, and `certificate.rs` reads the names and dates of a certificate. `clients.rs` encrypts
 //! the connections of clients, and `key.rs` those of a lobby with a key.
 
-mod certificate;
+pub(crate) mod certificate;
 #[cfg(feature = "clients")]
 pub(crate) mod clients;
 pub(crate) mod key;
@@ -333,7 +333,7 @@ fn host(address: &str) -> &str {
 
 /// Returns the algorithms that the program has installed, or those of `ring`.
 #[expect(deprecated, reason = "`ring` needs no further build tools, but is not post-quantum")]
-fn provider() -> Arc<CryptoProvider> {
+pub(crate) fn provider() -> Arc<CryptoProvider> {
     let installed = CryptoProvider::get_default();
     installed.cloned().unwrap_or_else(|| Arc::new(rustls::crypto::ring::default_provider()))
 }

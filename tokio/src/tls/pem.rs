@@ -41,7 +41,7 @@ pub(crate) fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, 
 }
 
 /// Returns the only private key of a text. The text may also contain certificates.
-pub(super) fn key(text: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
+pub(crate) fn key(text: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
     let mut found = None;
     for block in blocks(text)?.iter().filter(|block| block.label.ends_with("PRIVATE KEY")) {
         if block.label.starts_with("ENCRYPTED") || block.body.starts_with("Proc-Type:") {

@@ -3,23 +3,26 @@
 //! No setting and no prepared statement outlasts a transaction, because a pool such as PgBouncer may
 //! execute each transaction in another session.
 
-use std::error::Error as _;
-use std::fmt;
 use std::time::Duration;
 
 use tokio::time::timeout;
 use tokio_postgres::error::SqlState;
+use tokio_postgres::tls::MakeTlsConnect;
 use tokio_postgres::types::{ToSql, Type};
-use tokio_postgres::{Client, Config, NoTls, Row};
+use tokio_postgres::{Client, Config, Row, Socket};
 use tokio_util::task::AbortOnDropHandle;
+
+use super::error::Error;
 
 /// A connection. Drop it after an error; the server then rolls its transaction back.
 pub(super) struct Connection {
     client: Client,
     /// The time limit for each response in the current transaction.
     limit: Duration,
+    /// Whether the entries have the column `ctid`, which a view lacks.
+    pub(super) has_row_addresses: bool,
     /// Owns the socket. It would wait for missing responses without end.
-    _task: AbortOnDropHandle<Result<(), tokio_postgres::Error>>,
+    task: AbortOnDropHandle<Result<(), tokio_postgres::Error>>,
 }
 
 /// A parameter of a statement.
@@ -28,14 +31,6 @@ pub(super) enum Parameter<'a> {
     Bytea(&'a [u8]),
     Byteas(&'a [&'a [u8]]),
     Bigint(i64),
-}
-
-/// Why a statement has no result.
-#[derive(Debug)]
-pub(super) enum Error {
-    /// The statement takes longer than this, or the connection is lost.
-    TimedOut(Duration),
-    Failed(tokio_postgres::Error),
 }
 
 /// The usual time limit for a response.
@@ -49,11 +44,22 @@ const LIMITS: &str =
 const MAX_INLINE_BYTES: usize = 800;
 
 impl Connection {
-    pub(super) async fn open(config: &Config) -> Result<Self, Error> {
+    pub(super) async fn open<T>(config: &Config, tls: T) -> Result<Self, Error>
+    where
+        T: MakeTlsConnect<Socket, Stream: Send + 'static>,
+    {
         let hosts = config.get_hosts().len().max(config.get_hostaddrs().len()).max(1);
         let limit = CONNECT_TIMEOUT.saturating_mul(u32::try_from(hosts).unwrap_or(u32::MAX));
-        let (client, task) = within(limit, config.connect(NoTls)).await?;
-        Ok(Self { client, limit: TIMEOUT, _task: AbortOnDropHandle::new(tokio::spawn(task)) })
+        let opened = timeout(limit, config.connect(tls)).await;
+        let (client, task) = opened.map_err(|_| Error::ConnectTimedOut(limit))??;
+        let task = AbortOnDropHandle::new(tokio::spawn(task));
+        Ok(Self { client, limit: TIMEOUT, has_row_addresses: false, task })
+    }
+
+    /// Ends the session in order, so that the server does not log a lost connection.
+    pub(super) async fn close(self) {
+        drop(self.client);
+        let _ended = timeout(TIMEOUT, self.task).await;
     }
 
     pub(super) fn is_closed(&self) -> bool {
@@ -109,25 +115,6 @@ impl Parameter<'_> {
             Self::Bytea(bytes) => (bytes, Type::BYTEA),
             Self::Byteas(list) => (list, Type::BYTEA_ARRAY),
             Self::Bigint(number) => (number, Type::INT8),
-        }
-    }
-}
-
-impl From<tokio_postgres::Error> for Error {
-    fn from(error: tokio_postgres::Error) -> Self {
-        Self::Failed(error)
-    }
-}
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TimedOut(limit) => write!(f, "no result within {limit:?}"),
-            // Only the source contains the message of the server.
-            Self::Failed(error) => match error.source() {
-                Some(source) => write!(f, "{error}: {source}"),
-                None => error.fmt(f),
-            },
         }
     }
 }

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use hamok::{Bytes, Index, RemoteAnswer, RemoteOperation, RemoteQuery, StagedEntries};
 use tokio_postgres::Row;
 
+use super::connection::Connection;
 use super::connection::Parameter::{Bigint, Bytea, Byteas};
-use super::connection::{Connection, Error};
+use super::error::Error;
 
 /// Entries, and the cursor of the next page.
 type Page = (Vec<(Bytes, Bytes)>, Option<Bytes>);
@@ -15,6 +16,16 @@ type Page = (Vec<(Bytes, Bytes)>, Option<Bytes>);
 pub(super) struct Entries<'a> {
     pub(super) connection: &'a Connection,
     pub(super) map: &'a [u8],
+}
+
+/// How an attempt to change entries has ended.
+pub(super) enum Attempt {
+    Done(Vec<RemoteAnswer>),
+    /// A new key was not inserted, usually because another program has inserted it meanwhile. Roll back, and try again.
+    Collided {
+        /// The number of keys that had a row at the start of the attempt.
+        existing: usize,
+    },
 }
 
 /// A stored value whose row is locked until the transaction ends.
@@ -26,21 +37,20 @@ struct Locked {
 
 impl Entries<'_> {
     /// Executes the first operations, until the stored values that they need exceed the budget. Returns their answers.
-    ///
-    /// Returns `None` if another program has inserted one of the keys meanwhile. Then roll back, and try again.
     pub(super) async fn change(
         &self,
         operations: &[(Index, &RemoteOperation)],
         budget: u64,
-    ) -> Result<Option<Vec<RemoteAnswer>>, Error> {
+    ) -> Result<Attempt, Error> {
         if let [(_, RemoteOperation::Clear)] = operations {
             let clear = "DELETE FROM hamok_entries WHERE map = $1";
             let count = self.connection.execute(clear, &[Bytea(self.map)]).await?;
-            return Ok(Some(vec![RemoteAnswer::Count(count)]));
+            return Ok(Attempt::Done(vec![RemoteAnswer::Count(count)]));
         }
 
         let keys: Vec<Vec<Bytes>> = operations.iter().map(|(_, it)| it.keys()).collect();
         let mut locked = self.lock(keys.iter().flatten().collect()).await?;
+        let existing = locked.len();
 
         let (mut count, mut bytes, mut large) = (0, 0, BTreeSet::new());
         for ((_, operation), keys) in operations.iter().zip(&keys) {
@@ -73,7 +83,8 @@ impl Entries<'_> {
                 break;
             }
         }
-        Ok(self.write(&staged).await?.then_some(answers))
+        let is_written = self.write(&staged).await?;
+        Ok(if is_written { Attempt::Done(answers) } else { Attempt::Collided { existing } })
     }
 
     /// Executes a query. Returns None if it is from a later version of the library.
@@ -134,14 +145,29 @@ impl Entries<'_> {
         if inserted < changes.inserted.len() as u64 {
             return Ok(false);
         }
-        self.insert(&changes.updated, "(map, key) DO UPDATE SET value = excluded.value").await?;
-
-        if !changes.removed.is_empty() {
-            let delete = "DELETE FROM hamok_entries WHERE map = $1 AND key = ANY ($2)";
-            let keys: Vec<&[u8]> = changes.removed.iter().map(|key| &**key).collect();
-            self.connection.execute(delete, &[Bytea(self.map), Byteas(&keys)]).await?;
-        }
+        self.insert(&changes.updated, "DO UPDATE SET value = excluded.value").await?;
+        self.delete(&changes.removed).await?;
         Ok(true)
+    }
+
+    async fn delete(&self, keys: &[Bytes]) -> Result<(), Error> {
+        if keys.is_empty() {
+            return Ok(());
+        }
+
+        // If the statistics lack the map, PostgreSQL scans all of it for `key = ANY`. So a subquery finds each row.
+        // Partitions share addresses, which needs the second condition. `IS TRUE` keeps that one from the index.
+        let delete = if self.connection.has_row_addresses {
+            "DELETE FROM hamok_entries WHERE ctid = ANY (ARRAY(
+                SELECT (SELECT ctid FROM hamok_entries WHERE map = $1 AND key = wanted)
+                FROM unnest($2::bytea[]) AS wanted
+            )) AND (map = $1 AND key = ANY ($2)) IS TRUE"
+        } else {
+            "DELETE FROM hamok_entries WHERE map = $1 AND key = ANY ($2)"
+        };
+        let keys: Vec<&[u8]> = keys.iter().map(|key| &**key).collect();
+        self.connection.execute(delete, &[Bytea(self.map), Byteas(&keys)]).await?;
+        Ok(())
     }
 
     /// Returns the number of rows that were written.
@@ -152,7 +178,7 @@ impl Entries<'_> {
 
         let insert = format!(
             "INSERT INTO hamok_entries SELECT $1::bytea, * FROM unnest($2::bytea[], $3::bytea[])
-            ON CONFLICT {on_conflict}"
+            ON CONFLICT (map, key) {on_conflict}"
         );
         let (keys, values): (Vec<&[u8]>, Vec<&[u8]>) =
             entries.iter().map(|(key, value)| (&**key, &**value)).unzip();

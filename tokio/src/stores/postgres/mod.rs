@@ -1,14 +1,23 @@
 //! Remote maps in PostgreSQL. One table contains the entries of all maps, another one their fence
 //! rows.
 //!
-//! `connection.rs` limits the time of each response, and `entries.rs` reads and changes the entries.
+//! `url.rs` reads the settings, and `connector.rs` opens connections, with `tls.rs` and `verifier.rs`. `idle.rs` keeps
+//! them between calls. `connection.rs` limits the time of each response, and `time_limits.rs` raises that limit.
+//! `entries.rs` reads and changes the entries. `error.rs` decides whether a call fails or waits.
 
 mod connection;
+mod connector;
 mod entries;
+mod error;
+mod idle;
+mod time_limits;
+#[cfg(feature = "postgres-tls")]
+mod tls;
+mod url;
+#[cfg(feature = "postgres-tls")]
+mod verifier;
 
-use std::error::Error as _;
 use std::fmt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hamok::{
@@ -16,11 +25,16 @@ use hamok::{
     RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError, Term,
 };
 use tokio::sync::Semaphore;
-use tokio_postgres::{Config, Row};
+use tokio::time::timeout;
+use tokio_postgres::Row;
 
 use self::connection::Parameter::{Bigint, Bytea};
-use self::connection::{Connection, Error, TIMEOUT};
-use self::entries::Entries;
+use self::connection::{Connection, TIMEOUT};
+use self::connector::Connector;
+use self::entries::{Attempt, Entries};
+use self::error::Error;
+use self::idle::IdleConnections;
+use self::time_limits::TimeLimits;
 use super::change::Change;
 use super::store::RemoteStore;
 
@@ -32,21 +46,65 @@ use super::store::RemoteStore;
 /// The store creates the tables `hamok_entries` and `hamok_rows` if they do not exist. The
 /// [manual](hamok::manual::remote_maps) explains rights and failover.
 ///
+/// # TLS
+///
+/// Enable the feature `postgres-tls`. Without it, no connection is encrypted, and [`new`](Self::new) refuses a URL that
+/// requires TLS. The options have the meanings that they have in libpq:
+///
+/// | `sslmode` | uses TLS | checks the authority | checks the host name |
+/// |---|---|---|---|
+/// | `disable` | no | no | no |
+/// | `allow` | if the server refuses a connection without it | with `sslrootcert` | no |
+/// | `prefer`, the default | unless that fails | with `sslrootcert` | no |
+/// | `require` | yes | with `sslrootcert` | no |
+/// | `verify-ca` | yes | yes | no |
+/// | `verify-full` | yes | yes | yes |
+///
+/// - `sslrootcert` is a PEM file with authorities, or with the certificate of the server. From `require` on, the default
+///   is `~/.postgresql/root.crt` if it exists, or `%APPDATA%\postgresql\root.crt` on Windows.
+/// - `sslrootcert=system` trusts the authorities of the system, or those in `SSL_CERT_FILE`. It implies `verify-full`.
+/// - `sslcert` and `sslkey` are PEM files with a client certificate and its unencrypted key. They have no default.
+/// - `channel_binding=require` needs TLS, and a login with SCRAM. The default is `prefer`.
+/// - `sslmode` has no effect if all hosts are Unix sockets.
+///
+/// Unlike libpq, the store reads the files once, in `new`, and a named file must exist. It reads no variable such as
+/// `PGSSLMODE`, and no revocation list. The host name must be in the `subjectAltName` of the certificate. A certificate of
+/// X.509 version 1 only works with TLS 1.3, and if its authority is not checked.
+///
 /// # Connections
 ///
-/// Each node opens up to 8 connections, which are not encrypted. They may lead through PgBouncer, in the pool modes
-/// `session` and `transaction` and without further settings. Leave `options` out of the URL then, because PgBouncer
-/// refuses them by default.
+/// Each node opens [up to 8 connections](Self::max_connections), and [closes idle ones](Self::idle_timeout). They may
+/// lead through PgBouncer, in the pool modes `session` and `transaction` and without further settings. Leave `options` out
+/// of the URL then, because PgBouncer refuses them by default.
 ///
 /// A connection is replaced if a response takes more than 5 seconds. A change is then repeated with four times the time
-/// limit. So a slow change, such as `clear` on a large map, completes in the end. The limit for reads does not grow.
+/// limit, up to a day. So a slow change, such as `clear` on a large map, completes in the end. The limit for reads does
+/// not grow.
+///
+/// # Errors of the database
+///
+/// A change fails with [`Failure::Store`](hamok::Failure::Store), and never takes effect, in these cases:
+///
+/// - It violates a constraint or a row security policy. A deferred constraint is checked before the outcome is stored.
+/// - A trigger raises an error, or skips the insertion of a row.
+/// - Its key is too long, or `hamok_entries` cannot grow.
+///
+/// The caller gets the whole message of the server, which may quote the row.
+///
+/// After any other error, the change waits and is repeated. Examples are a failed login, a missing `GRANT`, a read-only
+/// server, a lock and a deadlock. To make a change wait, a trigger raises a code of the class 08, 25, 40, 55 or 57. The
+/// store reports these errors without passwords, keys and values, and therefore without the message of a trigger.
 pub struct PostgresStore {
-    config: Config,
-    /// Connections that no call uses.
-    idle: Mutex<Vec<Connection>>,
+    connector: Connector,
+    idle: IdleConnections,
+    time_limits: TimeLimits,
     /// Limits the number of connections.
     permits: Semaphore,
 }
+
+// The settings for TLS never change, so a panic cannot damage them.
+impl std::panic::UnwindSafe for PostgresStore {}
+impl std::panic::RefUnwindSafe for PostgresStore {}
 
 const TABLES: &str = "
     SELECT pg_advisory_xact_lock(7215391023); -- one at a time, even if all nodes start at once
@@ -57,96 +115,122 @@ const TABLES: &str = "
 /// The tables in the first schema of the search path, where they would be created.
 const OWN_TABLES: &str = "SELECT 1 FROM pg_catalog.pg_tables
     WHERE schemaname = current_schema() AND tablename IN ('hamok_entries', 'hamok_rows')";
-/// After a timeout, the next attempt of an operation has this many times as long.
-const LIMIT_GROWTH: u32 = 4;
+const ROW_ADDRESSES: &str = "SELECT 1 FROM pg_catalog.pg_attribute
+    WHERE attrelid = to_regclass('hamok_entries') AND attname = 'ctid'";
 const MAX_CONNECTIONS: usize = 8;
+const LAST_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+const SPARE_IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time for which a call waits until another one frees a connection.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The number of attempts to insert a row that neither appears nor exists.
+const MAX_COLLISIONS: usize = 16;
 /// Each of these has a subtransaction. With more than 64 of them, a transaction slows all others down.
 const MAX_SINGLE_OPERATIONS: usize = 60;
 
 impl PostgresStore {
     /// Creates a store that connects to a database, such as
-    /// `postgres://user@127.0.0.1:5432/database`, when it is needed.
+    /// `postgres://user@127.0.0.1:5432/database` or `host=127.0.0.1 user=ada`, when it is needed.
     ///
     /// # Errors
-    /// If the URL is not valid. The error contains no part of the URL.
+    /// If the URL is not valid, if a file for [TLS](Self#tls) cannot be used, or if the URL requires TLS without the
+    /// feature `postgres-tls`. The `source` of the error has the remedy. The error contains no part of the URL.
     pub fn new(url: &str) -> Result<Self, tokio_postgres::Error> {
-        let mut config: Config = url.parse().map_err(without_quotation)?;
-        config.connect_timeout(TIMEOUT).tcp_user_timeout(TIMEOUT);
-        config.keepalives_idle(TIMEOUT).keepalives_interval(TIMEOUT);
-        Ok(Self { config, idle: Mutex::default(), permits: Semaphore::new(MAX_CONNECTIONS) })
+        Ok(Self {
+            connector: Connector::new(url)?,
+            idle: IdleConnections::new(LAST_IDLE_TIMEOUT, SPARE_IDLE_TIMEOUT),
+            time_limits: TimeLimits::default(),
+            permits: Semaphore::new(MAX_CONNECTIONS),
+        })
+    }
+
+    /// Sets how many connections this store opens at most. The default is 8. Further calls wait for a connection.
+    ///
+    /// Every member connects for its reads. Divide the limit of the database by the number of members, such as 20 by 5.
+    /// With more, members that read without a pause can leave the leader no connection for changes.
+    ///
+    /// # Panics
+    /// If `count` is 0.
+    #[must_use]
+    pub fn max_connections(mut self, count: usize) -> Self {
+        assert!(count > 0, "`max_connections` must be at least 1");
+        self.permits = Semaphore::new(count.min(Semaphore::MAX_PERMITS));
+        self
+    }
+
+    /// Sets the time after which every unused connection is closed. This may happen up to 250 ms later.
+    ///
+    /// By default, one unused connection stays open for 60 seconds, and all others for 2 seconds. `Duration::MAX` keeps
+    /// all of them open.
+    #[must_use]
+    pub fn idle_timeout(mut self, timeout: Duration) -> Self {
+        self.idle = IdleConnections::new(timeout, timeout);
+        self
+    }
+
+    /// Performs a call. An error means that its outcome is unknown. It contains no password, key or value.
+    async fn perform_or_explain(&self, call: &RemoteCall) -> Result<RemoteResult, StoreError> {
+        let result = self.try_perform(call).await;
+        result.map_err(|error| error.describe(&self.connector.config).into())
     }
 
     async fn try_perform(&self, call: &RemoteCall) -> Result<RemoteResult, Error> {
-        let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
-        let (map, mut limit) = (call.map().as_bytes(), TIMEOUT);
-        let mut change = Change::of(call.action());
-        loop {
+        let permit = timeout(BUSY_TIMEOUT, self.permits.acquire()).await;
+        let _permit = permit.map_err(|_| Error::Busy(BUSY_TIMEOUT))?;
+
+        if let RemoteAction::Read(query) = call.action() {
             let mut connection = self.connect().await?;
-            let result = match (&change, call.action()) {
-                (Some(change), _) => execute(&mut connection, map, change, limit).await,
-                (None, RemoteAction::Read(query)) => read(&mut connection, map, query).await,
-                (None, _) => Ok(RemoteResult::Unanswered), // From a later version of the library.
-            };
-            match &result {
-                Ok(_) => self.idle().push(connection),
-                Err(error @ Error::Failed(_)) => {
-                    // A full disk may have room for the outcome of one operation, but not for those of a batch.
-                    if let Some(batch) = change.as_mut().filter(|it| it.operations.len() > 1)
-                        && final_error(error).is_some()
-                    {
-                        batch.operations.truncate(1);
-                        continue;
-                    }
-                }
-                Err(error @ Error::TimedOut(_)) => {
-                    // The other connections take the same path, so each might take as long to fail.
-                    self.idle().clear();
-                    // With a fixed limit, a slow operation would block its map for ever.
-                    if change.is_some() {
-                        tracing::warn!(map = call.map(), %error, "connecting to PostgreSQL again");
-                        limit = limit.saturating_mul(LIMIT_GROWTH);
-                        continue;
-                    }
-                }
-            }
+            let result = read(&mut connection, call.map().as_bytes(), query).await;
+            self.release(connection, &result);
             return result;
+        }
+        let Some(mut change) = Change::of(call.action()) else {
+            return Ok(RemoteResult::Unanswered); // From a later version of the library.
+        };
+        match self.change(call.map(), &change).await {
+            // A full disk may have room for the outcome of one operation, but not for those of a batch.
+            Err(error) if change.operations.len() > 1 && error.rejection().is_some() => {
+                change.operations.truncate(1);
+                self.change(call.map(), &change).await
+            }
+            result => result,
         }
     }
 
-    async fn connect(&self) -> Result<Connection, Error> {
-        loop {
-            let idle = self.idle().pop();
-            match idle {
-                Some(connection) if connection.is_closed() => {}
-                Some(connection) => return Ok(connection),
-                None => break,
-            }
+    async fn change(&self, map: &str, change: &Change<'_>) -> Result<RemoteResult, Error> {
+        let mut connection = self.connect().await?;
+        let limit = self.time_limits.take(map);
+        let result = execute(&mut connection, map.as_bytes(), change, limit).await;
+        if let Err(Error::TimedOut(_)) = result {
+            self.time_limits.on_timeout(map, limit);
         }
-        let mut connection = Connection::open(&self.config).await?;
+        self.release(connection, &result);
+        result
+    }
+
+    async fn connect(&self) -> Result<Connection, Error> {
+        if let Some(connection) = self.idle.take() {
+            return Ok(connection);
+        }
+
+        // The state of a handshake would enlarge the future of every call.
+        let mut connection = Box::pin(self.connector.open()).await?;
         // `IF NOT EXISTS` needs the right to create tables even if they exist.
         if connection.query(OWN_TABLES, &[]).await?.len() < 2 {
             create_tables(&mut connection).await?;
         }
+        connection.has_row_addresses = !connection.query(ROW_ADDRESSES, &[]).await?.is_empty();
         Ok(connection)
     }
 
-    fn idle(&self) -> MutexGuard<'_, Vec<Connection>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Keeps a connection unless it has failed. After a failover, a new one may lead to the new primary.
+    fn release(&self, connection: Connection, result: &Result<RemoteResult, Error>) {
+        match result {
+            Ok(_) => self.idle.put(connection),
+            // The other connections take the same path, so each might take as long to fail.
+            Err(Error::TimedOut(_)) => self.idle.clear(),
+            Err(_) => {}
+        }
     }
-}
-
-/// Replaces the errors that quote a URL. After a mistyped scheme, for example, the client reports all up to the
-/// first `=` as an unknown option, including the password.
-fn without_quotation(error: tokio_postgres::Error) -> tokio_postgres::Error {
-    // The client has no constructor for errors, so the advice becomes the name of an unknown option.
-    const ADVICE: &str = "postgres://?(not shown, since it may contain a password; begin the URL with \
-        postgres://, percent-encode the password, and check the names of the options)=";
-    let reason = error.source().map(ToString::to_string).unwrap_or_default();
-    let harmless = ["invalid value for option", "unterminated", "unexpected EOF"];
-    if harmless.iter().any(|start| reason.starts_with(start)) {
-        return error;
-    }
-    ADVICE.parse::<Config>().expect_err("there is no such option")
 }
 
 /// Does not show the URL, which may contain a password.
@@ -158,7 +242,7 @@ impl fmt::Debug for PostgresStore {
 
 impl RemoteStore for PostgresStore {
     async fn perform(&self, call: &RemoteCall) -> RemoteResult {
-        self.try_perform(call).await.unwrap_or_else(|error| {
+        self.perform_or_explain(call).await.unwrap_or_else(|error| {
             tracing::warn!(map = call.map(), %error, "PostgreSQL did not execute a call");
             RemoteResult::Unanswered
         })
@@ -175,13 +259,7 @@ async fn create_tables(connection: &mut Connection) -> Result<(), Error> {
         AND to_regclass('hamok_entries') IS NOT NULL AND to_regclass('hamok_rows') IS NOT NULL";
     if connection.query(must_use_others, &[]).await?.is_empty() {
         connection.begin("BEGIN", TIMEOUT).await?;
-        connection.run(TABLES).await.inspect_err(|error| {
-            tracing::warn!(
-                %error,
-                "cannot create the tables `hamok_entries` and `hamok_rows`; grant `CREATE` on the \
-                 schema, or create them as the manual's chapter on remote maps shows"
-            );
-        })?;
+        connection.run(TABLES).await.map_err(|error| Error::NoTables(error.into()))?;
         connection.run("COMMIT").await?;
     }
     Ok(())
@@ -271,30 +349,38 @@ async fn run(
 ) -> Result<Result<Vec<RemoteAnswer>, StoreError>, Error> {
     let connection = entries.connection;
     connection.run("SAVEPOINT operation").await?;
-    loop {
-        match entries.change(operations, budget).await {
-            Ok(Some(answers)) => {
-                connection.run("RELEASE operation").await?;
-                return Ok(Ok(answers));
-            }
-            Ok(None) => connection.run("ROLLBACK TO operation").await?,
-            Err(error) => {
-                let reason = final_error(&error).ok_or(error)?;
-                connection.run("ROLLBACK TO operation; RELEASE operation").await?;
-                return Ok(Err(reason));
-            }
+    let reason = match change_entries(entries, operations, budget).await {
+        Ok(Some(answers)) => return Ok(Ok(answers)),
+        Ok(None) => {
+            StoreError::new("a trigger or a policy on `hamok_entries` skips or hides the row")
         }
-    }
+        Err(error) => error.rejection().ok_or(error)?,
+    };
+    connection.run("ROLLBACK TO operation; RELEASE operation").await?;
+    Ok(Err(reason))
 }
 
-/// Invalid data (22), a violated constraint (23) and an exceeded limit (54) are permanent errors. A full disk (53100)
-/// counts as one, since the deletions that help wait behind this operation.
-fn final_error(error: &Error) -> Option<StoreError> {
-    let Error::Failed(error) = error else { return None };
-    let error = error.as_db_error()?;
-    let code = error.code().code();
-    let is_final = ["22", "23", "53100", "54"].iter().any(|class| code.starts_with(class));
-    is_final.then(|| StoreError::new(&error.to_string()))
+/// Changes the entries and releases the savepoint. Returns `None` if a row can be neither found nor inserted.
+async fn change_entries(
+    entries: &Entries<'_>,
+    operations: &[(Index, &RemoteOperation)],
+    budget: u64,
+) -> Result<Option<Vec<RemoteAnswer>>, Error> {
+    let (mut collisions, mut most_existing) = (0, 0);
+    while collisions < MAX_COLLISIONS {
+        match entries.change(operations, budget).await? {
+            Attempt::Done(answers) => {
+                // At the commit, a deferred constraint would also undo the record of the failure.
+                entries.connection.run("SET CONSTRAINTS ALL IMMEDIATE; RELEASE operation").await?;
+                return Ok(Some(answers));
+            }
+            // Another program inserts the same keys. This happens at most once for each key.
+            Attempt::Collided { existing } if existing > most_existing => most_existing = existing,
+            Attempt::Collided { .. } => collisions += 1,
+        }
+        entries.connection.run("ROLLBACK TO operation").await?;
+    }
+    Ok(None)
 }
 
 /// Reads the fence row and the requested entries in one transaction.
@@ -303,8 +389,12 @@ async fn read(
     map: &[u8],
     query: &RemoteQuery,
 ) -> Result<RemoteResult, Error> {
-    let snapshot = "START TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY";
-    connection.begin(snapshot, TIMEOUT).await?;
+    let mut start = "START TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY".to_owned();
+    if let RemoteQuery::Keys { .. } | RemoteQuery::Entries { .. } = query {
+        // Without statistics, PostgreSQL would read and sort the rest of the map for each page.
+        start.push_str("; SET LOCAL enable_sort = off");
+    }
+    connection.begin(&start, TIMEOUT).await?;
     let row = "SELECT \"group\", last FROM hamok_rows WHERE map = $1 AND last IS NOT NULL";
     let row = connection.query(row, &[Bytea(map)]).await?.first().map(|row| {
         let [group, last] = [0, 1].map(|at| row.get::<_, i64>(at).cast_unsigned());
@@ -316,17 +406,4 @@ async fn read(
         Some(answer) => RemoteResult::Read { row, outcome: RemoteOutcome::Done(answer) },
         None => RemoteResult::Unanswered,
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn options_of_the_url_are_kept() {
-        let url = "postgres://ada@localhost/game?options=-c%20search_path%3Dlobby";
-        let store = PostgresStore::new(url).expect("the URL is valid");
-        let options = store.config.get_options().expect("there are options");
-        assert_eq!(options, "-c search_path=lobby");
-    }
 }
