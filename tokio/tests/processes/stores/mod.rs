@@ -6,9 +6,16 @@ mod clients;
 mod full;
 mod group;
 mod killed;
+#[path = "../../support/log.rs"]
+mod log;
 mod passwords;
 mod plain;
+mod postgres_errors;
+mod postgres_limits;
 mod postgres_setups;
+#[cfg(feature = "postgres-tls")]
+mod postgres_tls;
+mod probe;
 mod programs;
 mod proxies;
 mod redis_setups;

@@ -1,8 +1,5 @@
 //! No error, log line or `Debug` form contains the password in the URL of a store.
 
-#[path = "../../support/log.rs"]
-mod log;
-
 use std::error::Error;
 use std::fmt::Debug;
 use std::time::Duration;
@@ -12,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::time::{sleep, timeout};
 
-use self::log::Log;
+use super::log::Log;
 use crate::ports::reserve_address;
 
 #[track_caller]
@@ -31,6 +28,11 @@ fn a_url_of_postgres() {
         ("postgres://localhost/game?password=a&hunter2=b", "percent-encode"),
         ("host=localhost password=a hunter2=b", "names of the options"),
         ("postgres://ada:hunter2@localhost:x/game", "`port`"),
+        ("postgres://localhost?sslmode=require?password=hunter2", "`sslmode`"),
+        ("password=hunter2 sslmode=require sslrootcert=system", "needs `sslmode=verify-full`"),
+        ("password=hunter2 sslmode=disable channel_binding=require", "needs TLS"),
+        #[cfg(feature = "postgres-tls")]
+        ("postgres://localhost?sslrootcert=a?password=hunter2", "the file of `sslrootcert`"),
         ("postgres://ada:hunter2@localhost/game", "Ok(PostgresStore"),
     ] {
         assert_explains(PostgresStore::new(url), advice);

@@ -7,7 +7,9 @@ use hamok_tokio::hamok::RemoteMap;
 use rcgen::generate_simple_self_signed;
 use tempfile::TempDir;
 
+use super::clients::MAP;
 use super::group::Group;
+use super::probe::Probe;
 use super::servers::{Server, blocking};
 use crate::examples;
 use crate::processes::{Processes, reserve_addresses, wait_until};
@@ -84,6 +86,64 @@ fn the_log_warns_of_eviction_and_names_the_way_out_of_lost_writes() {
     for (line, reply) in [("GET a", "VALUE 1"), ("GET b", "VALUE 2")] {
         wait_until(line, || nodes.ask(0, line).as_deref() == Some(reply));
     }
+}
+
+#[test]
+fn the_acl_of_the_reference_suffices_with_a_prefix() {
+    let Some((server, url)) = start_with_acl() else { return };
+    let store = move || RedisStore::new(&url).expect("a valid address");
+    Probe::new().assert_waits(store(), "RedisStore::key_prefix");
+
+    let mut group = Group::new(move || blocking(store().key_prefix("game:")));
+    group.call_once(MAP.set_all([("a", 1), ("b", 2)]));
+    assert_eq!(server.ask::<u64>("EXISTS game:{shared}:entries game:{shared}:row"), 2);
+    assert_eq!(group.call_once(MAP.remove("a")), Some(1));
+    assert_eq!(group.call_once(MAP.read("b")), Some(2));
+    assert_eq!(group.call_once(MAP.keys(None, 10)).items, ["b"]);
+    assert_eq!(group.call_once(MAP.clear()), 1);
+}
+
+#[test]
+fn a_change_waits_for_a_redis_that_cannot_write() {
+    let Some((server, url)) = start_with_acl() else { return };
+    let store = || RedisStore::new(&url).expect("a valid address").key_prefix("game:");
+    let probe = Probe::new();
+    let replica = format!("REPLICAOF 127.0.0.1 {}", reserve_addresses(1)[0].port());
+    for (fault, cause, repair) in [
+        ("ACL SETUSER game resetpass >new", "authentication failed", "ACL SETUSER game >hunter2"),
+        ("ACL SETUSER game -hdel", "run th", "ACL SETUSER game +hdel"),
+        (&replica, "read only replica", "REPLICAOF NO ONE"),
+        (
+            "CONFIG SET min-replicas-to-write 1",
+            "good replicas",
+            "CONFIG SET min-replicas-to-write 0",
+        ),
+    ] {
+        server.ask::<()>(fault);
+        probe.assert_waits(store(), cause);
+        assert_eq!(server.ask::<u64>("HLEN game:{texts}:entries"), 0, "{fault}");
+        server.ask::<()>(repair);
+    }
+    probe.assert_succeeds(store());
+
+    let damage = "redis.call('HSET',KEYS[1],'outcome',cmsgpack.pack({'hunter2'}))";
+    server.ask::<()>(&format!("EVAL {damage} 1 game:{{texts}}:row"));
+    probe.assert_waits(store(), "unexpected form");
+
+    let mut only = server.redis_client();
+    redis::cmd("CONFIG").arg(&["SET", "maxclients", "1"]).exec(&mut only).expect("it answers");
+    probe.assert_waits(store(), "`maxclients`");
+}
+
+/// Returns a server, and the URL of a user with the rights that the reference lists.
+fn start_with_acl() -> Option<(Server, String)> {
+    let mut server = Server::redis()?;
+    server.start();
+    let source = include_str!("../../../src/stores/redis/mod.rs");
+    let rules = source.lines().find_map(|line| line.trim().strip_prefix("/// ~"));
+    server.ask::<()>(&format!("ACL SETUSER game on >hunter2 ~{}", rules.expect("it has rules")));
+    let url = server.url().replace("//", "//game:hunter2@");
+    Some((server, url))
 }
 
 /// Starts two servers with half of the slots each, and a replica of the second one.

@@ -145,6 +145,11 @@ impl Server {
         Sql::connect(&self.url()).expect("the server answers").execute(statements);
     }
 
+    /// Executes a query whose result is one number.
+    pub(crate) fn number(&self, query: &str) -> i64 {
+        Sql::connect(&self.url()).expect("the server answers").query(query, &[])[0].get(0)
+    }
+
     /// The entries of a map, read directly from the server.
     pub(crate) fn entries(&self, map: &str) -> Vec<(Vec<u8>, Vec<u8>)> {
         match self.kind {
