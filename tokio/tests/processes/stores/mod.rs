@@ -6,16 +6,24 @@ mod clients;
 mod full;
 mod group;
 mod killed;
+#[path = "../../support/log.rs"]
+mod log;
 mod manual;
 mod passwords;
 mod plain;
+mod postgres_errors;
+mod postgres_limits;
 mod postgres_setups;
+#[cfg(feature = "postgres-tls")]
+mod postgres_tls;
+mod probe;
 mod programs;
 mod proxies;
 mod redis_setups;
 mod released;
 mod servers;
 mod sql;
+mod stalls;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
