@@ -55,7 +55,7 @@ function pack(name, file, compress) {
   const [wasm, copy, packed] = [
     fs.readFileSync(file),
     `build/${name}.wasm`,
-    `build/${name}.streams.packed`,
+    `build/${name}.4-streams.packed`,
   ];
   if (!fs.existsSync(packed) || !wasm.equals(fs.readFileSync(copy))) {
     fs.mkdirSync('build', { recursive: true });

@@ -1,8 +1,8 @@
-// Separates the indices of local variables and the offsets in memory from the rest of a WebAssembly module, and joins
-// them again.
+// Separates some operands from the rest of a WebAssembly module, and joins them again.
 //
 // Similar code mostly differs in these operands. Without them it repeats, so it compresses better. The format is
-// the position of each stream (32 bits, little-endian), and then the streams: the rest, the indices and the offsets.
+// the position of each stream (32 bits, little-endian), and then the streams: the rest, the indices of local variables,
+// the offsets in memory, and the labels of branches. Most constants with 32 bits are offsets, too.
 //
 // This is no parser, which would take several times as long. It only recognizes the most common operands, and
 // treats data as code. A wrong guess costs a little space, and is reversed like any other.
@@ -15,15 +15,17 @@ const [I32_CONST, I64_CONST] = [0x41, 0x42];
 const CONTINUES = 0x80;
 
 /** The roles of a byte. */
-const [OPCODE, LOCAL, OFFSET, ALIGNMENT, OTHER_OPERAND] = [0, 1, 2, 3, 4];
-const STREAM_OF_ROLE = Uint8Array.of(0, 1, 2, 0, 0);
-const STREAMS = 3;
+const [OPCODE, LOCAL, OFFSET, ALIGNMENT, LABEL, OTHER_OPERAND] = [0, 1, 2, 3, 4, 5];
+const STREAM_OF_ROLE = Uint8Array.of(0, 1, 2, 0, 3, 0);
+const STREAMS = 4;
 const HEADER_BYTES = 4 * STREAMS;
 
 const ROLE_AFTER_OPCODE = new Uint8Array(256)
   .fill(LOCAL, LOCAL_GET, LOCAL_TEE + 1)
+  .fill(LABEL, BR, BR_IF + 1)
   .fill(ALIGNMENT, FIRST_LOAD, LAST_STORE + 1);
-for (const opcode of [BR, BR_IF, CALL, I32_CONST, I64_CONST]) {
+ROLE_AFTER_OPCODE[I32_CONST] = OFFSET;
+for (const opcode of [CALL, I64_CONST]) {
   ROLE_AFTER_OPCODE[opcode] = OTHER_OPERAND;
 }
 
