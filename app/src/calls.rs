@@ -26,7 +26,7 @@ pub(crate) struct Calls {
     now: Duration,
     /// A copy of that of the process, which saves a lock for each call.
     pub(crate) is_client: bool,
-    lanes: [Lane; 5],
+    lanes: [Lane; 6],
     /// The requests for the next step of the node.
     pub(crate) outgoing: Vec<(RequestId, Request)>,
     sent: RecentMap<RequestId, Pending>,
@@ -73,7 +73,8 @@ impl Calls {
         let config = &shared.settings.config;
         let requests = (config.max_pending_requests, config.max_pending_bytes);
         let events = (config.max_pending_events, config.max_pending_event_bytes);
-        let limits = [requests, requests, events, (u64::MAX, u64::MAX), (0, 0)];
+        let repeated_reads = (requests.0.div_ceil(2), requests.1.div_ceil(2));
+        let limits = [requests, requests, events, (u64::MAX, u64::MAX), (0, 0), repeated_reads];
         Self {
             now: Duration::ZERO,
             is_client: false,
@@ -102,6 +103,8 @@ impl Calls {
             let pending = due.remove();
             if pending.caller.is_canceled() {
                 self.finish(pending, Err(Failure::Unknown(Unknown::TimedOut)));
+            } else if pending.retries_store() {
+                self.queue_again(pending);
             } else {
                 self.send(pending);
             }
@@ -183,6 +186,7 @@ impl Calls {
             review_at: None,
             cancelled_for: None,
             pauses: 0,
+            is_repeated_read: false,
             may_have_run: false,
             acquisition: None,
         };
@@ -195,6 +199,16 @@ impl Calls {
             return drop(pending.caller.send(Err(Failure::NotExecuted(NotExecuted::Busy))));
         }
         waiting.push(pending);
+    }
+
+    /// Lets the read of a remote map wait for another turn. Its key may fail for good, so such reads have their own lane.
+    fn queue_again(&mut self, mut pending: Pending) {
+        let lane = &mut self.lanes[pending.lane()];
+        lane.calls -= 1;
+        lane.bytes -= pending.demand.bytes;
+
+        pending.is_repeated_read = true;
+        self.lanes[pending.lane()].waiting.push(pending);
     }
 
     /// Lets the held pops continue if the node has not stopped after all.
@@ -242,7 +256,7 @@ impl Calls {
         let id = self.request(match self.time_left(&pending) {
             Some(left) if self.keeps_default_timeout(&pending, left) => request.while_busy(),
             Some(left) => request.with_timeout(left).while_busy(),
-            None if pending.repeats_read() => {
+            None if pending.is_repeated_read => {
                 request.with_timeout(pending.read_timeout(&self.shared))
             }
             None => request.until_known(),

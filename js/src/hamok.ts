@@ -127,7 +127,10 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   /** The role, the members and the progress of this node. */
   get status(): HamokStatus {
     const status = statusOf(this.#driver.ask('status'));
-    status.problem ??= this.#membership.discovery.secondGroup() ?? lackOfRoom(this.#driver);
+    if (!status.problem || status.problem.code === 'StoreFailing') {
+      status.problem =
+        this.#membership.discovery.secondGroup() ?? status.problem ?? lackOfRoom(this.#driver);
+    }
     return status;
   }
 

@@ -145,7 +145,7 @@ async function database(t: TestContext, classifies: boolean) {
   const config = { mapId: 'm', remoteMap, requestTimeoutInMs: 120_000 };
   const maps = group.each((node) => node.createRemoteMap(config));
   maps.forEach((map) => map.on('error', () => {}));
-  return { group, entries, faults, map: maps[1], gaps: record(maps[2], 'missed') };
+  return { group, entries, remoteMap, faults, map: maps[1], gaps: record(maps[2], 'missed') };
 }
 
 // As in the manual.
@@ -209,4 +209,26 @@ test('giveUp ends a removal that always fails, also behind more calls than a nod
   assert.equal(await group.run(map.giveUp()), true);
   await group.run(Promise.all([removed, ...later]));
   assert.deepEqual([entries.get('a'), gaps], [1099, [['missed']]]);
+});
+
+test('a change waits for a key that the store calls unavailable', async (t) => {
+  const { group, faults, map } = await database(t, true);
+  faults.codeOf = (_, key) => key === 'a' && '57P03';
+  const set = map.set('a', 1);
+  await group.pass(10_000);
+  faults.codeOf = () => false;
+  assert.equal(await group.run(set), undefined);
+});
+
+test('a change that is given up during its read never writes', async (t) => {
+  const { group, entries, remoteMap, map } = await database(t, true);
+  let respond = (size: number): void => assert.fail(`nothing waits for ${size}`);
+  remoteMap.size = () => new Promise((resolve) => (respond = resolve));
+  const cleared = assert.rejects(map.clear(), { code: 'ResultUnavailable' });
+  await group.until(() => group.followers[0].status.problem);
+  await group.run(Promise.all([map.giveUp(), cleared, map.set('a', 1)]));
+
+  respond(1);
+  await group.pass(100);
+  assert.equal(entries.get('a'), 1);
 });

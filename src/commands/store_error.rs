@@ -51,10 +51,11 @@ impl StoreError {
         }
 
         // A password may contain spaces, so its end is not known.
-        const PASSWORD: &str = "password=";
-        if let Some(at) = line.to_ascii_lowercase().find(PASSWORD) {
-            line.truncate(at + PASSWORD.len());
-            line.push('…');
+        for start in ["password=", "password:", "password\"", "pwd="] {
+            if let Some(at) = line.to_ascii_lowercase().find(start) {
+                line.truncate(at + start.len());
+                line.push('…');
+            }
         }
 
         let excess = (line.len() as u64).saturating_sub(MAX_PROBLEM_BYTES);
@@ -115,6 +116,8 @@ mod tests {
             ("at postgres://ada:p@ss/w@db/game: refused", "at postgres://…@db/game: refused"),
             ("GET https://db/users?token=abc failed", "GET https://db/users?… failed"),
             ("host=db Password='a b' user=ada", "host=db Password=…"),
+            (r#"{"password":"a"}"#, r#"{"password"…"#),
+            ("Uid=ada;Pwd=a", "Uid=ada;Pwd=…"),
             ("password authentication failed", "password authentication failed"),
         ] {
             assert_eq!(StoreError::new(error).for_problem().as_str(), shown);

@@ -7,7 +7,7 @@ use crate::types::{Bytes, Index, Name};
 pub(super) fn completion(
     map: &Name,
     operation: Index,
-    outcome: RemoteOutcome,
+    mut outcome: RemoteOutcome,
     entry_bytes: u64,
     version: u8,
 ) -> Bytes {
@@ -16,6 +16,10 @@ pub(super) fn completion(
         Command::CompleteRemote { name, operation, outcome }.encode(version)
     };
     let too_large = |bytes| encode(&RemoteOutcome::Done(RemoteAnswer::TooLarge { bytes }));
+
+    if let RemoteOutcome::Done(RemoteAnswer::Uncertain(error)) = &mut outcome {
+        *error = error.for_problem();
+    }
 
     // Checked before encoding, because the store determines the size of an answer.
     let bytes = match &outcome {

@@ -416,7 +416,8 @@ impl RemoteExecutor {
                 RemoteAction::ExecuteBatch { fence, batch }
             }
             Purpose::Probe => {
-                RemoteAction::Read(self.experience(&map).bad_keys.probe(&operations[0].1))
+                let later = state.queue_of(&map).skip(1).map(|(_, queued)| queued.operation);
+                RemoteAction::Read(self.experience(&map).bad_keys.probe(&operations[0].1, later))
             }
             Purpose::Fail(error) => RemoteAction::Fail { fence, error },
             Purpose::GiveUp => RemoteAction::Execute { fence, operation: RemoteOperation::Adopt },

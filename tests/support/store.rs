@@ -16,6 +16,8 @@ pub(crate) struct Store {
     pub(crate) executed: BTreeMap<Index, u64>,
     /// If set, each operation fails with this error.
     pub(crate) failing: Option<StoreError>,
+    /// If set, the reads of this key get no result.
+    pub(crate) unreadable: Option<Bytes>,
     /// If set, only this many operations of a batch are executed.
     pub(crate) longest_batch: Option<usize>,
 }
@@ -40,6 +42,11 @@ impl Store {
             }
             RemoteAction::Fail { fence, error } => {
                 self.change(call.map(), fence, |_| RemoteOutcome::Failed(error.clone()))
+            }
+            RemoteAction::Read(RemoteQuery::Get(keys))
+                if self.unreadable.as_ref().is_some_and(|key| keys.contains(key)) =>
+            {
+                RemoteResult::Unanswered
             }
             RemoteAction::Read(query) => {
                 let row = self.rows.get(call.map()).map(|row| (row.group, row.last));

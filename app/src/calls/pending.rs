@@ -25,6 +25,8 @@ pub(super) struct Pending {
     /// The failure to report if it was cancelled in time.
     pub(super) cancelled_for: Option<NotExecuted>,
     pub(super) pauses: u32,
+    /// Whether it is the read of a remote map, and its first attempt has failed.
+    pub(super) is_repeated_read: bool,
     pub(super) may_have_run: bool,
     /// Identifies it among the [acquisitions](crate::acquisitions).
     pub(super) acquisition: Option<u64>,
@@ -47,9 +49,10 @@ impl Pending {
         shared.settings.duration(self.demand.timeout.map_or(default, |it| it.min(default)))
     }
 
-    /// Returns whether it is a read of a remote map that is being repeated.
-    pub(super) fn repeats_read(&self) -> bool {
-        self.pauses > 0 && self.demand.waits_for == Some(WaitsFor::ExternalStore)
+    /// Returns whether it waits for a store without a deadline.
+    pub(super) fn retries_store(&self) -> bool {
+        self.persistence != Persistence::Once
+            && self.demand.waits_for == Some(WaitsFor::ExternalStore)
     }
 
     /// Doubles the timeout with each attempt. A read waits for the changes before it, and a new attempt begins at the
@@ -62,6 +65,7 @@ impl Pending {
     pub(super) fn lane(&self) -> usize {
         match self.demand.waits_for {
             _ if self.demand.pops && self.permit.is_none() => HELD_LANE,
+            _ if self.is_repeated_read => 5,
             Some(WaitsFor::Group) => GROUP_LANE,
             Some(WaitsFor::ExternalStore) => 1,
             Some(WaitsFor::Subscribers) => 2,

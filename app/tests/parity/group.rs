@@ -25,7 +25,7 @@ pub(crate) struct Group {
     pub(crate) clients: Vec<Process>,
     runner: Runner,
     clock: Arc<Clock>,
-    store: Store,
+    pub(crate) store: Store,
     /// The time that the store takes for a call.
     pub(crate) store_delay: Duration,
     /// Its results, by the time of their arrival.

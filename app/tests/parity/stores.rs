@@ -50,3 +50,21 @@ fn an_adoption_is_a_gap_on_members_and_clients() {
         assert_eq!(stream.try_take(), None);
     }
 }
+
+#[test]
+fn reads_of_a_key_that_fails_for_good_leave_room_for_other_calls() {
+    let mut group = Group::with_config(1 << 20, |config| {
+        config.request_timeout = Ticks::new(10);
+        config.max_pending_requests = 8;
+    });
+    group.store.unreadable = Some(vec![0].into());
+    let member = group.member.clone();
+
+    let hopeless = pin!(join_all((0..80).map(|_| member.retry(NUMBERS.read(0)))));
+    let others = pin!(async {
+        member.sleep(Duration::from_secs(20)).await;
+        member.call(NUMBERS.set(1, 1)).await?;
+        member.call(NUMBERS.read(1)).await
+    });
+    assert!(matches!(group.wait(select(hopeless, others)), Either::Right((Ok(Some(1)), _))));
+}

@@ -49,9 +49,8 @@ export interface PlainRemoteMap<K, V> {
    * - `undefined`, also without this method: the same, unless `setAll` throws while the store still
    *   reads its old values. The call then fails with `StoreFailed`, and blocks nothing. The write may
    *   still arrive, so the outcome is `unknown`, and the map emits `missed`. Before format version 7,
-   *   the code is `ResultUnavailable`.
-   *
-   * A change also fails if `getAll` keeps throwing for its keys while other reads work.
+   *   the code is `ResultUnavailable`. A change also fails
+   *   if `getAll` keeps throwing for its keys while other reads work.
    */
   classifyError?(error: unknown): 'rejected' | 'unavailable' | undefined;
 }

@@ -119,7 +119,8 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
    * whether this map has one. Use it if the store will never accept that change, and not in an outage.
    *
    * Its call fails with `ResultUnavailable`, and the map emits `missed`. A store with a token must first
-   * accept a `commit` without entries, which excludes a late copy. Needs format version 7.
+   * accept a `commit` without entries, which excludes a late copy. A plain store may still finish a
+   * write that it has begun. Needs format version 7.
    */
   giveUp(): Promise<boolean> {
     return this.run(() => this.call('giveUp', this.modifiers(), same<boolean>));

@@ -39,8 +39,8 @@ export interface RemoteMap<K, V> {
   /**
    * Returns `'rejected'` if the store would throw this error again for the same keys or values. The call
    * then fails with `StoreFailed`, once a `commit` without entries has recorded that. So does a change
-   * for whose keys `getAll` keeps throwing while other reads work. After any other error the call is
-   * repeated, and later changes wait.
+   * for whose keys `getAll` keeps throwing while other reads work, unless this returns `'unavailable'`.
+   * After any other error the call is repeated, and later changes wait.
    */
   classifyError?(error: unknown): 'rejected' | 'unavailable' | undefined;
 }
@@ -83,6 +83,8 @@ export class RemoteStore<K, V> {
   readonly #value: Coder<V>;
   /** The token after the last change of this node, if that was a batch. It contains all results, so it is slow to read. */
   #ownToken: string | undefined;
+  /** The id of the last call that changes a plain store. */
+  #lastChange = 0;
 
   constructor(
     driver: Host,
@@ -117,7 +119,11 @@ export class RemoteStore<K, V> {
   async #performPlainly(store: PlainRemoteMap<K, V>, call: Call): Promise<Value> {
     const first = call.operations.slice(0, 1);
     if (call.kind === 'change') this.#driver.command(['remote', call.id, 'running']);
+    if (call.kind !== 'read') this.#lastChange = call.id;
     const { answers, changes } = (await this.#prepare(call, first))(false);
+
+    // It was given up or repeated during its read, and must not overwrite later changes.
+    if (call.kind === 'change' && this.#lastChange !== call.id) return ['uncertain', 'abandoned'];
 
     try {
       if (changes.clear) await store.clear();
@@ -206,7 +212,7 @@ export class RemoteStore<K, V> {
       return await this.#read(operations, call.budget);
     } catch (error) {
       if (operations.length === 1 && this.#isRejected(error)) return () => failed(reasonOf(error));
-      call.isUnreadable = true;
+      call.isUnreadable = this.#store.classifyError?.(error) !== 'unavailable';
       throw error;
     }
   }

@@ -37,7 +37,7 @@ impl RemoteExecutor {
 
         let is_doubtful = entry.may_have_run && matches!(result, RemoteResult::PlainCompleted(_));
         let retry = match result {
-            _ if entry.purpose == Purpose::Probe => self.on_probed(&mut entry, &result, now),
+            _ if entry.purpose == Purpose::Probe => self.on_probed(&mut entry, &result),
             RemoteResult::Completed(mut outcome) | RemoteResult::PlainCompleted(mut outcome) => {
                 if is_doubtful && let Some((_, first)) = self.front(state, &entry.map).next() {
                     outcome = outcome_of_repetition(&first, outcome);
@@ -151,31 +151,36 @@ impl RemoteExecutor {
 
         let memory = self.limits.bad_key_memory;
         let bad_keys = &mut self.experience(&entry.map).bad_keys;
-        entry.purpose = if entry.good_probes < bad_keys.needed_probes(now) {
+        entry.purpose = if entry.good_probes < bad_keys.on_unreadable(error, now) {
             Purpose::Probe
         } else {
-            bad_keys.expect_until(now.saturating_add(memory));
+            bad_keys.expect(error.clone(), now.saturating_add(memory));
             Purpose::Fail(error.for_problem())
         };
         Retry::AtOnce
     }
 
-    fn on_probed(&mut self, entry: &mut ActiveOperation, result: &RemoteResult, now: u64) -> Retry {
+    fn on_probed(&mut self, entry: &mut ActiveOperation, result: &RemoteResult) -> Retry {
         entry.purpose = Purpose::Execute;
         let (RemoteResult::Read { outcome: RemoteOutcome::Done(_), .. }
         | RemoteResult::PlainRead(RemoteOutcome::Done(_))) = result
         else {
             entry.good_probes = 0;
+            self.experience(&entry.map).bad_keys.on_failed_probe();
             return Retry::AfterPause;
         };
 
-        // An outage has ended, and with it the reason for long pauses.
-        if entry.good_probes == 0 {
-            entry.retry_delay = self.limits.retry_delay;
-        }
         entry.good_probes += 1;
-        let are_expected = self.experience(&entry.map).bad_keys.are_expected(now);
-        if are_expected { Retry::AtOnce } else { Retry::AfterPause }
+        if entry.good_probes == 1 {
+            // An outage has ended, and with it the reason for long pauses.
+            entry.retry_delay = self.limits.retry_delay;
+            // Two probes in a row reveal a store in which every second read fails.
+            entry.purpose = Purpose::Probe;
+            return Retry::AtOnce;
+        }
+
+        let needs_pauses = self.experience(&entry.map).bad_keys.needs_pauses();
+        if needs_pauses { Retry::AfterPause } else { Retry::AtOnce }
     }
 
     /// Returns the outcomes for the front of a queue, which begins with `first`. Stops before an outcome that its

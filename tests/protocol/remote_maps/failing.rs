@@ -239,3 +239,37 @@ fn an_adoption_finds_room_beside_waiting_calls_and_causes_a_gap() {
     assert_eq!((group.redeem(&waiting), group.redeem(&adopted)), (Some(Ok(None)), Some(Ok(()))));
     assert_eq!([1, 2, 3].map(|id| group.gaps(id)), [1; 3]);
 }
+
+#[test]
+fn a_bad_key_does_not_shorten_the_patience_for_another_error() {
+    let mut group = group_with(|_| {});
+    let bad = group.submit(1, set("bad", "1"));
+    group.run_store(50, |call| has_bad_key(call).then(unreadable));
+    assert!(group.is_answered(&bad));
+
+    let pending = group.submit(1, set("bad luck", "1"));
+    let throttled = || RemoteResult::Unreadable(StoreError::new("throttled"));
+    group.run_store(10, |call| has_bad_key(call).then(throttled));
+    group.run_store(30, |_| None);
+    assert_eq!(group.redeem(&pending), Some(Ok(None)));
+}
+
+#[test]
+fn a_change_outlasts_a_store_in_which_every_second_call_fails() {
+    let mut group = group_with(|_| {});
+    let pending = group.submit(1, set("a", "1"));
+    let mut fails = [true, false].into_iter().cycle();
+    group.run_store(50, |_| fails.next().unwrap().then(unreadable));
+    assert_eq!(group.redeem(&pending), Some(Ok(None)));
+}
+
+#[test]
+fn a_bad_key_fails_although_the_last_good_one_has_become_bad() {
+    let mut group = group_with(|_| {});
+    group.submit(1, set("bad later", "1"));
+    group.execute_next();
+    group.submit(1, set("bad", "1"));
+    let good = group.submit(1, set("good", "1"));
+    group.run_store(50, |call| has_bad_key(call).then(unreadable));
+    assert_eq!(group.redeem(&good), Some(Ok(None)));
+}

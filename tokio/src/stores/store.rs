@@ -1,12 +1,16 @@
 //! The interface of external stores, and the threads on which they run.
 
+use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, Once, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use std::{fmt, io};
 
-use hamok::{PlainStore, RemoteCall, RemoteResult, StoreError};
+use hamok::{
+    GroupId, Index, PlainStore, RemoteAction, RemoteCall, RemoteOperation, RemoteResult, StoreError,
+};
 use hamok_server::Input;
 use tokio::runtime::{self, Handle, Runtime};
+use tokio::task::AbortHandle;
 use tracing::instrument::WithSubscriber;
 
 use crate::inbox::Inbox;
@@ -20,8 +24,8 @@ use crate::inbox::Inbox;
 /// Calls run in a separate tokio runtime with two threads, which all nodes of the process share. So they must not
 /// block; put blocking work into `tokio::task::spawn_blocking`.
 pub trait RemoteStore: Send + Sync + 'static {
-    /// Performs a call. Calls run concurrently, but at most one per map changes entries, unless that one was
-    /// [given up](hamok::RemoteMap::give_up).
+    /// Performs a call. Calls run concurrently, but at most one per map changes entries. If its change is
+    /// [given up](hamok::RemoteMap::give_up), the future is dropped.
     ///
     /// If the outcome is not known, for example because the connection was lost, return
     /// [`RemoteResult::Unavailable`] or `Unanswered`. The node then makes the call again. An implementation must
@@ -56,6 +60,8 @@ pub trait RemoteStore: Send + Sync + 'static {
 pub(crate) struct AnyStore {
     perform: Arc<Perform>,
     pub(crate) executes_batches: bool,
+    /// The last call of each change that may still run.
+    changes: Arc<Mutex<BTreeMap<(GroupId, Index), AbortHandle>>>,
 }
 
 /// Lets a plain store perform calls.
@@ -94,14 +100,14 @@ impl AnyStore {
                 store.perform_or_explain(&call).await.unwrap_or_else(RemoteResult::Unavailable)
             })
         });
-        Self { perform, executes_batches }
+        Self { perform, executes_batches, changes: Arc::default() }
     }
 
     /// Returns the runtime of all stores. It never ends, since the application may share their
     /// connections.
     pub(crate) fn runtime() -> io::Result<Handle> {
         static RUNTIME: Mutex<Option<Runtime>> = Mutex::new(None);
-        let mut slot = RUNTIME.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slot = lock(&RUNTIME);
         let mut builder = runtime::Builder::new_multi_thread();
         builder.worker_threads(2).thread_name("hamok-store").enable_all();
         let runtime = slot.take().map_or_else(|| builder.build(), Ok)?;
@@ -111,11 +117,25 @@ impl AnyStore {
     /// Performs a call in the background, and sends its result to the driver.
     pub(crate) fn perform(&self, call: RemoteCall, runtime: &Handle, driver: Arc<Inbox>) {
         let (id, map) = (call.id(), call.map().to_owned());
+        let change = self.begin_change(call.action());
         let result = runtime.spawn((self.perform)(call).with_current_subscriber());
+        let task = result.id();
+        if let Some(change) = change {
+            lock(&self.changes).insert(change, result.abort_handle());
+        }
+
+        let changes = Arc::clone(&self.changes);
         tokio::spawn(async move {
             // The node needs a result even if the store panicked.
             let panicked = |_| RemoteResult::Unavailable(StoreError::new("the store has panicked"));
             let result = result.await.unwrap_or_else(panicked);
+            if let Some(change) = change {
+                let mut changes = lock(&changes);
+                if changes.get(&change).is_some_and(|last| last.id() == task) {
+                    changes.remove(&change);
+                }
+            }
+
             if let RemoteResult::Refused(_) = result {
                 tracing::debug!(map, "the store returned: {result}");
             }
@@ -123,6 +143,25 @@ impl AnyStore {
             driver.push(Input::Remote(id, result));
         });
     }
+
+    /// Returns the change that a call executes. If the call gives one up, this stops its earlier call. That one may hang
+    /// in a read, and would then write after the later changes.
+    fn begin_change(&self, action: &RemoteAction) -> Option<(GroupId, Index)> {
+        match action {
+            RemoteAction::Execute { fence, operation: RemoteOperation::Adopt } => {
+                lock(&self.changes).remove(&(fence.group, fence.index))?.abort();
+                None
+            }
+            RemoteAction::Execute { fence, .. } | RemoteAction::ExecuteBatch { fence, .. } => {
+                Some((fence.group, fence.index))
+            }
+            RemoteAction::Read(_) | RemoteAction::Fail { .. } | _ => None,
+        }
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl fmt::Debug for AnyStore {

@@ -69,10 +69,16 @@ mod tests {
     #[test]
     fn only_a_url_that_requires_tls_needs_the_feature() {
         let with = |option| Connector::new(&format!("postgres://localhost?{option}"));
-        for option in ["", "sslmode=disable", "sslmode=allow", "sslmode=prefer"] {
+        for option in [
+            "",
+            "sslmode=disable",
+            "sslmode=allow",
+            "sslmode=prefer",
+            "sslsni=1&gssencmode=disable&client_encoding=UTF8",
+        ] {
             assert!(with(option).is_ok(), "{option}");
         }
-        for option in ["sslmode=require", "channel_binding=require"] {
+        for option in ["sslmode=require", "ssl=true", "channel_binding=require"] {
             let error = format!("{:?}", with(option).err());
             let expected = if cfg!(feature = "postgres-tls") { "None" } else { "`postgres-tls`" };
             assert!(error.contains(expected), "{option}: {error}");

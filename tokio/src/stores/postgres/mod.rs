@@ -69,7 +69,8 @@ use super::store::RemoteStore;
 ///
 /// Unlike libpq, the store reads the files once, in `new`, and a named file must exist. It reads no variable such as
 /// `PGSSLMODE`, and no revocation list. The host name must be in the `subjectAltName` of the certificate. A certificate of
-/// X.509 version 1 only works with TLS 1.3, and if its authority is not checked.
+/// X.509 version 1 only works with TLS 1.3, and if its authority is not checked. The dates of a root certificate are not
+/// checked. Keys on the curve P-521 do not work, nor does channel binding with a signature of RSA-PSS.
 ///
 /// # Connections
 ///
@@ -79,7 +80,8 @@ use super::store::RemoteStore;
 ///
 /// A connection is replaced if a response takes more than 5 seconds. A change is then repeated with four times the time
 /// limit, up to a day. So a slow change, such as `clear` on a large map, completes in the end. The limit for reads does
-/// not grow.
+/// not grow. [`give_up`](hamok::RemoteMap::give_up) waits until a running statement has reached its limit; to end that
+/// earlier, use `pg_cancel_backend`.
 ///
 /// # Errors of the database
 ///

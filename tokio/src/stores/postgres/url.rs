@@ -102,6 +102,11 @@ impl TlsOptions {
             "sslrootcert" => self.sslrootcert = value.into(),
             "sslcert" => self.sslcert = value.into(),
             "sslkey" => self.sslkey = value.into(),
+            "ssl" if value == "true" => self.sslmode = Some("require".into()),
+            // The client always does what these ask for.
+            "sslsni" => return value == "1",
+            "gssencmode" => return matches!(value, "disable" | "prefer"),
+            "client_encoding" => return value.eq_ignore_ascii_case("utf8"),
             _ => return false,
         }
         true

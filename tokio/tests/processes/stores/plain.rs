@@ -5,7 +5,11 @@ use std::io;
 use std::sync::Mutex;
 
 use hamok_tokio::Node;
-use hamok_tokio::hamok::{Bytes, Failure, PlainError, PlainPage, PlainStore, StoreError};
+use hamok_tokio::hamok::{
+    Bytes, Failure, PlainError, PlainPage, PlainStore, StoreError, Ticks, Unknown,
+};
+use tokio::sync::oneshot;
+use tokio::time::sleep;
 
 use super::clients::MAP;
 use crate::ports::reserve_address;
@@ -14,11 +18,17 @@ use crate::ports::reserve_address;
 struct Store {
     entries: Mutex<BTreeMap<Bytes, Bytes>>,
     writes: Mutex<u64>,
+    /// The first read waits for this.
+    gate: Mutex<Option<oneshot::Receiver<()>>>,
 }
 
 impl PlainStore for Store {
     async fn read(&self, _: &str, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>, PlainError> {
         tokio::task::yield_now().await;
+        let gate = self.gate.lock().unwrap().take();
+        if let Some(gate) = gate {
+            gate.await?;
+        }
         let entries = self.entries.lock().unwrap();
         Ok(keys.iter().map(|key| entries.get(key).cloned()).collect())
     }
@@ -67,4 +77,23 @@ async fn a_server_repeats_a_lost_write_to_a_plain_store_and_reports_a_rejected_o
     assert_eq!(node.retry(MAP.read_entries(None, 9)).await.unwrap().items, [("a".to_owned(), 3)]);
     assert_eq!(node.retry(MAP.remove("a")).await, Ok(Some(3)));
     assert_eq!(node.retry(MAP.read_len()).await, Ok(0));
+}
+
+#[tokio::test]
+async fn a_change_that_is_given_up_during_its_read_never_writes() {
+    let (mut opener, gate) = oneshot::channel();
+    let store = Store { gate: Mutex::new(Some(gate)), ..Store::default() };
+    let builder = Node::builder(reserve_address()).in_memory().plain_store(store);
+    let node =
+        builder.configure(|config| config.max_remote_retry = Ticks::new(5)).start().await.unwrap();
+
+    let give_up = async {
+        while !node.retry(MAP.give_up()).await.unwrap() {
+            sleep(crate::TICK).await;
+        }
+    };
+    let (result, ()) = tokio::join!(node.retry(MAP.set("a", 1)), give_up);
+    assert_eq!(result, Err(Failure::Unknown(Unknown::ResultUnavailable)));
+    let dropped = tokio::time::timeout(std::time::Duration::from_secs(30), opener.closed());
+    dropped.await.expect("the call is dropped");
 }
