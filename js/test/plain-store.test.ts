@@ -204,7 +204,7 @@ test('giveUp ends a removal that always fails, also behind more calls than a nod
     outcome: 'unknown',
   });
   const later = Array.from({ length: 1100 }, (_, at) => map.set('a', at));
-  await group.until(() => group.followers[0].status.problem);
+  await group.until(() => group.followers[0].status.problem?.message.includes('never accept'));
 
   assert.equal(await group.run(map.giveUp()), true);
   await group.run(Promise.all([removed, ...later]));

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::collection_command::CollectionCommand;
 use super::map::MapCommand;
 use super::queue::{PopBound, QueueCommand};
-use super::remote_operation::{RemoteCommand, RemoteOutcome};
+use super::remote_operation::{RemoteCommand, RemoteOutcome, StallStage};
 use super::store_error::StoreError;
 use super::transaction::TransactionCommand;
 use crate::types::{
@@ -60,7 +60,7 @@ pub(crate) enum Command {
     /// Records whether the external store of a member executes batches. From format version 6 on.
     AnnounceStore { member: Peer, executes_batches: bool },
     /// Records why the first operation of a remote map waits. From format version 7 on.
-    ReportStall { operation: Index, error: StoreError },
+    ReportStall { operation: Index, error: StoreError, stage: StallStage },
 }
 
 /// Why a command cannot be decoded.

@@ -55,7 +55,7 @@ pub(crate) use self::queue::{PopBound, QueueChange, QueueCommand, QueueQuery};
 pub(crate) use self::range::{Boundary, KeyRange, RangeQuery, Window};
 pub(crate) use self::record::{RecordCommand, RecordQuery};
 pub(crate) use self::remote_call::Calls;
-pub(crate) use self::remote_operation::RemoteCommand;
+pub(crate) use self::remote_operation::{RemoteCommand, StallStage};
 pub(crate) use self::schedule::{ScheduleChange, ScheduleCommand};
 pub(crate) use self::transaction::{
     ConditionKind, MAX_STEPS, NamedCondition, ScheduledTransaction, TransactionCommand,

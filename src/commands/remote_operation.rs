@@ -149,6 +149,16 @@ pub(crate) enum RemoteCommand {
     GiveUp,
 }
 
+/// What is known of an operation that its store has not completed in time. Encoded in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum StallStage {
+    /// Another operation of its batch may be the cause.
+    InBatch,
+    Alone,
+    /// The leader no longer passes it to the store.
+    GivenUp,
+}
+
 impl RemoteOperation {
     /// Returns the keys that the operation names, in order. A key can appear several times.
     #[must_use]

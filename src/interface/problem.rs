@@ -8,7 +8,7 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::commands::StoreError;
+use crate::commands::{StallStage, StoreError};
 use crate::types::{GroupId, Index, Name, NodeId};
 
 /// What is wrong with a node or its deployment. See [`Status::problem`](crate::Status::problem).
@@ -282,16 +282,27 @@ impl Problem {
         Self::new(ProblemKind::DiskSlow, text)
     }
 
-    pub(crate) fn stalled_change(map: &Name, operation: Index, error: &StoreError) -> Self {
+    pub(crate) fn stalled_change(
+        map: &Name,
+        operation: Index,
+        error: &StoreError,
+        stage: StallStage,
+    ) -> Self {
+        let advice = match stage {
+            StallStage::InBatch => "check the store; another change of its batch may be the cause",
+            StallStage::Alone => {
+                "repair the store, or if it will never accept this change, call `give_up` on the map"
+            }
+            StallStage::GivenUp => "it is given up, and ends once the store has recorded that",
+        };
         let text = format!(
-            "the changes of {map:?} wait, since the leader cannot execute change {operation}: {error}; repair \
-             the store, or if it will never accept this change, call `give_up` on the map"
+            "the changes of {map:?} wait, since the leader cannot execute change {operation}: {error}; {advice}"
         );
         Self::new(ProblemKind::StoreFailing, text)
     }
 
     pub(crate) fn failing_read(map: &Name, error: &StoreError) -> Self {
-        let text = format!("a read of {map:?} keeps failing: {error}; check the store");
+        let text = format!("a read of {map:?} has recently failed: {error}; check the store");
         Self::new(ProblemKind::StoreFailing, text)
     }
 

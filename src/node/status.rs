@@ -63,7 +63,8 @@ impl Engine {
     /// Without a leader, the store is not the reason why calls wait.
     fn store_problem(&self) -> Option<Problem> {
         self.raft.leader()?;
-        let of_change = self.execution.problem().or_else(|| self.machine.state().stall_problem());
+        let state = self.machine.state();
+        let of_change = self.execution.problem(state, self.now).or_else(|| state.stall_problem());
         of_change.or_else(|| self.requests.read_problem(self.now))
     }
 

@@ -86,6 +86,8 @@ struct Limits {
 struct Experience {
     batch_limit: BatchLimit,
     bad_keys: BadKeys,
+    /// A plain store executes only the first operation of a batch.
+    is_plain: bool,
 }
 
 /// The front of the queue of a map.
@@ -209,6 +211,8 @@ impl RemoteExecutor {
             && let Some(operation) = self.next_to_call(now)
         {
             self.call(&mut budget, operation, raft, term, state, calls);
+            let entry = self.active.get(&operation).expect("it was just called");
+            self.waits.on_call(operation, entry.called_operations() > 1, now);
         }
     }
 
@@ -248,8 +252,8 @@ impl RemoteExecutor {
         }
     }
 
-    pub(crate) fn problem(&self) -> Option<Problem> {
-        self.waits.problem()
+    pub(crate) fn problem(&self, state: &ReplicatedState, now: u64) -> Option<Problem> {
+        self.waits.problem(state, now)
     }
 
     fn experience(&mut self, map: &Name) -> &mut Experience {
@@ -400,6 +404,7 @@ impl RemoteExecutor {
         };
 
         let most = match purpose {
+            Purpose::Execute if self.experience(&map).is_plain => 1,
             Purpose::Execute => most.min(self.experience(&map).batch_limit.get()),
             Purpose::Probe | Purpose::Fail(_) | Purpose::GiveUp => 1,
         };

@@ -3,10 +3,11 @@
 //! Only the leader sees the errors of a change, but calls wait on any member. So the cause becomes a part of the
 //! replicated state (`replica/stalls.rs`). A map has at most one such report, however many calls wait.
 
-use crate::commands::{Command, STALLS_FROM_VERSION, StoreError};
+use crate::commands::{Command, STALLS_FROM_VERSION, StallStage, StoreError};
 use crate::config::Config;
 use crate::interface::Problem;
 use crate::raft::Raft;
+use crate::replica::ReplicatedState;
 use crate::types::{Index, Name, SortedMap, SortedSet};
 use crate::wire::Proposal;
 
@@ -28,13 +29,18 @@ struct Wait {
     /// The last error of the store.
     error: Option<StoreError>,
     review_at: u64,
-    reported: Option<StoreError>,
+    is_in_batch: bool,
+    /// From when on the operation itself counts as the cause.
+    alone_from: u64,
+    reported: Option<(StoreError, StallStage)>,
     /// The earliest time of the next report.
     report_at: u64,
 }
 
 /// The pause between two reports, as a multiple of the patience. An error may differ each time, as with a timestamp.
 const REPORT_PAUSE: u64 = 10;
+/// A batch that never returns does not shrink. After this multiple of the patience, its first operation can be given up.
+const HANGING_BATCH: u64 = 12;
 /// The executor notices at a review that an operation was given up.
 const REVIEWS_PER_PATIENCE: u64 = 8;
 
@@ -51,9 +57,27 @@ impl Waits {
 
     pub(super) fn begin(&mut self, operation: Index, map: Name, now: u64) {
         let review_at = now.saturating_add(self.patience);
-        let wait = Wait { map, error: None, review_at, reported: None, report_at: now };
+        let wait = Wait {
+            map,
+            error: None,
+            review_at,
+            is_in_batch: false,
+            alone_from: review_at,
+            reported: None,
+            report_at: now,
+        };
         self.waits.insert(operation, wait);
         self.reviews.insert((review_at, operation));
+    }
+
+    pub(super) fn on_call(&mut self, operation: Index, is_batch: bool, now: u64) {
+        let wait = self.waits.get_mut(&operation).expect("a called operation waits");
+        if is_batch {
+            wait.alone_from = now.saturating_add(HANGING_BATCH * self.patience);
+        } else if wait.is_in_batch {
+            wait.alone_from = now.saturating_add(self.patience);
+        }
+        wait.is_in_batch = is_batch;
     }
 
     pub(super) fn on_error(&mut self, operation: Index, error: &StoreError) {
@@ -91,10 +115,12 @@ impl Waits {
         self.stalled.insert(operation);
 
         // The first error follows a report of silence without a pause.
-        let cause = wait.cause();
-        let is_due = wait.report_at <= now && wait.reported.as_ref() != Some(&cause);
-        if is_due && report(operation, &cause, self.entry_bytes, raft) {
-            wait.reported = Some(cause);
+        let (cause, stage) = (wait.cause(), wait.stage(now));
+        let is_due = wait.reported.as_ref().is_none_or(|(last_cause, last_stage)| {
+            *last_stage < stage || *last_cause != cause && wait.report_at <= now
+        });
+        if is_due && report(operation, &cause, stage, self.entry_bytes, raft) {
+            wait.reported = Some((cause, stage));
             if wait.error.is_some() {
                 wait.report_at = now.saturating_add(self.patience.saturating_mul(REPORT_PAUSE));
             }
@@ -103,27 +129,39 @@ impl Waits {
     }
 
     /// Returns the problem of the oldest stalled operation. It needs no format version.
-    pub(super) fn problem(&self) -> Option<Problem> {
+    pub(super) fn problem(&self, state: &ReplicatedState, now: u64) -> Option<Problem> {
         let operation = *self.stalled.first()?;
         let wait = self.waits.get(&operation).expect("a stalled operation waits");
-        Some(Problem::stalled_change(&wait.map, operation, &wait.cause()))
+        let stage =
+            if state.is_given_up(operation) { StallStage::GivenUp } else { wait.stage(now) };
+        Some(Problem::stalled_change(&wait.map, operation, &wait.cause(), stage))
     }
 }
 
 impl Wait {
+    fn stage(&self, now: u64) -> StallStage {
+        if now < self.alone_from { StallStage::InBatch } else { StallStage::Alone }
+    }
+
     fn cause(&self) -> StoreError {
         self.error.clone().unwrap_or_else(StoreError::silence)
     }
 }
 
 /// Returns whether the report is in the log.
-fn report(operation: Index, error: &StoreError, entry_bytes: u64, raft: &mut Raft) -> bool {
+fn report(
+    operation: Index,
+    error: &StoreError,
+    stage: StallStage,
+    entry_bytes: u64,
+    raft: &mut Raft,
+) -> bool {
     let version = raft.version();
     if version < STALLS_FROM_VERSION {
         return false;
     }
 
-    let encode = |error| Command::ReportStall { operation, error }.encode(version);
+    let encode = |error| Command::ReportStall { operation, error, stage }.encode(version);
     let excess = encode(error.clone()).len_u64().saturating_sub(entry_bytes);
     raft.propose_as_leader(Proposal { needs_time: false, command: encode(error.shortened(excess)) })
 }

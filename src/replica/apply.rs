@@ -79,7 +79,9 @@ impl ReplicatedState {
             Command::EndOwners(owners) => applied.changes = self.end_owners(index, owners),
             Command::DefaultLimit(_) if self.has_chosen_limit() => {}
             Command::DefaultLimit(bytes) => self.set_limit(Some(*bytes)),
-            Command::ReportStall { operation, error } => self.on_stall_reported(*operation, error),
+            Command::ReportStall { operation, error, stage } => {
+                self.on_stall_reported(*operation, error, *stage)
+            }
             &Command::AnnounceStore { member, executes_batches } => {
                 self.on_store_announced(member, executes_batches);
             }

@@ -1,12 +1,12 @@
 //! The operations of remote maps that the leader has reported as stalled. From format version 7 on.
 //!
-//! Only a stalled operation can be given up. So `give_up` harms no healthy map, and if all members call it for one
+//! Only an operation that has stalled alone can be given up. So `give_up` harms no healthy map, and if all members call it for one
 //! problem, only one operation ends.
 
 use serde::{Deserialize, Serialize};
 
 use super::state::ReplicatedState;
-use crate::commands::{CollectionKind, Refusal, StoreError};
+use crate::commands::{CollectionKind, Refusal, StallStage, StoreError};
 use crate::interface::Problem;
 use crate::types::{Digest, Index, Name};
 
@@ -14,18 +14,22 @@ use crate::types::{Digest, Index, Name};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Stall {
     error: StoreError,
-    /// Whether the leader no longer passes it to the store.
-    is_given_up: bool,
+    stage: StallStage,
 }
 
 impl ReplicatedState {
     /// Records a stall, unless the operation has completed meanwhile.
     #[cold]
-    pub(super) fn on_stall_reported(&mut self, operation: Index, error: &StoreError) {
+    pub(super) fn on_stall_reported(
+        &mut self,
+        operation: Index,
+        error: &StoreError,
+        stage: StallStage,
+    ) {
         let first = self.queued.map_of(operation).and_then(|map| self.first_queued_index(map));
         if first == Some(operation) {
-            let is_given_up = self.is_given_up(operation);
-            self.stalls.insert(operation, Stall { error: error.clone(), is_given_up });
+            let stage = self.stalls.get(&operation).map_or(stage, |known| known.stage.max(stage));
+            self.stalls.insert(operation, Stall { error: error.clone(), stage });
         }
     }
 
@@ -39,27 +43,33 @@ impl ReplicatedState {
         }
 
         let first = self.first_queued_index(map);
-        let Some(stall) = first.and_then(|first| self.stalls.get_mut(&first)) else {
+        let stall = first.and_then(|first| self.stalls.get_mut(&first));
+        let Some(stall) = stall.filter(|stall| stall.stage >= StallStage::Alone) else {
             return Ok(false);
         };
-        stall.is_given_up = true;
+        stall.stage = StallStage::GivenUp;
         Ok(true)
     }
 
     pub(crate) fn is_given_up(&self, operation: Index) -> bool {
-        self.stalls.get(&operation).is_some_and(|stall| stall.is_given_up)
+        self.stalls.get(&operation).is_some_and(|stall| stall.stage == StallStage::GivenUp)
     }
 
     /// Returns the problem of the oldest stalled operation.
     pub(crate) fn stall_problem(&self) -> Option<Problem> {
         let (operation, stall) = self.stalls.iter().next()?;
-        Some(Problem::stalled_change(self.queued.map_of(*operation)?, *operation, &stall.error))
+        Some(Problem::stalled_change(
+            self.queued.map_of(*operation)?,
+            *operation,
+            &stall.error,
+            stall.stage,
+        ))
     }
 
     /// Leaves out the errors, which decide nothing.
     pub(super) fn add_stalls(&self, mut digest: Digest) -> Digest {
         for (operation, stall) in self.stalls.iter() {
-            digest = digest.number(operation.get()).number(stall.is_given_up.into());
+            digest = digest.number(operation.get()).number(stall.stage as u64);
         }
         digest
     }

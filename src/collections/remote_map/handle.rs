@@ -155,7 +155,8 @@ impl<K, V, C> RemoteMap<K, V, C> {
     /// Gives up the change that blocks this map, so that the later ones continue. Returns whether there was one.
     ///
     /// It only affects the first change of the queue, and only once the group has the problem
-    /// [`StoreFailing`](crate::ProblemKind::StoreFailing) for it. Use it if the store will never execute that change.
+    /// [`StoreFailing`](crate::ProblemKind::StoreFailing) for it. A change in a batch must first have failed alone,
+    /// and the problem then advises this call. Use it if the store will never execute that change.
     /// During an outage it does not help, and it loses a change that would have succeeded.
     ///
     /// The call of that change ends with [`Unknown::ResultUnavailable`](crate::Unknown), and streams report a gap.

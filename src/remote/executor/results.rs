@@ -35,7 +35,10 @@ impl RemoteExecutor {
         };
         let Some(mut entry) = self.active.remove(&operation) else { return self.ignore(call) };
 
-        let is_doubtful = entry.may_have_run && matches!(result, RemoteResult::PlainCompleted(_));
+        let is_plain = matches!(result, RemoteResult::PlainCompleted(_));
+        self.experience(&entry.map).is_plain |= is_plain;
+
+        let is_doubtful = entry.may_have_run && is_plain;
         let retry = match result {
             _ if entry.purpose == Purpose::Probe => self.on_probed(&mut entry, &result),
             RemoteResult::Completed(mut outcome) | RemoteResult::PlainCompleted(mut outcome) => {

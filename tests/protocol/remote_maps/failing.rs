@@ -273,3 +273,23 @@ fn a_bad_key_fails_although_the_last_good_one_has_become_bad() {
     group.run_store(50, |call| has_bad_key(call).then(unreadable));
     assert_eq!(group.redeem(&good), Some(Ok(None)));
 }
+
+#[test]
+fn giving_up_again_and_again_ends_only_the_bad_change_of_a_slow_batch() {
+    let mut group = group_with(|config| config.request_timeout = Ticks::new(5000));
+    let sets = ["a", "b", "c", "d", "bad"].map(|key| group.submit(1, set(key, "1")));
+    let mut refusals = 0;
+    while !group.is_answered(&sets[4]) {
+        group.run_until(|group| !group.calls.is_empty());
+        if has_bad_key(&group.calls[0].1) {
+            let (at, call) = group.only_call();
+            group.run(STALL);
+            assert!(group.store_problem(1).is_some());
+            refusals += u32::from(!group.call(1, USERS.give_up()).unwrap());
+            group.answer(at, &call, RemoteResult::Unanswered);
+        } else {
+            group.execute_next();
+        }
+    }
+    assert_eq!((group.store.text("users"), refusals), (text("a=1 b=1 c=1 d=1 first=1"), 2));
+}

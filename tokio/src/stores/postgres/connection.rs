@@ -37,9 +37,8 @@ pub(super) enum Parameter<'a> {
 pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 /// The time for each host of the URL. It suffices to skip an address that drops packets.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
-/// The server ends transactions that wait too long for a lock or for a disconnected client.
-const LIMITS: &str =
-    "SET LOCAL lock_timeout = '5s'; SET LOCAL idle_in_transaction_session_timeout = '5s'";
+/// The server ends transactions that wait too long for a lock.
+const LOCK_LIMIT: &str = "SET LOCAL lock_timeout = '5s'";
 /// Parameters up to this size fit into one packet with their statement.
 const MAX_INLINE_BYTES: usize = 800;
 
@@ -67,12 +66,16 @@ impl Connection {
     }
 
     /// Begins a transaction with the statement `start`. The server cancels each statement after
-    /// `limit`, too, so that an abandoned transaction releases its locks.
+    /// `limit`, too, so that an abandoned transaction releases its locks. It waits as long for the next statement, which
+    /// may be on a slow link.
     pub(super) async fn begin(&mut self, start: &str, limit: Duration) -> Result<(), Error> {
         self.limit = limit;
         // The transaction includes the earlier statements of the same message.
         let milliseconds = limit.as_millis();
-        let begin = format!("SET LOCAL statement_timeout = {milliseconds}; {LIMITS}; {start}");
+        let begin = format!(
+            "SET LOCAL statement_timeout = {milliseconds}; {LOCK_LIMIT}; \
+             SET LOCAL idle_in_transaction_session_timeout = {milliseconds}; {start}"
+        );
         within(TIMEOUT, self.client.batch_execute(&begin)).await
     }
 

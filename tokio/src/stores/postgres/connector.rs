@@ -74,7 +74,7 @@ mod tests {
             "sslmode=disable",
             "sslmode=allow",
             "sslmode=prefer",
-            "sslsni=1&gssencmode=disable&client_encoding=UTF8",
+            "pgbouncer=true&supa=x&sslsni=1&gssencmode=disable&client_encoding=UTF8",
         ] {
             assert!(with(option).is_ok(), "{option}");
         }

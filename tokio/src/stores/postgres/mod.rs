@@ -195,8 +195,11 @@ impl PostgresStore {
     async fn change(&self, map: &str, change: &Change<'_>) -> Result<RemoteResult, Error> {
         let mut connection = self.connect().await?;
         let limit = self.time_limits.take(map);
+        let begun = tokio::time::Instant::now();
         let result = execute(&mut connection, map.as_bytes(), change, limit).await;
-        if let Err(Error::TimedOut(_)) = result {
+        // The server may reach the limit first, and then just close the connection.
+        if matches!(result, Err(Error::TimedOut(_))) || result.is_err() && begun.elapsed() >= limit
+        {
             self.time_limits.on_timeout(map, limit);
         }
         self.release(connection, &result);

@@ -103,7 +103,8 @@ impl TlsOptions {
             "sslcert" => self.sslcert = value.into(),
             "sslkey" => self.sslkey = value.into(),
             "ssl" if value == "true" => self.sslmode = Some("require".into()),
-            // The client always does what these ask for.
+            // The client always does what these ask for. The first two are hints in the URLs of Supabase.
+            "pgbouncer" | "supa" => {}
             "sslsni" => return value == "1",
             "gssencmode" => return matches!(value, "disable" | "prefer"),
             "client_encoding" => return value.eq_ignore_ascii_case("utf8"),

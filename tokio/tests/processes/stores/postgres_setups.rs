@@ -41,6 +41,37 @@ fn a_silent_connection_is_replaced() {
     });
 }
 
+/// Each copy of the value needs longer than the first time limit.
+#[test]
+fn a_change_completes_on_a_slow_link() {
+    let Some(mut server) = Server::postgres() else { return };
+    server.start();
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+    let (url, port) = (server.url_through(listener.local_addr().unwrap().port()), server.port());
+
+    let pass_slowly = |mut from: TcpStream, mut to: TcpStream| {
+        let mut buffer = [0; 4096];
+        while let Ok(length @ 1..) = from.read(&mut buffer) {
+            if buffer[..length].windows(5).any(|word| word == b"heavy") {
+                thread::sleep(std::time::Duration::from_millis(5500));
+            }
+            if to.write_all(&buffer[..length]).is_err() {
+                break;
+            }
+        }
+        drop(to.shutdown(Shutdown::Both));
+    };
+    thread::spawn(move || {
+        for client in listener.incoming().take(3).flatten() {
+            let server = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).unwrap();
+            let (from, to) = (server.try_clone().unwrap(), client.try_clone().unwrap());
+            thread::spawn(move || pass_slowly(from, to));
+            thread::spawn(move || pass_slowly(client, server));
+        }
+    });
+    assert_eq!(group_at(url).call_once(TEXTS.set("a", "heavy")), None);
+}
+
 #[test]
 fn pgbouncer_needs_no_settings() {
     let server = Server::postgres();
