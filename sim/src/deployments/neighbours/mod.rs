@@ -28,7 +28,7 @@ use self::rest::Rest;
 use self::rules::FAIR;
 pub(super) use self::rules::RULES_OF_NEIGHBOURS;
 pub(super) use self::scene::User;
-use self::scene::{Conduct, Plan, Scene};
+use self::scene::{Conduct, Plan, Scene, Worker};
 use super::world::World;
 use crate::observation::Violation;
 use crate::setup::Rng;
@@ -59,7 +59,7 @@ fn play(plan: Plan) -> (Rest, Vec<Violation>) {
 
     group.round = 2 * TICK;
     group.run_for(SETTLING_TIME);
-    let rest = Rest::observe(&mut group, &scene, unruly);
+    let mut rest = Rest::observe(&mut group, &scene, unruly);
     rest.judge(&scene);
 
     if plan.user != User::Member {
@@ -67,7 +67,7 @@ fn play(plan: Plan) -> (Rest, Vec<Violation>) {
             group.kill(user);
         }
         group.spawn(Process::HOST, tasks::clean_up);
-        await_empty_state(&mut group, &scene);
+        rest.emptied_after = await_empty_state(&mut group, &scene);
     }
     (rest, scene.violations.take())
 }
@@ -113,10 +113,22 @@ fn start_unruly(group: &mut Group, scene: &Rc<Scene>) -> Process {
 }
 
 /// The results of users that have left may be kept for ten minutes. Those that had no room follow them.
-fn await_empty_state(group: &mut Group, scene: &Scene) {
+///
+/// `answer` discards no result, so its results may need several such periods. Each of them must store some. Returns
+/// the time that all have taken.
+fn await_empty_state(group: &mut Group, scene: &Scene) -> Duration {
+    const LOOK: Duration = Duration::from_secs(10);
+
+    let (mut waited, mut limit) = (Duration::ZERO, 2 * KEPT_TIME);
     let mut left = None;
-    for _ in 0..130 {
-        group.run_for(Duration::from_secs(10));
+    while waited < limit {
+        let claimed = rest::claimed_jobs(group);
+        group.run_for(LOOK);
+        waited += LOOK;
+        if scene.plan.worker == Worker::Answers && rest::claimed_jobs(group) < claimed {
+            limit = limit.max(waited + KEPT_TIME);
+        }
+
         left = group.node(Process::HOST).read(|node| {
             let load = node.status().load;
             scene.require(
@@ -130,12 +142,15 @@ fn await_empty_state(group: &mut Group, scene: &Scene) {
             used.find(|it| it.bytes > EMPTY_COLLECTION).map(|it| format!("{it:?}"))
         });
         if left.is_none() {
-            return;
+            break;
         }
     }
-    scene.require(false, FAIR, format_args!("the users have left {left:?}"));
+    scene.require(left.is_none(), FAIR, format_args!("the users have left {left:?}"));
+    waited
 }
 
+/// A result has expired after this time.
+const KEPT_TIME: Duration = Duration::from_secs(650);
 /// By then, the last requests have reached their deadline and their time limit, and no call waits for a rate.
 const SETTLING_TIME: Duration = Duration::from_secs(23);
 /// The size of a collection without slots, with the text of its types.

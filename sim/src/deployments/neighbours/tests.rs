@@ -5,7 +5,6 @@ use std::sync::Arc;
 use hamok::{Problem, ProblemKind};
 
 use super::group::Cost;
-use super::scene::Worker;
 use super::*;
 use crate::deployments::process::Clock;
 
@@ -138,4 +137,17 @@ fn the_end_of_a_flood_on_a_slow_link_does_not_count_as_waiting() {
 
     assert!(violations.is_empty(), "{violations:?}");
     assert!(rest.late_results >= 7 && rest.waiting_results == 0, "{rest:?}");
+}
+
+#[test]
+fn the_waiting_results_of_eight_answers_need_three_periods_to_end() {
+    let usual = plan(Conduct::NeverReadsRequests, User::Trusted);
+    let rest = pass(Plan {
+        tasks: 200,
+        quota: 4,
+        worker: Worker::Answers,
+        has_small_buffers: true,
+        ..usual
+    });
+    assert!(rest.emptied_after > 2 * KEPT_TIME, "{rest:?}");
 }
