@@ -47,7 +47,7 @@ fn translate(event: Event, choices: &mut Unstructured<'_>) -> Result<Vec<Action>
         }
         Event::RemoteResult => {
             let call = choices.int_in_range(0..=3)?;
-            vec![Action::RemoteResult { call, result: choices.int_in_range(0..=7)? }]
+            vec![Action::RemoteResult { call, result: choices.int_in_range(0..=12)? }]
         }
         Event::LeaderLost => vec![Action::Tick(6), Action::DeliverAll, confirm],
         Event::Absence => vec![Action::TickOthers(10), Action::Resumed],

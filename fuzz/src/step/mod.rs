@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 
 use hamok::{
     Bootstrap, Bytes, Config, Envelope, Identity, Incarnation, Index, Input, NodeId, Output,
-    RemoteAnswer, RemoteCallId, RemoteOutcome, RemoteRefusal, RemoteResult, Status, Stored, Term,
+    RemoteAnswer, RemoteCallId, RemoteOutcome, RemoteRefusal, RemoteResult, Status, StoreError, Stored, Term,
     Ticks, WriteId,
 };
 
@@ -81,6 +81,7 @@ impl Group {
             (config.max_inflight_messages, config.max_inflight_bytes) = (2, 300);
             (config.max_pending_reads, config.max_uncommitted_bytes) = (2, 1_000);
             config.max_snapshot_bytes = 3_000;
+            config.max_remote_retry = Ticks::new(4);
             config.verbose = script.is_genuine;
             nodes.start(config, Stored::new()).expect("the configuration is valid");
         }
@@ -260,6 +261,7 @@ fn forged(from: &Status, to: &Status, content: &[u8]) -> Option<Envelope> {
 
 fn remote_result(kind: u8) -> RemoteResult {
     let done = RemoteOutcome::Done;
+    let error = StoreError::new("db://user:secret@host is down");
     match kind {
         0 => RemoteResult::Unanswered,
         1 => RemoteResult::Completed(done(RemoteAnswer::Nothing)),
@@ -268,7 +270,12 @@ fn remote_result(kind: u8) -> RemoteResult {
         4 => RemoteResult::Completed(done(RemoteAnswer::TooLarge { bytes: u64::MAX })),
         5 => RemoteResult::Read { row: None, outcome: done(RemoteAnswer::Values(vec![None])) },
         6 => RemoteResult::Refused(RemoteRefusal::StaleTerm { highest: Term::MAX }),
-        _ => RemoteResult::Refused(RemoteRefusal::OutOfOrder { last: Index::MAX }),
+        7 => RemoteResult::Refused(RemoteRefusal::OutOfOrder { last: Index::MAX }),
+        8 => RemoteResult::Unavailable(error),
+        9 => RemoteResult::Unreadable(error),
+        10 => RemoteResult::PlainRead(done(RemoteAnswer::Count(0))),
+        11 => RemoteResult::PlainCompleted(RemoteOutcome::Failed(error)),
+        _ => RemoteResult::PlainCompleted(done(RemoteAnswer::Uncertain(error))),
     }
 }
 

@@ -24,6 +24,8 @@ pub(super) fn request(kind: u8, detail: u8, node: &Node) -> Request {
         10 => request_of(EMITTER.subscribe("event", detail)),
         11 => request_of(EMITTER.publish("event", detail)),
         12 => request_of(EMITTER.notify("event", detail)),
+        13 if detail == 6 => request_of(REMOTE.adopt()),
+        13 if detail == 7 => request_of(REMOTE.give_up()),
         13 => request_of(REMOTE.set(detail, detail)),
         14 => request_of(REMOTE.read(detail)),
         15 => request_of(REMOTE.get(detail)),
