@@ -122,7 +122,7 @@ pub use simulation::{
     Shrunk, Simulation, Stopwatch, Swarm, SwarmReport, Test, shrink,
 };
 pub use workload::{Clients, Context, Servers, SimulatedNode, Workload};
-pub use world::Counts;
+pub use world::{Counts, KeyFault, StoreOutage};
 
 /// The examples of the manual's chapter on this crate.
 #[cfg(doctest)]

@@ -51,6 +51,10 @@ impl Closed {
         self.is_stopped
     }
 
+    pub(super) fn contains(&self, collection: &str) -> bool {
+        self.is_stopped || self.names.contains(collection)
+    }
+
     /// Returns whether the event is a change of a collection that was closed by its name.
     pub(super) fn hides(&self, event: &Event) -> bool {
         matches!(event, Event::Changed(change) if self.names.contains(change.collection()))

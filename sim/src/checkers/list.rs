@@ -120,6 +120,8 @@ fn list() -> Vec<Listed> {
         listed::<super::silent_members::SilentMembers>(FromFirstEntry),
         listed::<super::stale_acknowledgements::StaleAcknowledgements>(Servers),
         listed::<super::reasons::Events>(FromFirstEntry),
+        listed::<super::remote_outcomes::RemoteOutcomes>(FromFirstEntry),
+        listed::<super::store_problems::StoreProblems>(FromFirstEntry),
     ]);
     for checker in collection_rules::checkers() {
         all.push(Listed { checker, scope: FromFirstEntry });

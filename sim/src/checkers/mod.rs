@@ -9,8 +9,8 @@
 
 // A file has the name of its invariant, which `sim/CHECKS.md` states. `list.rs` lists them, and `rule.rs` is the
 // short form of a checker. Several checkers use `committed_log.rs`, `committed_members.rs`, `contacts.rs`,
-// `closed.rs`, `reported_changes.rs`, `admin_queue.rs`, `by_index.rs` and `steps.rs`. `fork.rs` lets a checker follow
-// several continuations of a run.
+// `closed.rs`, `reported_changes.rs`, `admin_queue.rs`, `by_index.rs`, `remote_log.rs` and `steps.rs`. `fork.rs` lets a
+// checker follow several continuations of a run.
 
 mod acknowledgement_durability;
 mod admin_queue;
@@ -50,6 +50,8 @@ mod needless_elections;
 mod needless_snapshots;
 mod reasons;
 mod rejoin_stability;
+mod remote_log;
+mod remote_outcomes;
 mod repeated_parts;
 mod reported_changes;
 mod resource_limits;
@@ -59,6 +61,7 @@ mod snapshot_correctness;
 mod stale_acknowledgements;
 mod state_machine_safety;
 mod steps;
+mod store_problems;
 mod term_monotonicity;
 #[cfg(test)]
 pub(crate) mod testing;

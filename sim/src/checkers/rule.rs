@@ -1,6 +1,6 @@
 //! The short form of a checker.
 
-use hamok::{Identity, NodeId, Peer, Stored, Ticks};
+use hamok::{Identity, NodeId, Peer, RemoteCall, RemoteResult, Stored, Ticks};
 
 use crate::observation::{Checker, Cluster, EndOfRun, Invariant, Phase, Step, Subject, Violation};
 use crate::setup::Moment;
@@ -20,6 +20,10 @@ pub(super) trait Rule: Default {
     }
 
     fn on_start(&mut self, _: &Cluster<'_>, _: NodeId) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn on_call(&mut self, _: &RemoteCall, _: &RemoteResult) -> Result<(), String> {
         Ok(())
     }
 
@@ -64,6 +68,10 @@ impl<R: Rule> Checker for R {
 
     fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
         Rule::on_start(self, cluster, node).map_err(|text| R::INVARIANT.violated(Some(node), text))
+    }
+
+    fn on_call(&mut self, call: &RemoteCall, result: &RemoteResult) -> Result<(), Violation> {
+        Rule::on_call(self, call, result).map_err(|text| R::INVARIANT.violated(None, text))
     }
 
     fn on_crash(&mut self, cluster: &Cluster<'_>, node: NodeId) {

@@ -11,7 +11,6 @@ use hamok::{
     Term,
 };
 
-use super::remote_map::PLAIN;
 use super::rule::CollectionRule;
 
 /// The executed operations of each remote map.
@@ -53,7 +52,9 @@ impl CollectionRule for ExecutionOrder {
             return Ok(());
         };
         let (fence, operations) = match call.action() {
-            RemoteAction::Execute { fence, .. } => (fence, vec![fence.index]),
+            RemoteAction::Execute { fence, .. } | RemoteAction::Fail { fence, .. } => {
+                (fence, vec![fence.index])
+            }
             RemoteAction::ExecuteBatch { fence, batch } => {
                 (fence, batch.operations().iter().map(|(index, _)| *index).collect())
             }
@@ -62,7 +63,7 @@ impl CollectionRule for ExecutionOrder {
 
         let map = self.maps.entry(call.map().to_owned()).or_default();
         // A plain store has its own rule, in `world/plain_store.rs`.
-        if call.map() == PLAIN {
+        if matches!(result, RemoteResult::PlainCompleted(_)) {
             map.outcomes.insert(fence.index, outcome.clone());
             return Ok(());
         }

@@ -1,6 +1,6 @@
 //! Maps in an external store. Their operations and their sequential model are those of maps.
 
-use hamok::{RemoteMap, RemoteMapEvent};
+use hamok::{RemoteAction, RemoteCall, RemoteFence, RemoteMap, RemoteMapEvent};
 
 use super::call::{AnyTicket, typed};
 use super::generator::{Drawn, Generator};
@@ -16,6 +16,20 @@ pub(super) const NAMES: map::Names =
 
 /// The name of the remote map in a plain store.
 pub(crate) const PLAIN: &str = "plain";
+/// The name of the remote map with refused keys in a store with a row.
+pub(crate) const WITH_ROW: &str = "with-row";
+/// The first format version with `give_up`.
+pub(crate) const GIVE_UP_VERSION: u8 = 7;
+
+/// Returns the fence of a call, unless it is a read.
+pub(crate) fn fence_of(call: &RemoteCall) -> Option<&RemoteFence> {
+    match call.action() {
+        RemoteAction::Execute { fence, .. }
+        | RemoteAction::ExecuteBatch { fence, .. }
+        | RemoteAction::Fail { fence, .. } => Some(fence),
+        RemoteAction::Read(_) | _ => None,
+    }
+}
 
 /// Draws an operation on a remote map.
 pub(super) fn draw(generator: &mut Generator<'_>, reads: bool) -> Drawn<MapOperation> {

@@ -6,7 +6,7 @@ use std::panic::resume_unwind;
 use std::time::Duration;
 
 use hamok::clients::GatewayOutput;
-use hamok::{Event, RemoteCall, Role};
+use hamok::{Event, Role};
 use hamok_server::machine::{NodeStart, NodeStep, Trace};
 use hamok_server::{Connection, Error, Handle, Input, Level, Lookup, Output};
 
@@ -118,14 +118,6 @@ impl World {
         }
     }
 
-    fn call_store(&mut self, pid: Pid, call: &RemoteCall) {
-        self.counts.remote_calls += 1;
-        let result = self.store.execute(call, false);
-        let verdict = self.audit.on_remote_call(pid, call, &result);
-        self.accept(pid, verdict);
-        self.pass(pid, Input::Remote(call.id(), result));
-    }
-
     fn on_started(&mut self, pid: Pid, handle: Handle) {
         let identity = handle.status().identity;
         if handle.invitation().is_some() {
@@ -232,7 +224,7 @@ impl World {
     }
 
     /// Fails if a checker has rejected what a process has done.
-    fn accept(&mut self, pid: Pid, verdict: Result<(), Violation>) {
+    pub(super) fn accept(&mut self, pid: Pid, verdict: Result<(), Violation>) {
         if let Err(mut violation) = verdict {
             write!(violation.text, " (process {})", pid.0).expect("text grows in memory");
             self.fail(violation);

@@ -48,6 +48,7 @@ impl Deployment<'_> {
             0 if has_plain_links => self.check_slow_links(pid),
             1 => self.check_intruder(n),
             2 if self.plan.has_disks => self.check_slow_disks(pid),
+            3 => self.check_failing_store(pid),
             _ => {}
         }
     }

@@ -224,6 +224,7 @@ impl<'a> Deployment<'a> {
                 fleet.configure(config);
             }
             configure(plan, config);
+            config.store_executes_batches = true;
         });
 
         let settings = &mut spec.settings;

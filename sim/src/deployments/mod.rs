@@ -15,6 +15,7 @@
 //! | `limits.rs` | small limits of its servers during faults |
 //! | `operator.rs`, `mistakes.rs`, `recovery.rs` | the actions of its operator |
 //! | `verdict.rs`, `calm.rs` | what must hold after its faults |
+//! | `store.rs`, `failing_store.rs` | the external store, and what must hold while it fails |
 //! | `causes.rs` | what explains a problem that a server logs |
 //! | `clients/`, `fleet_plan.rs` | the profiles `clients` and `rights`: a deployment whose servers have clients |
 //! | `neighbours/` | a small group in which the fault of one user never ends |
@@ -43,6 +44,8 @@ mod deployment;
 mod drawing;
 #[cfg(feature = "command")]
 mod evenings;
+#[cfg(feature = "command")]
+mod failing_store;
 mod faults;
 mod fleet_plan;
 mod folder;
@@ -79,6 +82,7 @@ mod script;
 #[cfg(test)]
 mod scripted;
 mod spec;
+mod store;
 mod streams;
 #[cfg(feature = "command")]
 mod swarms;

@@ -21,6 +21,7 @@ use super::network::{Accepted, Network};
 use super::pid::Pid;
 use super::process::Process;
 use super::spec::Spec;
+use super::store::LateWrite;
 use crate::observation::Violation;
 use crate::setup::{Draws, Rng, Stream};
 use crate::world::{Counts, ExternalStore};
@@ -31,6 +32,8 @@ pub struct World {
     pub(super) processes: Vec<Process>,
     pub(super) folders: Vec<Folder>,
     pub(super) store: ExternalStore,
+    /// In the order of their arrival.
+    pub(super) late_writes: Vec<LateWrite>,
     /// Only in the profiles `clients` and `rights`.
     pub(super) fleet: Option<Box<dyn AnyFleet>>,
     /// In nanoseconds.
@@ -125,6 +128,7 @@ impl World {
             processes: Vec::new(),
             folders: Vec::new(),
             store: ExternalStore::default(),
+            late_writes: Vec::new(),
             fleet: None,
             calls: Calls::new(&time),
             time,

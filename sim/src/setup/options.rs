@@ -68,6 +68,12 @@ pub struct Options {
     pub older_store: Option<NodeId>,
     /// A task uses a remote map in a [plain store](hamok::PlainStore).
     pub plain_store: bool,
+    /// That task also uses a store with a row. Both stores [refuse some of its keys](crate::KeyFault).
+    pub refused_keys: bool,
+    /// The external store fails all batches with more operations, also after the faults.
+    pub batch_limit: Option<u8>,
+    /// [`Fault::RemoteDown`](crate::Fault::RemoteDown) also causes [outages](crate::StoreOutage).
+    pub store_outages: bool,
 }
 
 impl Options {
@@ -105,7 +111,10 @@ impl Options {
             odd_store: rng.chance(500_000),
             batches: rng.chance(800_000),
             older_store: rng.chance(300_000).then(|| NodeId::new(rng.between(1, 2))),
-            plain_store: rng.chance(250_000),
+            plain_store: rng.chance(400_000),
+            refused_keys: rng.chance(750_000),
+            batch_limit: *rng.pick(&[None, None, None, Some(1), Some(2), Some(3)]),
+            store_outages: rng.chance(500_000),
         }
     }
 

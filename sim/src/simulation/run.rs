@@ -72,6 +72,7 @@ impl<'a> Run<'a> {
             SimEvent::RemoteCall { node, start, call, delivery } => {
                 world.remote_call(node, start, &call, delivery);
             }
+            SimEvent::LateWrite { node, call } => world.late_write(node, &call),
             SimEvent::RemoteResult { node, start, call, result } => {
                 world.remote_result(node, start, call, *result);
             }

@@ -10,7 +10,7 @@ use crate::history::Tally;
 use crate::observation::Invariant;
 use crate::recording::Place;
 use crate::setup::{Fault, Knobs, Moment, PastRuns, Plan, Rates, Rng, SimTime, Stream, request_of};
-use crate::world::{AppliedEntry, Requester, SimEvent, World};
+use crate::world::{AppliedEntry, KeyFault, Requester, SimEvent, World};
 
 /// The access of a workload to the simulated nodes.
 #[derive(Debug)]
@@ -211,6 +211,12 @@ impl<'a> Context<'a> {
     /// Returns whether an operation on this key of the plain store has run more than once.
     pub(crate) fn is_disturbed_in_plain_store(&self, key: &[u8]) -> bool {
         self.world.external_store.plain.is_disturbed(key)
+    }
+
+    /// Lets the external store refuse a key for good.
+    pub(crate) fn refuse_key(&mut self, map: &str, key: &[u8], fault: KeyFault) {
+        self.world.external_store.faults.refuse(map, key, fault);
+        self.world.counts.count_in_store(&format!("key of {map}: {fault:?}"));
     }
 
     pub(crate) fn is_healed(&self) -> bool {

@@ -7,7 +7,7 @@
 //! - `api.rs` and `context.rs` are the interface, and `clients.rs` and `client.rs` the simulator's own workload.
 //! - `tasks.rs` lists the tasks, which use `rounds.rs`, `pending_call.rs` and `instant.rs`. They are `locks.rs`,
 //!   `order.rs`, `exports.rs`, `mistakes.rs`, `emitter_tasks.rs`, `event_copies.rs`, `consistency/`, `large/`,
-//!   `plain_store.rs`, `progress/`, `model/` and `scripts/`.
+//!   `stores.rs`, `progress/`, `model/` and `scripts/`.
 //! - `application/` uses the application layer, and `servers/` runs the async functions of a user.
 
 mod api;
@@ -26,11 +26,11 @@ mod mistakes;
 mod model;
 mod order;
 mod pending_call;
-mod plain_store;
 mod progress;
 mod rounds;
 mod scripts;
 mod servers;
+mod stores;
 mod tasks;
 
 use crate::observation::Invariant;

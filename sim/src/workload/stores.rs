@@ -1,31 +1,37 @@
-//! A task that uses a remote map in a plain store.
+//! A task that uses a remote map in a plain store, and perhaps one in a store with a row.
 //!
 //! In each round, it makes a sequence of calls on a new key. Their results must be exact, unless an operation on that key
-//! has run after a later one. Even then, they must not contain a value that no call has written to the key.
+//! of the plain store has run after a later one. Even then, they must not contain a value that no call has written to the key.
+//!
+//! The stores may refuse some of the keys. Like an operator, the task gives up a change if a problem of its node names the
+//! map. LV requires that all changes end.
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok::{Call, Codec, NodeId, Postcard, RemoteMap, Reply, Ticket};
+use hamok::{Call, Codec, Collection, NodeId, Postcard, ProblemKind, RemoteMap, Reply, Ticket};
 
 use super::context::Context;
 use super::rounds::{Rounds, Task};
-use crate::collections::PLAIN;
+use crate::collections::{GIVE_UP_VERSION, PLAIN, WITH_ROW};
 use crate::history::Tally;
-use crate::setup::Stream;
-use crate::world::PLAIN_RUNS;
+use crate::setup::{Stream, request_of};
+use crate::world::{KeyFault, PLAIN_RUNS};
 
 pub(super) const ROUNDS: Rounds = Rounds::new(Stream::PlainStore);
 
 /// Each value names its key, and the step that writes it.
 type Value = (u64, u8);
 type Found = Option<Value>;
+type Far = RemoteMap<u64, Value>;
 
-const MAP: RemoteMap<u64, Value> = RemoteMap::new(PLAIN);
+const MAPS: [Far; 2] = [Far::new(PLAIN), Far::new(WITH_ROW)];
+/// The token of `give_up`, and of the timer for the next look at the problem.
+const GIVE_UP: u64 = u64::MAX;
 /// The number of rounds after which a call without a reply is forgotten.
 const LONGEST_WAIT: u64 = 20;
 
 #[derive(Default)]
-pub(super) struct PlainCalls {
+pub(super) struct StoreCalls {
     nodes: BTreeMap<NodeId, Caller>,
     last_key: u64,
 }
@@ -36,15 +42,42 @@ struct Caller {
     /// The round in which the sequence began.
     begun: u64,
     key: u64,
+    is_plain: bool,
     /// The remaining calls, and their exact results.
     steps: VecDeque<(Call<Found>, Found)>,
     token: u64,
     sent: Option<(Ticket<Found>, Found)>,
 }
 
-impl Task for PlainCalls {
+impl Task for StoreCalls {
     fn on_start(&mut self, context: &mut Context<'_>) {
         self.nodes = ROUNDS.start(context);
+        if context.plan().options.refused_keys {
+            for node in self.nodes.keys() {
+                context.timer(ROUNDS.client_of(*node), GIVE_UP, 0);
+            }
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_>, (node, _): (NodeId, u64), _: &mut Tally) {
+        context.timer(ROUNDS.client_of(node), GIVE_UP, context.plan().longest_election() / 2);
+
+        let problem = context.status(node).and_then(|status| status.problem.as_ref());
+        let Some(problem) = problem.filter(|problem| problem.kind() == ProblemKind::StoreFailing)
+        else {
+            return;
+        };
+        let text = problem.to_string();
+        for map in MAPS {
+            if text.contains(map.name()) && text.contains("`give_up`") {
+                context.request_here(
+                    ROUNDS.client_of(node),
+                    GIVE_UP,
+                    node,
+                    request_of(map.give_up()),
+                );
+            }
+        }
     }
 
     fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId, _: &mut Tally) {
@@ -58,7 +91,9 @@ impl Task for PlainCalls {
             self.last_key += 1;
             caller.begun = caller.round;
             caller.key = self.last_key;
-            caller.steps = sequence(caller.key);
+            let map = draw_map(context, node, caller.key);
+            caller.is_plain = map.name() == PLAIN;
+            caller.steps = sequence(&map, caller.key);
             // A late reply to the forgotten call must not continue this sequence, whose first call may not be sent.
             caller.sent = None;
             if context.happens(Stream::PlainStore, node.get(), caller.round) {
@@ -74,11 +109,19 @@ impl Task for PlainCalls {
         reply: Reply,
         _: &mut Tally,
     ) {
+        if token == GIVE_UP {
+            let (_, ticket) = MAPS[0].give_up().into_parts().expect("it has no arguments");
+            if ticket.redeem(reply) == Ok(true) {
+                context.used(&[("RemoteMap", "give_up")], PLAIN_RUNS);
+            }
+            return;
+        }
+
         let caller = self.nodes.get_mut(&node).expect("each node has a task");
         let Some((ticket, expected)) = caller.sent.take_if(|_| token == caller.token) else {
             return;
         };
-        // Checker AN judges the failures. The value of the key is not known after one.
+        // The checkers AN and RM judge the failures. The value of the key is not known after one.
         let Ok(found) = ticket.redeem(reply) else { return };
         if found == expected {
             return caller.send(context, node);
@@ -87,7 +130,7 @@ impl Task for PlainCalls {
         let key = caller.key;
         let encoded = <Postcard as Codec<u64>>::encode(&key).expect("a number can be encoded");
         let is_written = found.is_none_or(|(owner, _)| owner == key);
-        if !is_written || !context.is_disturbed_in_plain_store(&encoded) {
+        if !is_written || !caller.is_plain || !context.is_disturbed_in_plain_store(&encoded) {
             let text =
                 format!("a call on key {key} has returned {found:?} instead of {expected:?}");
             context.judge(PLAIN_RUNS, Some(node), Err(text));
@@ -107,14 +150,35 @@ impl Caller {
     }
 }
 
-fn sequence(key: u64) -> VecDeque<(Call<Found>, Found)> {
+/// Draws the map of a new key, and whether its store refuses that key.
+fn draw_map(context: &mut Context<'_>, node: NodeId, key: u64) -> Far {
+    if !context.plan().options.refused_keys {
+        return Far::new(PLAIN);
+    }
+
+    let mut rng = context.rng(Stream::PlainStore, 0, key);
+    let map = rng.pick(&MAPS).clone();
+    let fault = *rng.pick(&KeyFault::ALL);
+    let can_end = fault != KeyFault::Unwritable
+        || context.status(node).is_some_and(|status| status.version >= GIVE_UP_VERSION);
+    // Each such key blocks the map for seconds, and the time for the recovery does not grow with their number.
+    let is_idle = context.node(node).is_some_and(|node| node.remote_map(&map).queued() == 0);
+
+    if can_end && is_idle && !context.is_healed() && rng.chance(250_000) {
+        let encoded = <Postcard as Codec<u64>>::encode(&key).expect("a number can be encoded");
+        context.refuse_key(map.name(), &encoded, fault);
+    }
+    map
+}
+
+fn sequence(map: &Far, key: u64) -> VecDeque<(Call<Found>, Found)> {
     let value = |step: u8| (key, step);
     VecDeque::from([
-        (MAP.insert(key, value(1)), None),
-        (MAP.set(key, value(2)), Some(value(1))),
-        (MAP.insert(key, value(3)), Some(value(2))),
-        (MAP.read(key), Some(value(2))),
-        (MAP.remove(key), Some(value(2))),
-        (MAP.read(key), None),
+        (map.insert(key, value(1)), None),
+        (map.set(key, value(2)), Some(value(1))),
+        (map.insert(key, value(3)), Some(value(2))),
+        (map.read(key), Some(value(2))),
+        (map.remove(key), Some(value(2))),
+        (map.read(key), None),
     ])
 }

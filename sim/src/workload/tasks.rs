@@ -13,10 +13,10 @@ use super::locks::{self, Locks};
 use super::mistakes::{self, Mistakes};
 use super::model::{self, Model};
 use super::order::{self, Order};
-use super::plain_store::{self, PlainCalls};
 use super::progress::{self, Progress};
 use super::rounds::{PAUSE_ENDS, Rounds, Task};
 use super::scripts::{self, Scripts};
+use super::stores::{self, StoreCalls};
 use crate::history::Tally;
 use crate::observation::{Phase, Violation};
 use crate::setup::Plan;
@@ -37,7 +37,7 @@ fn list(plan: &Plan) -> Vec<Option<Entry>> {
         entry::<Model>(model::ROUNDS, plan.options.model),
         entry::<Scripts>(scripts::ROUNDS, plan.options.scripts),
         entry::<Order>(order::ROUNDS, plan.options.order),
-        entry::<PlainCalls>(plain_store::ROUNDS, plan.options.plain_store && !plan.options.model),
+        entry::<StoreCalls>(stores::ROUNDS, plan.options.plain_store && !plan.options.model),
         // The model must know all owners and deadlines.
         entry::<Progress>(progress::ROUNDS, !plan.options.model),
         entry::<Mistakes>(

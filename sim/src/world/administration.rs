@@ -40,7 +40,7 @@ impl World {
 
     /// Detects a remote map that waits for `adopt`: it begins anew, but the store has operations from before its drop.
     pub(super) fn on_remote_result(&mut self, call: &RemoteCall, result: &RemoteResult) {
-        let Some(fence) = super::external_store::fence_of(call) else { return };
+        let Some(fence) = crate::collections::fence_of(call) else { return };
         let is_out_of_order =
             matches!(result, RemoteResult::Refused(RemoteRefusal::OutOfOrder { .. }));
 

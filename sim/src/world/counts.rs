@@ -62,6 +62,9 @@ pub struct Counts {
     /// The actions of the operator of whole servers, by kind.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub operator_actions: BTreeMap<String, u64>,
+    /// What the lasting faults of the external store have caused, such as a `late write`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub store_situations: BTreeMap<String, u64>,
 }
 
 impl Counts {
@@ -81,6 +84,10 @@ impl Counts {
         ] {
             *sum += after - before;
         }
+    }
+
+    pub(crate) fn count_in_store(&mut self, situation: &str) {
+        *self.store_situations.entry(situation.to_owned()).or_default() += 1;
     }
 
     pub(crate) fn count_fault(&mut self, fault: Fault) {
@@ -116,6 +123,9 @@ impl AddAssign<&Self> for Counts {
         }
         for (fault, count) in &other.server_faults {
             *self.server_faults.entry(fault.clone()).or_default() += count;
+        }
+        for (situation, count) in &other.store_situations {
+            *self.store_situations.entry(situation.clone()).or_default() += count;
         }
         for (action, count) in &other.operator_actions {
             *self.operator_actions.entry(action.clone()).or_default() += count;

@@ -47,6 +47,11 @@ pub(crate) enum SimEvent {
         start: u64,
         write: WriteId,
     },
+    /// A call reaches the external store after its node has got an error for it.
+    LateWrite {
+        node: NodeId,
+        call: Box<RemoteCall>,
+    },
     /// A call of the node's `start`-th run reaches the external store.
     RemoteCall {
         node: NodeId,

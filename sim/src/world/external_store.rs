@@ -4,17 +4,19 @@
 //! the calls. A call or its answer can be lost or slow, and the store can reject a call permanently.
 //! A replica of the store can lag behind, and a faulty adapter can return the wrong kind of result.
 //! A call continues when its node crashes or loses the leadership. The store may execute only the beginning of a batch.
+//! `store_faults.rs` has the faults that last.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::{
-    Bytes, GroupId, Index, NodeId, RemoteAction, RemoteAnswer, RemoteBatch, RemoteCall,
+    Bytes, GroupId, Index, NodeId, PlainError, RemoteAction, RemoteAnswer, RemoteBatch, RemoteCall,
     RemoteFence, RemoteOperation, RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult,
     RemoteRow, RemoteVerdict, StoreError, Term,
 };
 
 use super::plain_store::PlainTable;
-use crate::collections::PLAIN;
+use super::store_faults::{BAD_KEY, KeyFault, LARGE_BATCH, StoreFaults};
+use crate::collections::{PLAIN, fence_of};
 use crate::observation::{Invariant, Violation};
 use crate::setup::{Draws, Fault, Plan, Stream};
 
@@ -28,6 +30,13 @@ pub(crate) struct ExternalStore {
     /// Earlier states of the tables.
     replica: BTreeMap<String, Table>,
     pub(crate) plain: PlainTable,
+    /// Whether all maps are in the plain store.
+    pub(crate) is_plain: bool,
+    pub(crate) faults: StoreFaults,
+    /// The operations with an unreadable key.
+    unreadable: BTreeSet<Index>,
+    /// The operations that have had a call without a change: adoptions, and those that were given up.
+    emptied: BTreeSet<Index>,
     calls: u64,
 }
 
@@ -83,10 +92,65 @@ impl ExternalStore {
         fails: bool,
         oddity: Option<u64>,
     ) -> RemoteResult {
-        if call.map() == PLAIN {
-            return self.plain.perform(call, fails);
+        if let (Some(fence), [first, ..]) = (fence_of(call), &operations_of(call)[..]) {
+            if **first == RemoteOperation::Adopt {
+                self.emptied.insert(fence.index);
+            } else if self.faults.refuses(call.map(), &first.keys(), KeyFault::Unreadable) {
+                self.unreadable.insert(fence.index);
+            }
         }
 
+        if self.is_plain || call.map() == PLAIN {
+            return self.plain.perform(call, &self.faults, fails);
+        }
+        self.lasting_error(call).unwrap_or_else(|| self.execute_with_row(call, fails, oddity))
+    }
+
+    /// Returns whether a call has a change that the leader has given up since.
+    pub(super) fn is_replaced(&self, call: &RemoteCall) -> bool {
+        fence_of(call).is_some_and(|fence| self.emptied.contains(&fence.index))
+            && operations_of(call) != [&RemoteOperation::Adopt]
+    }
+
+    /// Checks that a call does not end a change that only an outage has delayed.
+    pub(super) fn check_failure(&self, call: &RemoteCall) -> Result<(), String> {
+        if let RemoteAction::Fail { fence, .. } = call.action()
+            && !self.unreadable.contains(&fence.index)
+        {
+            return Err(format!("the store refuses no key of this change: {call}"));
+        }
+        Ok(())
+    }
+
+    /// Returns the result of a call whose whole transaction fails.
+    fn lasting_error(&self, call: &RemoteCall) -> Option<RemoteResult> {
+        if let RemoteAction::Read(query) = call.action() {
+            let keys = if let RemoteQuery::Get(keys) = query { &keys[..] } else { &[] };
+            let error = self.faults.check_read(call.map(), keys).err()?;
+            return Some(RemoteResult::Unavailable(error.into()));
+        }
+
+        let operations = operations_of(call);
+        let keys = Vec::from_iter(operations.iter().flat_map(|operation| operation.keys()));
+        if self.faults.batch_limit.is_some_and(|limit| operations.len() > limit.max(1)) {
+            Some(RemoteResult::Unavailable(StoreError::new(LARGE_BATCH)))
+        } else if let Err(error) = self.faults.check_read(call.map(), &keys) {
+            Some(RemoteResult::Unreadable(error.into()))
+        } else if let Err(PlainError::Unavailable(error)) =
+            self.faults.check_write(call.map(), &keys)
+        {
+            Some(RemoteResult::Unavailable(error.into()))
+        } else {
+            None
+        }
+    }
+
+    fn execute_with_row(
+        &mut self,
+        call: &RemoteCall,
+        fails: bool,
+        oddity: Option<u64>,
+    ) -> RemoteResult {
         let mut table = self.tables.entry(call.map().to_owned()).or_default();
         if call.map() == FOREIGN && table.row.is_none() {
             let (group, term, last) = (GroupId::new(0), Term::new(1_000), Index::new(5));
@@ -105,18 +169,27 @@ impl ExternalStore {
         let error = |text: &str| {
             StoreError::new(&format!("{text}{}", "€".repeat(oddity.unwrap_or(0) as usize % 500)))
         };
+        let bad_key = |operation: &RemoteOperation| {
+            let is_rejected =
+                self.faults.refuses(call.map(), &operation.keys(), KeyFault::Rejected);
+            is_rejected.then(|| StoreError::new(BAD_KEY))
+        };
+        let full = fails.then(|| error("the disk is full"));
         match call.action() {
             RemoteAction::Execute { fence, operation } => {
-                table.change(fence, |table| match fails {
-                    true => RemoteOutcome::Failed(error("the disk is full")),
-                    false => RemoteOutcome::Done(table.run(operation)),
+                table.change(fence, |table| match full.or_else(|| bad_key(operation)) {
+                    Some(error) => RemoteOutcome::Failed(error),
+                    None => RemoteOutcome::Done(table.run(operation)),
                 })
             }
             RemoteAction::ExecuteBatch { fence, batch } => table.change(fence, |table| {
                 let count =
                     oddity.map_or(usize::MAX, |it| 1 + it as usize % batch.operations().len());
-                table.run_batch(batch, count, fails.then(|| error("the disk is full")))
+                table.run_batch(batch, count, full, bad_key)
             }),
+            RemoteAction::Fail { fence, error } => {
+                table.change(fence, |_| RemoteOutcome::Failed(error.clone()))
+            }
             RemoteAction::Read(query) => {
                 let row = table.row.as_ref().map(|row| (row.group, row.last));
                 let outcome = match fails {
@@ -159,13 +232,14 @@ impl CallDelivery {
     }
 }
 
-/// Returns the fence of a call that changes entries.
-pub(super) fn fence_of(call: &RemoteCall) -> Option<&RemoteFence> {
+/// Returns the operations that a call passes to the store.
+pub(super) fn operations_of(call: &RemoteCall) -> Vec<&RemoteOperation> {
     match call.action() {
-        RemoteAction::Execute { fence, .. } | RemoteAction::ExecuteBatch { fence, .. } => {
-            Some(fence)
+        RemoteAction::Execute { operation, .. } => vec![operation],
+        RemoteAction::ExecuteBatch { batch, .. } => {
+            batch.operations().iter().map(|(_, operation)| operation).collect()
         }
-        RemoteAction::Read(_) | _ => None,
+        RemoteAction::Fail { .. } | RemoteAction::Read(_) | _ => Vec::new(),
     }
 }
 
@@ -209,7 +283,7 @@ const VERDICTS: Invariant =
     Invariant::new("RM", "a fence permits only the next operation of the current leader");
 /// The maximum delay of a slow call or answer. It exceeds an election, but does not delay the
 /// recovery after the faults.
-const LONGEST_DELAY: u64 = 6_000_000;
+pub(crate) const LONGEST_DELAY: u64 = 6_000_000;
 
 impl Table {
     /// Executes a change if its fence permits that, and updates the row.
@@ -235,16 +309,17 @@ impl Table {
         batch: &RemoteBatch,
         count: usize,
         full: Option<StoreError>,
+        bad_key: impl Fn(&RemoteOperation) -> Option<StoreError>,
     ) -> RemoteOutcome {
         use RemoteOperation::{Delete, Remove, RemoveIf};
 
         let (mut outcomes, mut bytes) = (Vec::new(), 0);
         for (index, operation) in batch.operations().iter().take(count) {
-            let outcome = match &full {
-                Some(error) if !matches!(operation, Remove(_) | RemoveIf { .. } | Delete(_)) => {
-                    RemoteOutcome::Failed(error.clone())
-                }
-                _ => {
+            let is_removal = matches!(operation, Remove(_) | RemoveIf { .. } | Delete(_));
+            let outcome = match full.clone().filter(|_| !is_removal).or_else(|| bad_key(operation))
+            {
+                Some(error) => RemoteOutcome::Failed(error),
+                None => {
                     let answer = self.run(operation);
                     bytes += answer.size();
                     RemoteOutcome::Done(answer)
@@ -336,3 +411,28 @@ impl Table {
 
 /// The most microseconds for a call without a fault.
 pub(crate) const LONGEST_STORE_CALL: u64 = 40_000;
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Codec, Postcard};
+
+    use super::*;
+    use crate::checkers::testing::Recording;
+
+    #[test]
+    fn only_a_change_with_an_unreadable_key_may_be_ended() {
+        let recording = Recording::of_unreadable_key();
+        let check = |mut store: ExternalStore| {
+            recording.remote_calls().try_for_each(|call| {
+                store.execute(call, false);
+                store.check_failure(call)
+            })
+        };
+        assert!(check(ExternalStore::default()).is_err());
+
+        let mut store = ExternalStore::default();
+        let key = <Postcard as Codec<u8>>::encode(&1).expect("it is a number");
+        store.faults.refuse("far", &key, KeyFault::Unreadable);
+        assert_eq!(check(store), Ok(()));
+    }
+}

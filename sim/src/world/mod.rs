@@ -12,7 +12,8 @@
 //! - What the simulator knows: `members.rs`, `administration.rs`, `applied.rs`, `tails.rs` and `promises.rs`.
 //! - What it records: `trace_hash.rs`, `counts.rs`, `recorder.rs`, `records.rs` and `activity.rs`.
 //! - The whole: `state.rs` is the world, `events.rs` its queue, and `fault.rs` a fault that lasts.
-//! - Beside the nodes: `external_store.rs` and `plain_store.rs` serve remote maps, `backups/` takes and restores
+//! - Beside the nodes: `external_store.rs`, `plain_store.rs`, `store_calls.rs` and `store_faults.rs` serve remote maps,
+//!   `backups/` takes and restores
 //!   backups, and `steady_load.rs` writes without pauses.
 
 mod activity;
@@ -43,6 +44,8 @@ pub(crate) mod sectors;
 mod state;
 mod steady_load;
 mod step;
+mod store_calls;
+mod store_faults;
 mod tails;
 mod trace_hash;
 mod transport;
@@ -54,7 +57,7 @@ pub(crate) use backups::{BACKUP, Raw};
 pub(crate) use clock::{Clock, FASTEST, NOMINAL};
 pub use counts::Counts;
 pub(crate) use events::{Requester, SimEvent};
-pub(crate) use external_store::{ExternalStore, FOREIGN, LONGEST_STORE_CALL};
+pub(crate) use external_store::{ExternalStore, FOREIGN, LONGEST_DELAY, LONGEST_STORE_CALL};
 pub(crate) use fault::{FaultEffect, GroupRequest, PauseKind, ScheduledFault};
 pub(crate) use link::{Endpoint, Link};
 pub(crate) use panics::{catch_panic, collect_panics, report_abort, take_caught_panics};
@@ -67,4 +70,7 @@ pub(crate) use state::testing;
 pub(crate) use state::{ClientGate, StopReason, World};
 pub(crate) use step::check_torn_write;
 pub(crate) use step::issue_writes;
+#[cfg(feature = "command")]
+pub(crate) use store_faults::{BAD_KEY, OUTAGE};
+pub use store_faults::{KeyFault, StoreOutage};
 pub(crate) use transport::{BACKLOGS, BUNDLES};

@@ -1,19 +1,20 @@
 //! The remote map in a plain store, which has no row and executes every call that reaches it.
 //!
 //! It checks that an operation runs twice or out of order only after an abandoned call, and records the keys of late
-//! runs. `workload/plain_store.rs` checks that they affect no other key.
+//! runs. `workload/stores.rs` checks that they affect no other key.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::pin::pin;
-use std::sync::Mutex;
-use std::task::{Context, Poll, Waker};
+use std::sync::{Mutex, MutexGuard};
 
+use futures_util::FutureExt;
 use hamok::{
-    Bytes, Index, MemoryStore, RemoteAction, RemoteCall, RemoteFence, RemoteOperation,
-    RemoteOutcome, RemoteResult, StoreError, Term,
+    Bytes, Index, MemoryStore, PlainError, PlainPage, PlainStore, RemoteCall, RemoteOperation,
+    RemoteResult, StoreError, Term,
 };
 
-use crate::collections::PLAIN;
+use super::external_store::operations_of;
+use super::store_faults::StoreFaults;
+use crate::collections::fence_of;
 use crate::observation::Invariant;
 
 pub(crate) const PLAIN_RUNS: Invariant =
@@ -25,30 +26,52 @@ pub(crate) struct PlainTable {
     /// The operations that have run, and the terms in which their leaders have received an outcome.
     answered: BTreeMap<Index, BTreeSet<Term>>,
     highest_term: Term,
+    given_up: BTreeSet<Index>,
     disturbed: BTreeSet<Bytes>,
 }
 
-impl PlainTable {
-    pub(super) fn perform(&self, call: &RemoteCall, fails: bool) -> RemoteResult {
-        if fails && change_of(call).is_some() {
-            let error = StoreError::new("it is full");
-            return RemoteResult::PlainCompleted(RemoteOutcome::Failed(error));
-        }
+/// What the leader learns about a run of its call.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Run {
+    Answered,
+    Unanswered,
+    /// It has got an error before the run.
+    Late,
+}
 
-        let store = self.store.lock().expect("a run has one thread");
-        match pin!(call.perform_on(&*store)).poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(Ok(result)) => result,
-            other @ (Poll::Ready(Err(_)) | Poll::Pending) => {
-                panic!("a store in memory responds at once, and not with {other:?}")
-            }
-        }
+/// The entries, behind the faults that one call meets.
+struct FaultyStore<'a> {
+    entries: &'a Mutex<MemoryStore>,
+    faults: &'a StoreFaults,
+    is_full: bool,
+}
+
+impl PlainTable {
+    pub(super) fn perform(
+        &self,
+        call: &RemoteCall,
+        faults: &StoreFaults,
+        is_full: bool,
+    ) -> RemoteResult {
+        at_once(call.run_on(&FaultyStore { entries: &self.store, faults, is_full }))
     }
 
-    /// Checks a call that the store has performed. `is_answered` is false if its result is lost.
-    pub(super) fn check(&mut self, call: &RemoteCall, is_answered: bool) -> Result<(), String> {
-        let Some((fence, operation)) = change_of(call).filter(|_| call.map() == PLAIN) else {
+    /// Checks a call that the store has performed.
+    pub(super) fn check(
+        &mut self,
+        call: &RemoteCall,
+        result: &RemoteResult,
+        run: Run,
+    ) -> Result<(), String> {
+        let (Some(fence), RemoteResult::PlainCompleted(_)) = (fence_of(call), result) else {
             return Ok(());
         };
+        let operation = operations_of(call).first().copied();
+        if operation == Some(&RemoteOperation::Adopt) {
+            self.given_up.insert(fence.index);
+        }
+        // A leader that gives up an operation does not wait for its call.
+        let is_abandoned = run == Run::Late || self.given_up.contains(&fence.index);
         let is_deposed = fence.term < self.highest_term;
         self.highest_term = self.highest_term.max(fence.term);
 
@@ -56,18 +79,18 @@ impl PlainTable {
             return Err(format!("the previous operation has not run: {call}"));
         }
         let is_late = self.answered.last_key_value().is_some_and(|(last, _)| *last > fence.index);
-        if is_late && !is_deposed {
+        if is_late && !is_deposed && !is_abandoned {
             return Err(format!("the current leader repeats an earlier operation: {call}"));
         }
-        if is_late {
+        if is_late && let Some(operation) = operation {
             self.disturbed.extend(operation.keys());
         }
 
         let terms = self.answered.entry(fence.index).or_default();
-        if terms.contains(&fence.term) {
+        if terms.contains(&fence.term) && !is_abandoned {
             return Err(format!("this leader has received an outcome before: {call}"));
         }
-        terms.extend(is_answered.then_some(fence.term));
+        terms.extend((run == Run::Answered).then_some(fence.term));
         Ok(())
     }
 
@@ -77,11 +100,61 @@ impl PlainTable {
     }
 }
 
-/// Returns the operation that a plain store executes for a call.
-fn change_of(call: &RemoteCall) -> Option<(&RemoteFence, &RemoteOperation)> {
-    match call.action() {
-        RemoteAction::Execute { fence, operation } => Some((fence, operation)),
-        RemoteAction::ExecuteBatch { fence, batch } => Some((fence, &batch.operations()[0].1)),
-        RemoteAction::Read(_) | _ => None,
+impl FaultyStore<'_> {
+    fn for_read(
+        &self,
+        map: &str,
+        keys: &[Bytes],
+    ) -> Result<MutexGuard<'_, MemoryStore>, PlainError> {
+        self.faults.check_read(map, keys).map_err(PlainError::Unavailable)?;
+        Ok(self.entries.lock().expect("a run has one thread"))
     }
+
+    fn for_write(
+        &self,
+        map: &str,
+        keys: &[Bytes],
+    ) -> Result<MutexGuard<'_, MemoryStore>, PlainError> {
+        self.faults.check_write(map, keys)?;
+        if self.is_full {
+            return Err(PlainError::Rejected(StoreError::new("it is full")));
+        }
+        Ok(self.entries.lock().expect("a run has one thread"))
+    }
+}
+
+impl PlainStore for FaultyStore<'_> {
+    async fn read(&self, map: &str, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>, PlainError> {
+        at_once(self.for_read(map, keys)?.read(map, keys))
+    }
+
+    async fn write(&self, map: &str, entries: &[(Bytes, Bytes)]) -> Result<(), PlainError> {
+        let keys = Vec::from_iter(entries.iter().map(|(key, _)| key.clone()));
+        at_once(self.for_write(map, &keys)?.write(map, entries))
+    }
+
+    async fn remove(&self, map: &str, keys: &[Bytes]) -> Result<(), PlainError> {
+        at_once(self.for_write(map, keys)?.remove(map, keys))
+    }
+
+    async fn clear(&self, map: &str) -> Result<(), PlainError> {
+        at_once(self.for_write(map, &[])?.clear(map))
+    }
+
+    async fn count(&self, map: &str) -> Result<u64, PlainError> {
+        at_once(self.for_read(map, &[])?.count(map))
+    }
+
+    async fn list(
+        &self,
+        map: &str,
+        cursor: Option<&Bytes>,
+        limit: u64,
+    ) -> Result<PlainPage, PlainError> {
+        at_once(self.for_read(map, &[])?.list(map, cursor, limit))
+    }
+}
+
+fn at_once<T>(call: impl Future<Output = T>) -> T {
+    call.now_or_never().expect("a store in memory responds at once")
 }

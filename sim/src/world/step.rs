@@ -4,20 +4,19 @@
 use std::mem;
 
 use hamok::{
-    Input, Membership, NodeId, Output, RemoteCall, RemoteCallId, RemoteResult, Role, Status,
-    Stored, Ticks, Write,
+    Input, Membership, NodeId, Output, RemoteCallId, RemoteResult, Role, Status, Stored, Ticks,
+    Write,
 };
 
 use super::backups::{BACKUP, Backup};
 use super::events::SimEvent;
-use super::external_store::{BATCHES, CallDelivery, check_verdicts};
+use super::external_store::BATCHES;
 use super::members::is_configuration_committed;
 use super::panics::catch_panic;
-use super::plain_store::PLAIN_RUNS;
 use super::state::{StopReason, World};
 use crate::observation::{Cluster, Invariant, NodeState, Step, Violation};
 use crate::recording::Place;
-use crate::setup::{Fault, Moment, Stream};
+use crate::setup::{Moment, Stream};
 
 impl World {
     /// Passes an input to a node, after the ticks that are due, or lets its program collect it.
@@ -120,48 +119,6 @@ impl World {
         {
             self.report(Err(BATCHES.violated(Some(id), format!("the store of {older} is older"))));
         }
-    }
-
-    /// Executes a call on the external store, unless it is lost. Its node may be down by now.
-    pub(crate) fn remote_call(
-        &mut self,
-        id: NodeId,
-        start: u64,
-        call: &RemoteCall,
-        delivery: CallDelivery,
-    ) {
-        let CallDelivery { returns, fault, .. } = delivery;
-        if let Some(fault) = fault {
-            self.counts.count_fault(fault);
-        }
-        let result = if fault == Some(Fault::RemoteDown) {
-            RemoteResult::Unanswered
-        } else {
-            let fails = fault == Some(Fault::RemoteFails);
-            let result = self.external_store.execute_as(call, fails, delivery.oddity);
-            self.on_remote_result(call, &result);
-            let checked =
-                self.checkers.iter_mut().try_for_each(|checker| checker.on_call(call, &result));
-            let is_judged = self.plan.checks("RM");
-            self.report(
-                checked.and_then(|()| if is_judged { check_verdicts(id, call) } else { Ok(()) }),
-            );
-
-            let is_answered = fault != Some(Fault::RemoteAnswerLost);
-            if let Err(text) = self.external_store.plain.check(call, is_answered)
-                && is_judged
-            {
-                self.report(Err(PLAIN_RUNS.violated(Some(id), text)));
-            }
-            if is_answered {
-                delivery.shortened(call, result)
-            } else {
-                delivery.in_place_of(result)
-            }
-        };
-        let event =
-            SimEvent::RemoteResult { node: id, start, call: call.id(), result: Box::new(result) };
-        self.queue.push(self.now.plus(returns), event);
     }
 
     /// Passes the result of an external call to the node, unless it has crashed since.

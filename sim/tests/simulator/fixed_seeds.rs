@@ -23,6 +23,40 @@ fn runs_with_drawn_faults_pass() {
     }
 }
 
+#[test]
+fn storms_reach_all_lasting_faults_of_the_stores() {
+    let mut missing = vec![
+        "batch above the limit",
+        "key of plain: Rejected",
+        "key of plain: Unreadable",
+        "key of plain: Unwritable",
+        "key of with-row: Rejected",
+        "key of with-row: Unreadable",
+        "key of with-row: Unwritable",
+        "late write after a give-up",
+        "outage: LateWrites",
+        "outage: Whole",
+        "outage: Writes",
+        "uncertain write",
+        "unreadable change ended",
+    ];
+    let mut settings = Settings::new();
+    settings.profile = Profile::Storm;
+
+    for seed in 0..500 {
+        let options = hamok_sim::Plan::draw(&settings, seed).options;
+        if options.plain_store && options.refused_keys && options.store_outages && !options.model {
+            let (report, _) = run(seed, Profile::Storm, None);
+            assert!(report.passed(), "{report}");
+            missing.retain(|situation| !report.counts.store_situations.contains_key(*situation));
+        }
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("no run has reached {missing:?}");
+}
+
 /// The length of an array is part of its type.
 #[test]
 fn the_lists_of_faults_and_marks_keep_their_released_types() {

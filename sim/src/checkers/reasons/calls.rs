@@ -12,7 +12,6 @@ use super::remote_queues::RemoteQueues;
 use super::sessions::{Fate, Sessions, has_id, id_of};
 use crate::checkers::committed_members::CommittedMembers;
 use crate::checkers::steps::{envelopes, events, requests};
-use crate::collections::PLAIN;
 use crate::observation::Step;
 use crate::setup::FastMap;
 
@@ -162,7 +161,7 @@ impl Replied<'_> {
 
     fn is_unknown(&self, reason: Unknown) -> bool {
         let (Step { before, after, .. }, request) = (self.step, &self.asked.request);
-        let is_remote = self.waits_for(WaitsFor::ExternalStore);
+        let is_remote = self.waits_for(WaitsFor::ExternalStore) || self.is_adoption();
         let is_sent = self.asked.demand.is_command
             && (is_remote || self.process.proposed >= self.asked.called.0)
             || self.is_administration();
@@ -184,7 +183,7 @@ impl Replied<'_> {
             }),
             Unknown::ResultUnavailable => {
                 let forgets = self.config.sessions.max_reply_bytes < LARGEST_RESULTS;
-                is_remote && (has_loaded || self.splits_calls() || self.concerns(PLAIN))
+                is_remote && (has_loaded || self.splits_calls())
                     || has_loaded && (forgets || id_of(request).is_some())
                     || applied.any(|it| {
                         has(Fate::Outdated, it.command)
@@ -276,6 +275,11 @@ impl Replied<'_> {
 
     pub(super) fn waits_for(&self, party: WaitsFor) -> bool {
         self.asked.demand.waits_for == Some(party)
+    }
+
+    /// An adoption waits for the store, although it counts among the calls that wait for the group.
+    fn is_adoption(&self) -> bool {
+        format!("{:?}", self.asked.request).contains("RemoteMap(Adopt)")
     }
 
     fn is_administration(&self) -> bool {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Event, Index, RemoteQueueLimits};
+use hamok::{Entry, Event, Index, RemoteQueueLimits};
 
-use super::sessions::{CommandId, id_in};
+use crate::checkers::remote_log::{self, RemoteEntry};
 use crate::checkers::steps::events;
 use crate::observation::{Cluster, Step, newly_committed};
 
@@ -29,7 +29,7 @@ impl RemoteQueues {
     pub(crate) fn update(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) {
         for entry in newly_committed(cluster, step, self.committed.get()) {
             self.committed = entry.id().index;
-            if let Some(command) = entry.command().and_then(RemoteCommand::decode) {
+            if let Some(command) = RemoteCommand::of(entry) {
                 self.commands.insert(self.committed, command);
             }
         }
@@ -71,15 +71,10 @@ impl RemoteQueues {
 }
 
 impl RemoteCommand {
-    fn decode(command: &[u8]) -> Option<Self> {
-        id_in(command)?;
-        // The format of the log is fixed: after the id follow the kind of operation, the name and the kind of command.
-        let (_, operation, map, kind): (CommandId, u8, &str, u8) =
-            postcard::from_bytes(&command[2..]).ok()?;
-        let is_remote = operation == ON_COLLECTION && kind == ON_REMOTE_MAP;
-        is_remote.then(|| Self { map: map.into(), bytes: command.len() as u64, completed_at: None })
+    fn of(entry: &Entry) -> Option<Self> {
+        let RemoteEntry::Call { map, command } = RemoteEntry::of(entry)? else { return None };
+        let bytes = entry.command()?.len() as u64;
+        let is_queued = !matches!(command, remote_log::RemoteCommand::GiveUp);
+        is_queued.then(|| Self { map: map.into(), bytes, completed_at: None })
     }
 }
-
-const ON_COLLECTION: u8 = 2;
-const ON_REMOTE_MAP: u8 = 4;

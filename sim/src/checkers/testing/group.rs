@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hamok::{
     Bootstrap, Call, Collection, Config, Envelope, Incarnation, Input, Map, Node, NodeId, Outcome,
-    Output, Reply, RequestId, Role, Status, Stored, Ticket, Ticks, Write,
+    Output, RemoteResult, Reply, RequestId, Role, Status, Stored, Ticket, Ticks, Write,
 };
 
 use super::recording::{Nodes, RecordedEvent, RecordedStep, Recording};
@@ -205,6 +205,13 @@ impl Group {
     pub(super) fn others(&self, one: NodeId) -> [NodeId; 2] {
         let others: Vec<NodeId> = self.states.keys().copied().filter(|id| *id != one).collect();
         others.try_into().expect("the group has three nodes")
+    }
+
+    /// Passes the result of the last call on the external store to the leader.
+    pub(super) fn answer_store(&mut self, result: RemoteResult) {
+        let call = self.recording.remote_calls().last().expect("the leader has called").id();
+        self.step(self.leader(), Input::Remote(call, result));
+        self.pass_time(5);
     }
 
     pub(super) fn restore_disk(&mut self, id: NodeId) {

@@ -67,6 +67,12 @@ impl Recording {
         })
     }
 
+    pub(crate) fn remote_calls(&self) -> impl Iterator<Item = &hamok::RemoteCall> {
+        let outputs = self.steps().flat_map(|step| &step.outputs);
+        outputs
+            .filter_map(|output| if let Output::Remote(call) = output { Some(call) } else { None })
+    }
+
     /// Returns the first step that matches, to change it.
     #[track_caller]
     pub(crate) fn find_step(

@@ -1,7 +1,8 @@
 //! What happens in the recorded groups.
 
 use hamok::{
-    Config, Map, MemberChange, NodeId, RemoteMap, change_members, join, leave, transfer_leadership,
+    Config, Map, MemberChange, NodeId, RemoteAnswer, RemoteMap, RemoteOutcome, RemoteResult,
+    StoreError, Ticks, change_members, join, leave, transfer_leadership,
 };
 
 use super::group::Group;
@@ -131,6 +132,36 @@ impl Recording {
         for key in 0..3 {
             let call = RemoteMap::<u8, String>::new("far").set(key, "x".repeat(100));
             group.request(group.leader(), call);
+        }
+        group.recording
+    }
+
+    /// Returns the recording of two members that give up a change after 70 ticks, and then adopt its map.
+    pub(crate) fn of_stall() -> Self {
+        let map = RemoteMap::<u8, u8>::new("far");
+        let nothing = RemoteResult::Completed(RemoteOutcome::Done(RemoteAnswer::Nothing));
+        let mut group = Group::founded(2, |config| config.max_remote_retry = Ticks::new(20));
+        group.request(group.leader(), map.set(1, 1));
+        group.pass_time(70);
+
+        group.request(group.leader(), map.give_up());
+        group.pass_time(5);
+        group.answer_store(nothing.clone());
+
+        group.request(group.leader(), map.adopt());
+        group.pass_time(5);
+        group.answer_store(nothing);
+        group.recording
+    }
+
+    /// Returns the recording of a change of key 1 that is unreadable while other reads work, until the leader ends it.
+    pub(crate) fn of_unreadable_key() -> Self {
+        let mut group = Group::founded(1, |config| config.max_remote_retry = Ticks::new(2));
+        group.request(group.leader(), RemoteMap::<u8, u8>::new("far").set(1, 1));
+        for _ in 0..9 {
+            group.answer_store(RemoteResult::Unreadable(StoreError::new("no")));
+            group
+                .answer_store(RemoteResult::PlainRead(RemoteOutcome::Done(RemoteAnswer::Count(0))));
         }
         group.recording
     }

@@ -114,17 +114,19 @@ impl Audit {
         Ok(())
     }
 
+    /// Returns the group whose checkers see the calls of a process on the external store.
+    pub(super) fn group_of_caller(&self, pid: Pid) -> Option<GroupId> {
+        let node = &self.nodes[&pid];
+        node.groups.first().copied().filter(|_| !self.twins.contains(&node.identity))
+    }
+
     pub(super) fn on_remote_call(
         &mut self,
-        pid: Pid,
+        group: Option<GroupId>,
         call: &RemoteCall,
         result: &RemoteResult,
     ) -> Result<(), Violation> {
-        let node = &self.nodes[&pid];
-        if self.twins.contains(&node.identity) {
-            return Ok(());
-        }
-        let group = node.groups[0];
+        let Some(group) = group else { return Ok(()) };
         self.group(group).map_or(Ok(()), |group| group.on_remote_call(call, result))
     }
 

@@ -11,6 +11,7 @@ use hamok_server::Settings;
 use super::process::Process;
 use super::release::{Description, Release, boxed};
 use super::script::Script;
+use crate::world::ExternalStore;
 
 /// The async functions of an application, on simulated servers and clients. Pass it to [`check`](crate::check).
 ///
@@ -31,6 +32,9 @@ use super::script::Script;
 /// | `Flap`, `SlowDisk` | The connections of a process are reset, or its disk hangs. |
 /// | `IsolateHolder` | A process with one of your guards or jobs is paused, cut off or killed, until the group has passed that on. |
 /// | `Drop` | TCP must repeat this share of a million packets, during the whole run. No profile selects it. |
+///
+/// The store of remote maps only has the faults that you add: [`store_outages`](Application::store_outages),
+/// [`store_batch_limit`](Application::store_batch_limit) and [`refuse_keys`](Application::refuse_keys).
 ///
 /// ```
 /// use hamok::Map;
@@ -72,6 +76,8 @@ impl Application {
             clients: 0,
             is_lobby: false,
             has_stress: false,
+            store: ExternalStore::default(),
+            has_store_outages: false,
             final_checks: Vec::new(),
             time_limit: Duration::from_secs(120),
             expected_panics: Vec::new(),

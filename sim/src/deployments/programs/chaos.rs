@@ -56,6 +56,9 @@ impl<'a> Chaos<'a> {
     pub(super) fn step(&mut self, stage: &mut Stage, end: Duration) {
         if self.next_tick <= stage.ticks {
             self.draw(stage);
+            if stage.description.has_store_outages {
+                stage.draw_store_outage(self.next_tick);
+            }
             self.next_tick += 1;
         }
 

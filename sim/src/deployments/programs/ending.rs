@@ -49,6 +49,7 @@ impl Stage {
 
     fn end_faults(&mut self) {
         self.heal();
+        self.set_store_outage(None);
         self.context.faults_have_ended.set(true);
         self.log(None, Kind::Phase, "the faults have ended");
 

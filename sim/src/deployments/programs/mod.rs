@@ -8,6 +8,7 @@
 //! | `client.rs` | a client on a host of the network |
 //! | `stage.rs`, `starts.rs`, `steps.rs` | the machines of a run, their processes, and the passing of time |
 //! | `faults.rs`, `chaos.rs`, `absence.rs`, `race.rs`, `rollout.rs` | faults, when they occur by chance, and the upgrade |
+//! | `store.rs` | the faults of the external store |
 //! | `run.rs`, `ending.rs` | the phases of a run, and its final check |
 //! | `measurement.rs` | the application of the option `--real-servers` |
 
@@ -34,6 +35,7 @@ mod script;
 mod stage;
 mod starts;
 mod steps;
+mod store;
 
 pub use self::application::Application;
 pub use self::machine::Machine;

@@ -9,6 +9,7 @@ use hamok::clients::Rights;
 use hamok_server::Settings;
 
 use super::process::Process;
+use crate::world::ExternalStore;
 
 /// An async function of the application.
 pub(super) type Function<T> = Rc<dyn Fn(Process) -> LocalBoxFuture<'static, T>>;
@@ -23,6 +24,9 @@ pub(super) struct Description {
     pub(super) clients: usize,
     pub(super) is_lobby: bool,
     pub(super) has_stress: bool,
+    /// The world takes it when the run begins.
+    pub(super) store: ExternalStore,
+    pub(super) has_store_outages: bool,
     pub(super) final_checks: Vec<Function<CheckResult>>,
     pub(super) time_limit: Duration,
     pub(super) expected_panics: Vec<String>,

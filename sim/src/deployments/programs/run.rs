@@ -95,6 +95,7 @@ impl Stage {
             rollout.advance(self);
         }
 
+        self.set_store_outage(None);
         self.run_for(chaos.calm_at.saturating_sub(end));
         self.finish(rollout);
     }

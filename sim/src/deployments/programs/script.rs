@@ -12,7 +12,7 @@ use super::machine::Machine;
 use super::process::Process;
 use super::stage::Stage;
 use crate::observation::Invariant;
-use crate::world::{Code, catch_panic, watched};
+use crate::world::{Code, StoreOutage, catch_panic, watched};
 
 /// Controls the machines of an [`Application`](crate::Application). See [`script`](crate::Application::script).
 ///
@@ -117,6 +117,16 @@ impl Script<'_> {
     pub fn heal(&mut self) {
         self.stage.heal();
         self.stage.log(None, Kind::Fault, "all partitions and pauses end");
+    }
+
+    /// Lets the store of the remote maps fail, until [`end_store_outage`](Script::end_store_outage).
+    pub fn begin_store_outage(&mut self, outage: StoreOutage) {
+        self.stage.set_store_outage(Some(outage));
+    }
+
+    /// Ends the outage of the store. Its limit and its refused keys remain.
+    pub fn end_store_outage(&mut self) {
+        self.stage.set_store_outage(None);
     }
 
     /// Lets this time pass.

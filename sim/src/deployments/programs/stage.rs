@@ -88,7 +88,8 @@ pub(super) struct Running {
 }
 
 impl Stage {
-    pub(super) fn new(mut world: World, plan: &Plan, description: Description) -> Self {
+    pub(super) fn new(mut world: World, plan: &Plan, mut description: Description) -> Self {
+        world.store = std::mem::take(&mut description.store);
         world.set_links(|link| *link = plan.link);
         world.checks.has_any_load = true;
         world.audit.unchecked.insert(QUEUE_ORDER.to_owned());

@@ -170,6 +170,9 @@ impl Stage {
         }
         // The checkers need verbose events.
         settings.configure_further(|config| config.verbose = true);
+        if self.world.store.faults.batch_limit.is_some() {
+            settings.configure_further(|config| config.store_executes_batches = true);
+        }
         if self.description.has_stress {
             settings.history_bytes = Some(1_000);
             settings.configure_further(|config| {

@@ -5,5 +5,6 @@ mod scripts;
 mod services;
 mod setups;
 mod shop;
+mod stores;
 mod support;
 mod verdicts;

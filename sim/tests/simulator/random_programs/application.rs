@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use hamok::clients::{AtMost, Rights};
-use hamok_sim::{Application, Process};
+use hamok_sim::{Application, KeyFault, Process};
 
-use super::calls::{EMITTER, JOBS, LOCK, MAP, QUEUE};
+use super::calls::{EMITTER, JOBS, LOCK, MAP, QUEUE, REMOTE};
 use super::dice::Dice;
 use super::program::Program;
 
@@ -38,6 +38,14 @@ pub(super) fn draw(seed: u64, succeeded: &'static AtomicU64) -> Application {
     }
     if dice.one_in(4) {
         application = application.upgrade(function(seed + 1));
+    }
+    if dice.one_in(2) {
+        let fault = dice.pick(&[KeyFault::Rejected, KeyFault::Unreadable]);
+        application =
+            application.store_outages().store_batch_limit(2).refuse_keys(&REMOTE, [1], fault);
+    }
+    if dice.one_in(3) {
+        application = application.plain_store();
     }
     application
 }

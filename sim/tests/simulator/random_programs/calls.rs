@@ -185,6 +185,7 @@ fn remote(dice: &Dice) -> Box<dyn AnyCall> {
         map.delete_all(dice.keys()),
         map.clear(),
         map.adopt(),
+        map.give_up(),
         map.sync(),
         map.get(dice.key()),
         map.get_stored(dice.key()),
