@@ -3,23 +3,26 @@
 //! No setting and no prepared statement outlasts a transaction, because a pool such as PgBouncer may
 //! execute each transaction in another session.
 
-use std::error::Error as _;
-use std::fmt;
 use std::time::Duration;
 
 use tokio::time::timeout;
 use tokio_postgres::error::SqlState;
+use tokio_postgres::tls::MakeTlsConnect;
 use tokio_postgres::types::{ToSql, Type};
-use tokio_postgres::{Client, Config, NoTls, Row};
+use tokio_postgres::{Client, Config, Row, Socket};
 use tokio_util::task::AbortOnDropHandle;
+
+use super::error::Error;
 
 /// A connection. Drop it after an error; the server then rolls its transaction back.
 pub(super) struct Connection {
     client: Client,
     /// The time limit for each response in the current transaction.
     limit: Duration,
+    /// Whether the entries have the column `ctid`, which a view lacks.
+    pub(super) has_row_addresses: bool,
     /// Owns the socket. It would wait for missing responses without end.
-    _task: AbortOnDropHandle<Result<(), tokio_postgres::Error>>,
+    task: AbortOnDropHandle<Result<(), tokio_postgres::Error>>,
 }
 
 /// A parameter of a statement.
@@ -30,30 +33,32 @@ pub(super) enum Parameter<'a> {
     Bigint(i64),
 }
 
-/// Why a statement has no result.
-#[derive(Debug)]
-pub(super) enum Error {
-    /// The statement takes longer than this, or the connection is lost.
-    TimedOut(Duration),
-    Failed(tokio_postgres::Error),
-}
-
 /// The usual time limit for a response.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 /// The time for each host of the URL. It suffices to skip an address that drops packets.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
-/// The server ends transactions that wait too long for a lock or for a disconnected client.
-const LIMITS: &str =
-    "SET LOCAL lock_timeout = '5s'; SET LOCAL idle_in_transaction_session_timeout = '5s'";
+/// The server ends transactions that wait too long for a lock.
+const LOCK_LIMIT: &str = "SET LOCAL lock_timeout = '5s'";
 /// Parameters up to this size fit into one packet with their statement.
 const MAX_INLINE_BYTES: usize = 800;
 
 impl Connection {
-    pub(super) async fn open(config: &Config) -> Result<Self, Error> {
+    pub(super) async fn open<T>(config: &Config, tls: T) -> Result<Self, Error>
+    where
+        T: MakeTlsConnect<Socket, Stream: Send + 'static>,
+    {
         let hosts = config.get_hosts().len().max(config.get_hostaddrs().len()).max(1);
         let limit = CONNECT_TIMEOUT.saturating_mul(u32::try_from(hosts).unwrap_or(u32::MAX));
-        let (client, task) = within(limit, config.connect(NoTls)).await?;
-        Ok(Self { client, limit: TIMEOUT, _task: AbortOnDropHandle::new(tokio::spawn(task)) })
+        let opened = timeout(limit, config.connect(tls)).await;
+        let (client, task) = opened.map_err(|_| Error::ConnectTimedOut(limit))??;
+        let task = AbortOnDropHandle::new(tokio::spawn(task));
+        Ok(Self { client, limit: TIMEOUT, has_row_addresses: false, task })
+    }
+
+    /// Ends the session in order, so that the server does not log a lost connection.
+    pub(super) async fn close(self) {
+        drop(self.client);
+        let _ended = timeout(TIMEOUT, self.task).await;
     }
 
     pub(super) fn is_closed(&self) -> bool {
@@ -61,12 +66,16 @@ impl Connection {
     }
 
     /// Begins a transaction with the statement `start`. The server cancels each statement after
-    /// `limit`, too, so that an abandoned transaction releases its locks.
+    /// `limit`, too, so that an abandoned transaction releases its locks. It waits as long for the next statement, which
+    /// may be on a slow link.
     pub(super) async fn begin(&mut self, start: &str, limit: Duration) -> Result<(), Error> {
         self.limit = limit;
         // The transaction includes the earlier statements of the same message.
         let milliseconds = limit.as_millis();
-        let begin = format!("SET LOCAL statement_timeout = {milliseconds}; {LIMITS}; {start}");
+        let begin = format!(
+            "SET LOCAL statement_timeout = {milliseconds}; {LOCK_LIMIT}; \
+             SET LOCAL idle_in_transaction_session_timeout = {milliseconds}; {start}"
+        );
         within(TIMEOUT, self.client.batch_execute(&begin)).await
     }
 
@@ -109,25 +118,6 @@ impl Parameter<'_> {
             Self::Bytea(bytes) => (bytes, Type::BYTEA),
             Self::Byteas(list) => (list, Type::BYTEA_ARRAY),
             Self::Bigint(number) => (number, Type::INT8),
-        }
-    }
-}
-
-impl From<tokio_postgres::Error> for Error {
-    fn from(error: tokio_postgres::Error) -> Self {
-        Self::Failed(error)
-    }
-}
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TimedOut(limit) => write!(f, "no result within {limit:?}"),
-            // Only the source contains the message of the server.
-            Self::Failed(error) => match error.source() {
-                Some(source) => write!(f, "{error}: {source}"),
-                None => error.fmt(f),
-            },
         }
     }
 }
