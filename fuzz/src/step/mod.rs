@@ -13,8 +13,8 @@ use std::collections::VecDeque;
 
 use hamok::{
     Bootstrap, Bytes, Config, Envelope, Identity, Incarnation, Index, Input, NodeId, Output,
-    RemoteAnswer, RemoteCallId, RemoteOutcome, RemoteRefusal, RemoteResult, Status, StoreError, Stored, Term,
-    Ticks, WriteId,
+    RemoteAnswer, RemoteCallId, RemoteOutcome, RemoteRefusal, RemoteResult, Status, StoreError,
+    Stored, Term, Ticks, WriteId,
 };
 
 pub use self::requests::LAST_REQUEST;

@@ -137,7 +137,9 @@ fn action(u: &mut Unstructured<'_>) -> Result<Action> {
         19..=21 => Action::Request(u.int_in_range(0..=LAST_REQUEST)?, u.int_in_range(0..=7)?),
         22 if u.ratio(1, 8_u8)? => Action::Resumed,
         22 if u.ratio(1, 8_u8)? => Action::PeerEnded(u.int_in_range(1..=3)?),
-        _ => Action::RemoteResult { call: u.int_in_range(0..=15)?, result: u.int_in_range(0..=12)? },
+        _ => {
+            Action::RemoteResult { call: u.int_in_range(0..=15)?, result: u.int_in_range(0..=12)? }
+        }
     })
 }
 

@@ -132,7 +132,13 @@ fn store_problem(world: &World, pid: Pid) -> Option<String> {
 fn give_up(world: &mut World, pid: Pid, map: Far) {
     let (result, item) = world.call(pid, async move |node| {
         let mut changes = node.changes(&map);
-        (node.retry(map.give_up()).await, changes.next().await)
+        // The problem may appear before the group has recorded that this change fails alone.
+        let mut result = node.retry(map.give_up()).await;
+        if result == Ok(false) {
+            node.sleep(Duration::from_secs(3)).await;
+            result = node.retry(map.give_up()).await;
+        }
+        (result, changes.next().await)
     });
     let is_right = result == Ok(true) && matches!(item, Some(Err(Missed::Restored)));
     world.require(

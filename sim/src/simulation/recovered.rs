@@ -43,10 +43,11 @@ pub(super) fn check_recovered(world: &World, healthy: &BTreeSet<NodeId>) -> Resu
 }
 
 fn is_caused_by_workload(world: &World, problem: ProblemKind) -> bool {
-    use ProblemKind::{StateFull, StateLimitTooHigh, StateNearLimit};
+    use ProblemKind::{StateFull, StateLimitTooHigh, StateNearLimit, StoreFailing};
 
     matches!(problem, StateFull | StateNearLimit | StateLimitTooHigh)
         && world.has_limit_of_workload()
+        || problem == StoreFailing && !world.unadopted_maps.is_empty()
 }
 
 /// Checks that a node without membership was removed and knows it. Unless it was asked to leave, a

@@ -158,10 +158,18 @@ impl Recording {
     pub(crate) fn of_unreadable_key() -> Self {
         let mut group = Group::founded(1, |config| config.max_remote_retry = Ticks::new(2));
         group.request(group.leader(), RemoteMap::<u8, u8>::new("far").set(1, 1));
-        for _ in 0..9 {
-            group.answer_store(RemoteResult::Unreadable(StoreError::new("no")));
-            group
-                .answer_store(RemoteResult::PlainRead(RemoteOutcome::Done(RemoteAnswer::Count(0))));
+        for _ in 0..20 {
+            let is_change = group
+                .recording
+                .remote_calls()
+                .last()
+                .and_then(crate::collections::fence_of)
+                .is_some();
+            group.answer_store(if is_change {
+                RemoteResult::Unreadable(StoreError::new("no"))
+            } else {
+                RemoteResult::PlainRead(RemoteOutcome::Done(RemoteAnswer::Count(0)))
+            });
         }
         group.recording
     }

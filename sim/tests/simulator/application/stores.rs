@@ -22,7 +22,9 @@ async fn give_up_after_problem(node: Process) {
     while node.status().problem.is_none_or(|problem| problem.kind() != ProblemKind::StoreFailing) {
         node.sleep(SECOND).await;
     }
-    assert_eq!(node.call(FAR.give_up()).await, Ok(true));
+    while node.call(FAR.give_up()).await != Ok(true) {
+        node.sleep(SECOND).await;
+    }
 }
 
 #[test]
