@@ -30,7 +30,7 @@ pub(super) enum RemoteCommand {
 
 impl<'a> RemoteEntry<'a> {
     pub(super) fn of(entry: &'a Entry) -> Option<Self> {
-        let [_version, kind, fields @ ..] = &entry.command()?[..] else { return None };
+        let [_version, kind, fields @ ..] = entry.command()? else { return None };
         match *kind {
             EXECUTE | EXECUTE_WITH_SHAPES => {
                 let ((_id, operation, map, kind), rest): (([u64; 3], u8, &str, u8), _) =
