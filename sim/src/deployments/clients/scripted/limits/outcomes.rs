@@ -37,6 +37,8 @@ struct Outcomes {
     /// Whether the test makes calls that need a lease.
     owns: bool,
     paused_until: Duration,
+    /// The rounds of temporary failures since a command has last got its result.
+    failed_rounds: u32,
     renewed_lease: Lease,
 }
 
@@ -71,6 +73,7 @@ fn random_calls(rng: &mut Rng) {
         is_session_lost: false,
         owns: rng.chance(500_000),
         paused_until: Duration::ZERO,
+        failed_rounds: 0,
         renewed_lease: GatewayBench::new()
             .on_member(Leases::<u8>::new("leases").open(0, Ticks::new(100))),
     };
@@ -175,11 +178,16 @@ impl Outcomes {
 
         if let Some(call) = self.calls.get_mut(&id) {
             let is_expired = sent.contains("SessionExpired");
-            if call.class == Class::Command && (choice < TEMPORARY || is_expired) {
+            let is_temporary = choice < TEMPORARY || is_expired;
+            if call.class == Class::Command && !is_temporary {
+                self.failed_rounds = 0;
+            }
+
+            if call.class == Class::Command && is_temporary {
                 call.is_sent = false;
                 call.may_have_run |= reported == UNKNOWN;
                 self.is_session_lost |= is_expired;
-                self.paused_until = self.mock.now + PAUSE;
+                self.back_off();
             } else if call.may_have_run && reported.starts_with("NotExecuted") {
                 self.end(id, UNKNOWN);
             } else {
@@ -187,6 +195,13 @@ impl Outcomes {
             }
         }
         self.mock.reply(position, sent);
+    }
+
+    /// The first held command begins a round. The pause doubles in each of the first five.
+    fn back_off(&mut self) {
+        let held = self.calls.values().filter(|call| call.sequence.is_some() && !call.is_sent);
+        self.failed_rounds += u32::from(held.count() == 1);
+        self.paused_until = self.mock.now + PAUSE * 2_u32.pow(self.failed_rounds.clamp(1, 5) - 1);
     }
 
     fn answer_opening(&mut self, position: usize, rng: &mut Rng) {
