@@ -610,6 +610,7 @@ mod tests {
                 let outcome = RemoteOutcome::Done(RemoteAnswer::Count(7));
                 RemoteResult::Read { row: None, outcome }
             }
+            RemoteAction::Fail { .. } => unreachable!("this store reads every key"),
         });
         assert_eq!(cluster.call(users.len()), Ok(7));
         assert_eq!(cluster.call(users.clear()), Ok(5));

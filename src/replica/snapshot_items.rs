@@ -7,8 +7,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::session::{Executed, StoredReply, StoredResult};
-use super::stalls::Stall;
-use crate::commands::{Answer, AnswerData, Refusal};
+use crate::commands::{Answer, AnswerData, Refusal, StallStage, StoreError};
 use crate::config::{RemoteQueueLimits, SessionLimits};
 use crate::tables::{Metadata, SnapshotSlot};
 use crate::types::{
@@ -70,6 +69,13 @@ pub(super) enum Item {
     BatchMembers(Vec<Peer>),
     /// A stalled operation of a remote map. Precedes the sessions. From format version 7 on.
     Stall(Index, Stall),
+}
+
+/// The first operation of a map, which its store has not completed in time.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Stall {
+    pub(super) error: StoreError,
+    pub(super) stage: StallStage,
 }
 
 /// The limit of the state of a group in which one was set or removed.

@@ -3,19 +3,11 @@
 //! Only an operation that has stalled alone can be given up. So `give_up` harms no healthy map, and if all members call it for one
 //! problem, only one operation ends.
 
-use serde::{Deserialize, Serialize};
-
+use super::snapshot_items::Stall;
 use super::state::ReplicatedState;
 use crate::commands::{CollectionKind, Refusal, StallStage, StoreError};
 use crate::interface::Problem;
 use crate::types::{Digest, Index, Name};
-
-/// The first operation of a map, which its store has not completed in time.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Stall {
-    error: StoreError,
-    stage: StallStage,
-}
 
 impl ReplicatedState {
     /// Records a stall, unless the operation has completed meanwhile.

@@ -2,23 +2,14 @@
 
 use std::time::Duration;
 
-use hamok::{GroupId, RemoteCall, RemoteResult};
+use hamok::{RemoteCall, RemoteResult};
 use hamok_server::Input;
 
 use super::pid::Pid;
-use super::world::World;
+use super::world::{LateWrite, World};
 use crate::collections::fence_of;
 use crate::setup::Stream;
 use crate::world::{LONGEST_DELAY, StoreOutage};
-
-/// A call that has failed, and is still on its way to the store.
-pub(super) struct LateWrite {
-    call: RemoteCall,
-    /// The group whose checkers see it.
-    group: Option<GroupId>,
-    /// `None` until its outage ends.
-    due: Option<Duration>,
-}
 
 impl World {
     pub(super) fn call_store(&mut self, pid: Pid, call: &RemoteCall) {

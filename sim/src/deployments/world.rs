@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use hamok::clients::GatewayOutput;
+use hamok::{GroupId, RemoteCall};
 use hamok_server::address::NO_ADDRESS;
 use hamok_server::{Input, MemberReport, Output};
 use xxhash_rust::xxh3::Xxh3;
@@ -21,7 +22,6 @@ use super::network::{Accepted, Network};
 use super::pid::Pid;
 use super::process::Process;
 use super::spec::Spec;
-use super::store::LateWrite;
 use crate::observation::Violation;
 use crate::setup::{Draws, Rng, Stream};
 use crate::world::{Counts, ExternalStore};
@@ -70,6 +70,15 @@ pub struct World {
     pub(super) journal: Option<super::journal::Journal>,
     /// A buffer that all steps reuse.
     outputs: Vec<Output>,
+}
+
+/// A call that has failed, and is still on its way to the store.
+pub(super) struct LateWrite {
+    pub(super) call: RemoteCall,
+    /// The group whose checkers see it.
+    pub(super) group: Option<GroupId>,
+    /// `None` until its outage ends.
+    pub(super) due: Option<Duration>,
 }
 
 /// The clients of the servers.

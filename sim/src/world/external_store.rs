@@ -15,7 +15,7 @@ use hamok::{
 };
 
 use super::plain_store::PlainTable;
-use super::store_faults::{BAD_KEY, KeyFault, LARGE_BATCH, StoreFaults};
+use super::store_faults::{BAD_KEY, KeyFault, LARGE_BATCH, StoreFaults, operations_of};
 use crate::collections::{PLAIN, fence_of};
 use crate::observation::{Invariant, Violation};
 use crate::setup::{Draws, Fault, Plan, Stream};
@@ -229,17 +229,6 @@ impl CallDelivery {
             }
             (_, _) => RemoteResult::Completed(outcome),
         }
-    }
-}
-
-/// Returns the operations that a call passes to the store.
-pub(super) fn operations_of(call: &RemoteCall) -> Vec<&RemoteOperation> {
-    match call.action() {
-        RemoteAction::Execute { operation, .. } => vec![operation],
-        RemoteAction::ExecuteBatch { batch, .. } => {
-            batch.operations().iter().map(|(_, operation)| operation).collect()
-        }
-        RemoteAction::Fail { .. } | RemoteAction::Read(_) | _ => Vec::new(),
     }
 }
 

@@ -12,8 +12,7 @@ use hamok::{
     RemoteResult, StoreError, Term,
 };
 
-use super::external_store::operations_of;
-use super::store_faults::StoreFaults;
+use super::store_faults::{StoreFaults, operations_of};
 use crate::collections::fence_of;
 use crate::observation::Invariant;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Bytes, PlainError, StoreError};
+use hamok::{Bytes, PlainError, RemoteAction, RemoteCall, RemoteOperation, StoreError};
 
 /// How the store of a remote map [refuses a key](crate::Application::refuse_keys), for good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,3 +82,14 @@ impl StoreFaults {
 pub(crate) const OUTAGE: &str = "the store is out of service";
 pub(crate) const BAD_KEY: &str = "the key is not valid";
 pub(super) const LARGE_BATCH: &str = "the transaction has too many items";
+
+/// Returns the operations that a call passes to the store.
+pub(super) fn operations_of(call: &RemoteCall) -> Vec<&RemoteOperation> {
+    match call.action() {
+        RemoteAction::Execute { operation, .. } => vec![operation],
+        RemoteAction::ExecuteBatch { batch, .. } => {
+            batch.operations().iter().map(|(_, operation)| operation).collect()
+        }
+        RemoteAction::Fail { .. } | RemoteAction::Read(_) | _ => Vec::new(),
+    }
+}
