@@ -126,7 +126,9 @@ async function database(t: TestContext, classifies: boolean) {
   t.mock.method(console, 'warn', () => {});
   const entries = new Map([['used', 0]]);
   const inner = plainStore(entries, []);
-  const faults = { codeOf: (_method: string, _key: string): string | false => false };
+  const faults: { codeOf: (method: string, key: string) => string | false } = {
+    codeOf: () => false,
+  };
   const checked = (method: string, keys: Iterable<string>) => {
     const all = [...keys];
     const code = all.map((key) => faults.codeOf(method, key)).find(Boolean);
