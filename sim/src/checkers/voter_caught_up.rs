@@ -1,10 +1,7 @@
 //! Checks that a learner has caught up when it becomes a voter. Otherwise the group could not commit
 //! if another voter crashed.
-//!
-//! While the group writes, a distant learner always lacks the entries that are on their way. So it may lag by an
-//! election timeout, as in the Raft thesis §4.2.1.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use hamok::{Index, MemberRole, NodeId, Peer, Role};
 
@@ -12,16 +9,10 @@ use super::rule::Rule;
 use super::steps::envelopes;
 use crate::observation::{Cluster, Invariant, Step, Subject};
 
-/// Remembers the commit indexes at the heartbeats of each leader, from the last one that is an election timeout old.
+/// Remembers the commit index of each leader when it last sent heartbeats.
 #[derive(Debug, Default)]
 pub(super) struct VoterCaughtUp {
-    committed: BTreeMap<NodeId, VecDeque<Heartbeat>>,
-}
-
-#[derive(Debug)]
-struct Heartbeat {
-    ticks: u64,
-    committed: Index,
+    committed: BTreeMap<NodeId, Index>,
 }
 
 impl Rule for VoterCaughtUp {
@@ -40,8 +31,7 @@ impl Rule for VoterCaughtUp {
             return Ok(());
         }
         if step.after.configuration_index > step.before.configuration_index
-            && let Some(&Heartbeat { committed, .. }) =
-                self.committed.get(&step.node).and_then(VecDeque::front)
+            && let Some(&committed) = self.committed.get(&step.node)
         {
             for peer in promoted(step) {
                 let disk = &cluster.node(peer.id).confirmed;
@@ -55,14 +45,7 @@ impl Rule for VoterCaughtUp {
             }
         }
         if envelopes(step).any(|envelope| envelope.kind() == "Heartbeat") {
-            let node = cluster.node(step.node);
-            let recent = self.committed.entry(step.node).or_default();
-            recent.push_back(Heartbeat { ticks: node.ticks, committed: step.before.committed });
-
-            let timeout = node.config.election_timeout.get();
-            while recent.get(1).is_some_and(|next| next.ticks + timeout <= node.ticks) {
-                recent.pop_front();
-            }
+            self.committed.insert(step.node, step.before.committed);
         }
         Ok(())
     }
