@@ -12,7 +12,8 @@ pub(super) fn completion(
     version: u8,
 ) -> Bytes {
     let encode = |outcome: &RemoteOutcome| {
-        let (name, outcome) = (map.clone(), outcome.clone());
+        let name = map.clone();
+        let outcome = outcome.clone();
         Command::CompleteRemote { name, operation, outcome }.encode(version)
     };
     let too_large = |bytes| encode(&RemoteOutcome::Done(RemoteAnswer::TooLarge { bytes }));

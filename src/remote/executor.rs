@@ -392,7 +392,9 @@ impl RemoteExecutor {
             entry.purpose = Purpose::GiveUp;
         }
 
-        let (map, purpose, most) = (entry.map.clone(), entry.purpose.clone(), entry.max_operations);
+        let map = entry.map.clone();
+        let purpose = entry.purpose.clone();
+        let most = entry.max_operations;
         let progress = state.collection(map.as_str()).map(CollectionRef::progress);
         let progress = progress.expect("a map with a queue exists");
         let fence = RemoteFence {

@@ -115,7 +115,8 @@ impl Waits {
         self.stalled.insert(operation);
 
         // The first error follows a report of silence without a pause.
-        let (cause, stage) = (wait.cause(), wait.stage(now));
+        let cause = wait.cause();
+        let stage = wait.stage(now);
         let is_due = wait.reported.as_ref().is_none_or(|(last_cause, last_stage)| {
             *last_stage < stage || *last_cause != cause && wait.report_at <= now
         });

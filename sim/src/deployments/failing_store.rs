@@ -99,7 +99,7 @@ impl Trouble {
         match self {
             Self::RefusedKey(KeyFault::Unwritable) if key == REFUSED => *result == UNKNOWN,
             Self::RefusedKey(_) if key == REFUSED => matches!(result, Err(Failure::Store(_))),
-            // The retry may find the value of its own late write.
+            // If the first write arrives late, the retry reads the new value, so the result is unknown.
             Self::StoreOutage(StoreOutage::LateWrites) if map == PLAIN && *result == UNKNOWN => {
                 true
             }

@@ -119,7 +119,8 @@ fn start_unruly(group: &mut Group, scene: &Rc<Scene>) -> Process {
 fn await_empty_state(group: &mut Group, scene: &Scene) -> Duration {
     const LOOK: Duration = Duration::from_secs(10);
 
-    let (mut waited, mut limit) = (Duration::ZERO, 2 * KEPT_TIME);
+    let mut waited = Duration::ZERO;
+    let mut limit = 2 * KEPT_TIME;
     let mut left = None;
     while waited < limit {
         let claimed = rest::claimed_jobs(group);

@@ -54,7 +54,8 @@ impl Stage {
     pub(super) fn draw_store_outage(&mut self, tick: u64) {
         const PERIOD: u64 = 300;
 
-        let (period, offset) = (tick / PERIOD, tick % PERIOD);
+        let period = tick / PERIOD;
+        let offset = tick % PERIOD;
         let mut rng = self.world.draws.rng(Stream::RemoteDown, period, 0);
         let start = rng.between(0, 90);
         if offset == start + rng.between(5, 200) {
