@@ -16,7 +16,7 @@ use hamok::{
 
 use self::pending::{GROUP_LANE, HELD_LANE, Pending};
 use self::waiting::Waiting;
-use crate::inbox::Submitted;
+use crate::inbox::{Origin, Submitted};
 use crate::interruption::Interruption;
 use crate::retry::{Persistence, delay, is_temporary};
 use crate::shared::Shared;
@@ -169,7 +169,8 @@ impl Calls {
         [paused, self.next_check, self.next_review].into_iter().flatten().min()
     }
 
-    fn add(&mut self, Submitted { request, demand, permit, persistence, caller }: Submitted) {
+    fn add(&mut self, Submitted { request, demand, origin, persistence, caller }: Submitted) {
+        let Origin { permit, is_result } = origin;
         if permit.is_some() {
             self.last_pop = Some(self.now);
         }
@@ -179,6 +180,7 @@ impl Calls {
             demand,
             deadline: timeout.map(|it| self.now.saturating_add(self.shared.settings.duration(it))),
             permit,
+            is_result,
             request: Some(request),
             persistence,
             caller,
@@ -191,11 +193,11 @@ impl Calls {
             acquisition: None,
         };
         let Lane { waiting, max_bytes, bytes, .. } = &mut self.lanes[pending.lane()];
-        let is_urgent = pending.persistence == Persistence::Always;
+        let is_urgent = is_result || pending.persistence == Persistence::Always;
         // Those for which the node has room do not wait.
         let limit =
             self.shared.settings.waiting_bytes.saturating_add(max_bytes.saturating_sub(*bytes));
-        if !is_urgent && !waiting.is_empty() && waiting.bytes + pending.waiting_bytes() > limit {
+        if !is_urgent && waiting.bytes > 0 && waiting.bytes + pending.waiting_bytes() > limit {
             return drop(pending.caller.send(Err(Failure::NotExecuted(NotExecuted::Busy))));
         }
         waiting.push(pending);

@@ -19,6 +19,7 @@ use hamok::{
 };
 
 use crate::feed::Gap;
+use crate::inbox::Origin;
 use crate::interruption::is_interruption;
 use crate::lines::{Key, Line, Popped};
 use crate::observation::{Activity, Observed, Progress};
@@ -214,7 +215,10 @@ impl Consumer {
             line.pops_under_way = line.waits.len().min(len).min(most);
             line.pops_under_way
         };
-        let submit = |_| line.shared.request_with(pop.clone(), Retry, Some(permit.clone()));
+        let submit = |_| {
+            let origin = Origin { permit: Some(permit.clone()), is_result: false };
+            line.shared.request_with(pop.clone(), Retry, origin)
+        };
         let replies: Vec<_> = (0..count).map(submit).collect();
 
         let mut result = Ok(());

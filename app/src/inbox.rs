@@ -17,7 +17,17 @@ pub(crate) struct Inbox {
 pub(crate) struct Submitted {
     pub(crate) request: Request,
     pub(crate) demand: Demand,
-    pub(crate) permit: Option<PopPermit>,
+    pub(crate) origin: Origin,
     pub(crate) persistence: Persistence,
     pub(crate) caller: oneshot::Sender<Result<Reply, Failure>>,
+}
+
+/// What the process knows about the caller of a request.
+#[derive(Default)]
+pub(crate) struct Origin {
+    /// A pop is only sent once it has one.
+    pub(crate) permit: Option<PopPermit>,
+    /// Whether it has the result of a worker, which keeps it in memory anyway. So it always gets a place in the
+    /// queue. If it had to try again, later results could overtake it without end.
+    pub(crate) is_result: bool,
 }

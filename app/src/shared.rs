@@ -20,7 +20,7 @@ use hamok::{
 use crate::acquisitions::Acquisitions;
 use crate::holding::{Holding, StoppedWorkers};
 use crate::host::{Host, Settings};
-use crate::inbox::{Inbox, Submitted};
+use crate::inbox::{Inbox, Origin, Submitted};
 use crate::lines::Lines;
 use crate::pops::{PopCount, PopPermit};
 use crate::retry::Persistence;
@@ -148,26 +148,26 @@ impl Shared {
         request: Request,
         persistence: Persistence,
     ) -> impl Future<Output = Result<Reply, Failure>> + use<> {
-        self.request_with(request, persistence, None)
+        self.request_with(request, persistence, Origin::default())
     }
 
-    /// Like [`request`](Self::request), for a caller that may already have the permit for a pop.
+    /// Like [`request`](Self::request), for a consumer or a worker.
     pub(crate) fn request_with(
         &self,
         request: Request,
         persistence: Persistence,
-        mut permit: Option<PopPermit>,
+        mut origin: Origin,
     ) -> impl Future<Output = Result<Reply, Failure>> + use<> {
         let demand = request.demand();
         let mut is_rejected = false;
-        if demand.pops && permit.is_none() {
-            permit = self.pop_permit();
+        if demand.pops && origin.permit.is_none() {
+            origin.permit = self.pop_permit();
             // A pop without a permit waits for the end of the shutdown, as a request for a lock does.
-            is_rejected = permit.is_none() && self.used_by_caller(None).is_some();
+            is_rejected = origin.permit.is_none() && self.used_by_caller(None).is_some();
         }
 
         let (caller, reply) = oneshot::channel();
-        let call = Submitted { request, demand, permit, persistence, caller };
+        let call = Submitted { request, demand, origin, persistence, caller };
         let is_posted = !is_rejected && self.post(|inbox| inbox.calls.push(call));
 
         async move {

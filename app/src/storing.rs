@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use hamok::{
-    Collection, Failure, JobReceipt, Jobs, NotExecuted, Outcome, Pusher, Refusal, Reply, Request,
-    RoomFor, SentResult,
+    Collection, Failure, JobReceipt, Jobs, Outcome, Pusher, Refusal, Reply, Request, RoomFor,
+    SentResult,
 };
 
-use crate::retry::{Persistence, delay, delay_up_to};
+use crate::inbox::Origin;
+use crate::retry::{Persistence, delay_up_to};
 use crate::shared::Shared;
 use crate::waits::{Answering, Line};
 use crate::watch::{Watch, locked};
@@ -45,22 +46,6 @@ impl Shared {
             None => Box::pin(self.request(request, persistence)),
         }
     }
-
-    /// Repeats a request while too many bytes of other calls wait.
-    async fn request_when_admitted(
-        &self,
-        request: &Request,
-        persistence: Persistence,
-    ) -> Result<Reply, Failure> {
-        let mut pauses = 0;
-        loop {
-            match self.request(request.clone(), persistence).await {
-                Err(Failure::NotExecuted(NotExecuted::Busy)) => self.sleep(delay(pauses)).await,
-                result => return result,
-            }
-            pauses = pauses.saturating_add(1);
-        }
-    }
 }
 
 impl Answering {
@@ -71,7 +56,11 @@ impl Answering {
         request: &Request,
         persistence: Persistence,
     ) -> Result<Reply, Failure> {
-        let reply = shared.request_when_admitted(request, persistence).await?;
+        let send = || {
+            let origin = Origin { permit: None, is_result: true };
+            shared.request_with(request.clone(), persistence, origin)
+        };
+        let reply = send().await?;
         if !lacks_room(&reply, result) {
             return Ok(reply);
         }
@@ -88,7 +77,7 @@ impl Answering {
         loop {
             let has_waited =
                 shared.await_room(&self.queue, RoomFor::Result { receipt, bytes }).await;
-            let reply = shared.request_when_admitted(request, persistence).await?;
+            let reply = send().await?;
             let has_other_cause = result.shares_refusal && !has_waited;
             if !lacks_room(&reply, result) || has_other_cause {
                 return Ok(reply);

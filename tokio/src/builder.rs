@@ -405,6 +405,7 @@ impl Builder {
     ///
     /// A further call fails with [`NotExecuted::Busy`](hamok::NotExecuted::Busy), also with
     /// [`retry`](crate::AppNode::retry). Each call counts 128 bytes more than its keys and values.
+    /// The results of workers do not count, and never fail for this reason.
     pub fn max_waiting_bytes(mut self, bytes: u64) -> Self {
         self.settings.waiting_bytes = bytes;
         self

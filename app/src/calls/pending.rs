@@ -20,6 +20,8 @@ pub(super) struct Pending {
     pub(super) deadline: Option<Duration>,
     /// A pop is only sent once it has one.
     pub(super) permit: Option<PopPermit>,
+    /// Whether it has the result of a worker. The number of workers bounds those, so they take no room from other calls.
+    pub(super) is_result: bool,
     /// When to check whether a command without a timeout must be cancelled.
     pub(super) review_at: Option<Duration>,
     /// The failure to report if it was cancelled in time.
@@ -41,7 +43,7 @@ const MAX_DOUBLINGS: u32 = 8;
 
 impl Pending {
     pub(super) fn waiting_bytes(&self) -> u64 {
-        self.demand.bytes + CALL_BYTES
+        if self.is_result { 0 } else { self.demand.bytes + CALL_BYTES }
     }
 
     pub(super) fn review_interval(&self, shared: &Shared) -> Duration {

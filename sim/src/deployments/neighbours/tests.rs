@@ -151,3 +151,35 @@ fn the_waiting_results_of_eight_answers_need_three_periods_to_end() {
     });
     assert!(rest.emptied_after > 2 * KEPT_TIME, "{rest:?}");
 }
+
+#[test]
+fn later_results_do_not_overtake_one_that_waits_for_a_small_buffer() {
+    let flood = Plan {
+        tasks: 1_100,
+        max_pending_requests: 1_024,
+        state_limit: 4 << 20,
+        worker: Worker::CompletesInTransaction,
+        has_small_buffers: true,
+        ..plan(Conduct::FloodsRequests, User::Trusted)
+    };
+    assert!(tasks::CONCURRENCY * flood.result_bytes > 10 * (48 << 10), "the buffers overflow");
+    pass(flood);
+}
+
+#[test]
+fn a_job_that_never_ends_does_not_extend_the_wait_for_an_empty_state() {
+    let plan = Plan { worker: Worker::Answers, ..plan(Conduct::NeverReadsAsks, User::Trusted) };
+    let mut group = Group::new(plan);
+    let scene = Scene::new(plan, group.clock());
+    group.spawn(Process::HOST, async |node| {
+        node.retry(tasks::SERVED.ask((1, tasks::SUCCEEDS))).await.unwrap();
+        let hang = |_| std::future::pending::<Result<String, String>>();
+        node.answer(&tasks::SERVED, hang).await.unwrap();
+    });
+    group.round = 2 * TICK;
+    group.run_for(Duration::from_secs(2));
+    assert_eq!(rest::claimed_jobs(&group), 1);
+
+    assert_eq!(await_empty_state(&mut group, &scene), 2 * KEPT_TIME);
+    assert_eq!(scene.violations.take().len(), 1);
+}
