@@ -9,6 +9,10 @@ use crate::deployments::spec::Spec;
 use crate::setup::Rng;
 use crate::setup::servers::{ServerProfile, ServerSetup};
 
+/// In bytes per second.
+pub(super) const SLOWEST_LINE: u64 = 8_000;
+pub(super) const LARGEST_FILE: u64 = 90_000;
+
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FleetPlan {
     /// All faults are so short that no lease may end.
@@ -56,6 +60,19 @@ impl FleetPlan {
         }
     }
 
+    /// Returns how long a line may be busy with the files that these clients were writing when the faults ended.
+    ///
+    /// The time is fixed in advance, so a client that sends the same data again and again still exceeds it.
+    pub(super) fn transfer_time(&self, clients: usize) -> Duration {
+        if !self.has_slow_links || !self.has_large_values {
+            return Duration::ZERO;
+        }
+
+        // A file is uploaded, and then a follower that has fallen behind fetches both files.
+        let files = 3 * clients as u64;
+        Duration::from_secs(files * LARGEST_FILE / SLOWEST_LINE)
+    }
+
     pub(super) fn configure(&self, config: &mut Config) {
         config.sessions.window = self.window;
         config.max_pending_requests = config.max_pending_requests.min(self.window);
@@ -93,5 +110,30 @@ impl FleetPlan {
         if self.has_skew {
             spec.speed = self.fastest_server();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_large_values_on_slow_links_get_more_time() {
+        let slow = FleetPlan {
+            is_mild: true,
+            has_whole_history: false,
+            has_small_buffers: true,
+            has_large_values: true,
+            changes_members: false,
+            has_short_sessions: false,
+            has_skew: false,
+            has_slow_links: true,
+            has_balancer: false,
+            latency: 300_000,
+            window: 1024,
+        };
+        assert_eq!(slow.transfer_time(4), Duration::from_secs(135));
+        assert!(FleetPlan { has_slow_links: false, ..slow }.transfer_time(4).is_zero());
+        assert!(FleetPlan { has_large_values: false, ..slow }.transfer_time(4).is_zero());
     }
 }

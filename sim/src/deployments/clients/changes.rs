@@ -11,6 +11,7 @@ use hamok_app::Missed;
 use super::actor::{Actor, SEAT, WORK};
 use super::rules::{CONTINUES, FRESH, ONCE};
 use crate::deployments::fleet_plan::FleetPlan;
+use crate::deployments::fleet_plan::LARGEST_FILE;
 use crate::setup::Rng;
 
 /// Each change adds one to a value.
@@ -36,7 +37,7 @@ pub(super) async fn write_files(mut actor: Actor) {
     drop(actor.node.retry(FILES.follow()).await);
     while actor.pause(2_000, 12_000).await {
         let key = actor.rng.between(0, 1);
-        let text = "x".repeat(actor.rng.magnitude(10_000, 90_000) as usize);
+        let text = "x".repeat(actor.rng.magnitude(10_000, LARGEST_FILE) as usize);
         drop(actor.node.call(FILES.set(key, text)).await);
         drop(actor.node.call(FILES.read(1 - key)).await);
     }

@@ -8,6 +8,7 @@ use hamok::clients::{ClientInput, GatewayInput};
 
 use super::permits::Permit;
 use super::protocol::Pieces;
+use crate::deployments::fleet_plan::SLOWEST_LINE;
 use crate::deployments::pid::Pid;
 use crate::setup::Rng;
 
@@ -77,7 +78,8 @@ impl Line {
     /// Draws a bandwidth from 64 kbit/s, and a round trip of up to 600 ms. Both extremes are frequent.
     pub(super) fn draw_slow(rng: &mut Rng) -> Self {
         let milliseconds = if rng.chance(400_000) { 300 } else { rng.magnitude(1, 300) };
-        let rate = if rng.chance(400_000) { 8_000 } else { rng.magnitude(8_000, 2_000_000) };
+        let rate =
+            if rng.chance(400_000) { SLOWEST_LINE } else { rng.magnitude(SLOWEST_LINE, 2_000_000) };
         Self { latency: Duration::from_millis(milliseconds), bytes_per_second: Some(rate as u32) }
     }
 

@@ -169,7 +169,10 @@ impl Deployment<'_> {
     }
 
     fn await_clients(&mut self, obstacle: impl Fn(&Fleet) -> Option<String>) {
-        let deadline = self.world.now() + self.recovery_time;
+        let fleet = self.world.clients();
+        let writers = fleet.clients.iter().filter(|client| client.is_running()).count();
+        let deadline = self.world.now() + self.recovery_time + fleet.plan.transfer_time(writers);
+
         while let Some(text) = obstacle(self.world.clients()) {
             if self.world.now() >= deadline {
                 self.world.fail(KEEPS.violated(None, text));
