@@ -133,8 +133,12 @@ impl Waits {
     pub(super) fn problem(&self, state: &ReplicatedState, now: u64) -> Option<Problem> {
         let operation = *self.stalled.first()?;
         let wait = self.waits.get(&operation).expect("a stalled operation waits");
-        let stage =
-            if state.is_given_up(operation) { StallStage::GivenUp } else { wait.stage(now) };
+        // `give_up` goes by the report, so the advice must not be ahead of it.
+        let stage = match &wait.reported {
+            _ if state.is_given_up(operation) => StallStage::GivenUp,
+            Some((_, reported)) => *reported,
+            None => wait.stage(now),
+        };
         Some(Problem::stalled_change(&wait.map, operation, &wait.cause(), stage))
     }
 }
