@@ -19,6 +19,12 @@ impl Discarded {
     /// left.
     #[inline]
     pub(crate) fn free(&mut self, budget: &mut u64) -> bool {
+        // Every step asks, and mostly there are none.
+        !self.trees.is_empty() && self.free_some(budget)
+    }
+
+    #[cold]
+    fn free_some(&mut self, budget: &mut u64) -> bool {
         while *budget > 0
             && let Some(tree) = self.trees.last_mut()
         {

@@ -12,6 +12,10 @@ use crate::wire::{JoinRole, Message};
 impl Leader {
     /// Notifies the members that a committed change has removed, unless a later one has added them again.
     pub(super) fn notify_removed_members(&mut self, core: &mut Core) {
+        if self.removed_members.is_empty() {
+            return;
+        }
+
         for node in core::mem::take(&mut self.removed_members) {
             core.notify_if_removed(core.hard.group, node);
         }
