@@ -17,7 +17,7 @@ use super::roles::{AdminQueue, Candidate, Follower, Leader, PreCandidate};
 use super::state::{Core, Raft, Role};
 use crate::interface::{Event, VoteRefusal};
 use crate::log::{Entry, Payload};
-use crate::types::{EntryId, GroupId, Identity, Index, Peer, SortedSet, Term, small_map};
+use crate::types::{EntryId, GroupId, Identity, Peer, SortedSet, Term, small_map};
 use crate::wire::Message;
 
 /// A request for a vote or a pre-vote.
@@ -232,7 +232,6 @@ impl Leader {
             seen_proposals: LiteMap::new(),
             early_proposals: LiteMap::new(),
             round: 0,
-            round_commit: Index::ZERO,
             next_heartbeat: core.clock.now,
             next_check: core.clock.now,
             next_quorum_check: core.clock.now.saturating_add(core.config.election_timeout.get()),

@@ -58,13 +58,13 @@ impl Leader {
         let (term, commit) = (core.hard.term, core.commit_index);
         self.round += 1;
         let round = self.round;
-        self.round_commit = commit;
         self.next_heartbeat = core.clock.now.saturating_add(core.config.heartbeat_interval.get());
         if commit >= self.first_index {
             self.reads.on_round_started(round, commit);
         }
         for (_, progress) in &mut self.progress {
             progress.on_heartbeat_sent(round);
+            progress.renew_goal(commit, core.clock.elapsed, core.config.election_timeout.get());
         }
         if core.config.verbose {
             core.emit(Event::Heartbeat { leader: core.me });

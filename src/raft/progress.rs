@@ -32,6 +32,9 @@ pub(super) struct Progress {
     /// The commit index that was last sent to the follower.
     pub(super) sent_commit: Index,
     loss_check: Option<LossCheck>,
+    /// The follower has caught up if it matches this index. A heartbeat from `goal_ends` on sets the next one.
+    goal: Index,
+    goal_ends: u64,
     /// Entries before this index were sent again. Further conflicts about them come from the first
     /// copies. If entries were lost again, the next heartbeat shows it.
     resent_below: Index,
@@ -116,6 +119,8 @@ impl Progress {
             silent: false,
             sent_commit: Index::ZERO,
             loss_check: None,
+            goal: last,
+            goal_ends: now,
             resent_below: Index::ZERO,
             continues_snapshot: false,
             acknowledged: Index::ZERO,
@@ -273,6 +278,21 @@ impl Progress {
             }
             State::Snapshot(_) => unreachable!("entries were sent during a snapshot transfer"),
         }
+    }
+
+    /// Makes the commit index the next goal, unless the follower still has time to reach the last one.
+    ///
+    /// Raft thesis §4.2.1: a server has caught up if it completes a round within an election timeout. With a new goal
+    /// at each heartbeat, a distant one would never catch up while the group writes.
+    pub(super) fn renew_goal(&mut self, commit: Index, now: u64, election_timeout: u64) {
+        if self.has_caught_up() || now >= self.goal_ends {
+            self.goal = commit;
+            self.goal_ends = now.saturating_add(election_timeout);
+        }
+    }
+
+    pub(super) fn has_caught_up(&self) -> bool {
+        self.match_index >= self.goal
     }
 
     pub(super) fn on_heartbeat_sent(&mut self, round: u64) {

@@ -52,8 +52,6 @@ pub(super) struct Leader {
     pub(super) early_proposals: LiteMap<SessionId, EarlyProposals>,
     /// The number of the last round of heartbeats. Unique within a term.
     pub(super) round: u64,
-    /// The commit index at the start of that round. A member that has matched it has caught up.
-    pub(super) round_commit: Index,
     /// Reads also cause heartbeats, which postpone the next one.
     pub(super) next_heartbeat: u64,
     /// When to look for silent members. Reads do not postpone it.

@@ -94,7 +94,7 @@ impl Leader {
         let is_suited = |peer: &Peer| {
             self.progress.get(peer).is_some_and(|progress| {
                 (progress.has_normal_priority() || !is_voter || core.halted || is_stuck)
-                    && progress.match_index() >= self.round_commit
+                    && progress.has_caught_up()
             })
         };
         let Some(successor) = self.best_successor(core).filter(is_suited) else { return };

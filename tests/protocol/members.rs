@@ -711,3 +711,21 @@ fn a_pending_call_of_ready_completes_when_its_removed_node_is_a_member_again() {
     lobby.complete(3, join(true));
     lobby.run_until(2, |it| it.is_done(call));
 }
+
+#[test]
+fn a_distant_learner_gets_its_vote_while_the_group_keeps_writing() {
+    use crate::support::group::{Group, config, join};
+
+    const COUNTS: Map<u8, u64> = Map::new("counts");
+    let mut group = Group::settled(1, |_| {});
+    // A round trip takes several heartbeats, but less than an election timeout.
+    group.set_link(|_| Some(4));
+    group.start(config(2, join(1)));
+
+    let peer = group.status(2).identity.peer;
+    for count in 0..100 {
+        group.submit(1, COUNTS.set(0, count));
+        group.run(1);
+    }
+    assert!(group.status(1).configuration.is_voter(peer));
+}

@@ -1,7 +1,10 @@
 //! Checks that a learner has caught up when it becomes a voter. Otherwise the group could not commit
 //! if another voter crashed.
+//!
+//! While the group writes, a distant learner always lacks the entries that are on their way. So it may lag by an
+//! election timeout, as in the Raft thesis §4.2.1.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use hamok::{Index, MemberRole, NodeId, Peer, Role};
 
@@ -9,10 +12,16 @@ use super::rule::Rule;
 use super::steps::envelopes;
 use crate::observation::{Cluster, Invariant, Step, Subject};
 
-/// Remembers the commit index of each leader when it last sent heartbeats.
+/// Remembers the commit indexes at the heartbeats of each leader, from the last one that is an election timeout old.
 #[derive(Debug, Default)]
 pub(super) struct VoterCaughtUp {
-    committed: BTreeMap<NodeId, Index>,
+    committed: BTreeMap<NodeId, VecDeque<Heartbeat>>,
+}
+
+#[derive(Debug)]
+struct Heartbeat {
+    ticks: u64,
+    committed: Index,
 }
 
 impl Rule for VoterCaughtUp {
@@ -31,7 +40,8 @@ impl Rule for VoterCaughtUp {
             return Ok(());
         }
         if step.after.configuration_index > step.before.configuration_index
-            && let Some(&committed) = self.committed.get(&step.node)
+            && let Some(&Heartbeat { committed, .. }) =
+                self.committed.get(&step.node).and_then(VecDeque::front)
         {
             for peer in promoted(step) {
                 let disk = &cluster.node(peer.id).confirmed;
@@ -45,7 +55,14 @@ impl Rule for VoterCaughtUp {
             }
         }
         if envelopes(step).any(|envelope| envelope.kind() == "Heartbeat") {
-            self.committed.insert(step.node, step.before.committed);
+            let node = cluster.node(step.node);
+            let recent = self.committed.entry(step.node).or_default();
+            recent.push_back(Heartbeat { ticks: node.ticks, committed: step.before.committed });
+
+            let timeout = node.config.election_timeout.get();
+            while recent.get(1).is_some_and(|next| next.ticks + timeout <= node.ticks) {
+                recent.pop_front();
+            }
         }
         Ok(())
     }

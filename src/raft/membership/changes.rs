@@ -220,7 +220,8 @@ impl Leader {
             self.progress.get(peer).is_some_and(|progress| {
                 progress.is_replicating()
                     && progress.active
-                    && progress.match_index() >= self.round_commit.max(self.first_index)
+                    && progress.has_caught_up()
+                    && progress.match_index() >= self.first_index
                     && progress.supports(configuration.versions())
             })
         };
