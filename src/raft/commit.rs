@@ -54,6 +54,13 @@ impl Leader {
         let bytes: u64 = committed.map(Entry::size).sum();
         self.uncommitted_bytes -= bytes;
     }
+
+    /// Whether the leader's own write can commit nothing yet. That is the usual case, and cheaper than counting a quorum.
+    #[inline]
+    pub(super) fn awaits_followers(&self, core: &Core) -> bool {
+        self.progress.values().all(|progress| progress.match_index() <= core.commit_index)
+            && core.configurations.configuration().old_voters().any(|voter| voter != core.me.peer)
+    }
 }
 
 impl Core {

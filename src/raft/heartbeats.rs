@@ -22,14 +22,22 @@ pub(super) struct FollowerReport {
 impl Raft {
     /// Accepts the sender as the leader of the current term. Returns false if that is impossible:
     /// Raft §5.2 allows at most one leader per term.
+    #[inline]
     pub(super) fn accept_leader(&mut self, from: Identity) -> bool {
         let earliest_election = self.core.earliest_election();
-        match &mut self.role {
-            Role::Follower(follower) if follower.leader == Some(from) => {
-                follower.earliest_election = earliest_election;
-                follower.leader_alive_until = earliest_election;
-                return true;
-            }
+        if let Role::Follower(follower) = &mut self.role
+            && follower.leader == Some(from)
+        {
+            follower.earliest_election = earliest_election;
+            follower.leader_alive_until = earliest_election;
+            return true;
+        }
+        self.accept_new_leader(from)
+    }
+
+    #[cold]
+    fn accept_new_leader(&mut self, from: Identity) -> bool {
+        match &self.role {
             Role::Follower(Follower { leader: None, .. })
             | Role::PreCandidate(_)
             | Role::Candidate(_) => {}

@@ -55,7 +55,9 @@ impl Raft {
             self.start_communicating();
         }
         self.send_deferred();
-        if let Role::Leader(leader) = &mut self.role {
+        if let Role::Leader(leader) = &mut self.role
+            && !leader.awaits_followers(&self.core)
+        {
             leader.advance_commit(&mut self.core);
         }
     }

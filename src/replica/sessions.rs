@@ -269,6 +269,12 @@ impl Sessions {
     /// left.
     #[inline]
     pub(super) fn free_closed(&mut self, budget: &mut u64) -> bool {
+        // Every step asks, and mostly there are none.
+        (!self.closed.is_empty() || !self.clients.is_empty()) && self.free_some(budget)
+    }
+
+    #[inline(never)]
+    fn free_some(&mut self, budget: &mut u64) -> bool {
         while *budget > 0
             && let Some(session) = self.closed.last_mut()
         {
@@ -277,13 +283,8 @@ impl Sessions {
                 None => drop(self.closed.pop()),
             }
         }
-        !self.closed.is_empty() || !self.clients.is_empty() && self.free_closed_of_clients(budget)
-    }
-
-    /// It is separate, since a recursive function is not inlined.
-    #[inline(never)]
-    fn free_closed_of_clients(&mut self, budget: &mut u64) -> bool {
-        self.clients.iter_mut().any(|clients| clients.table.free_closed(budget))
+        !self.closed.is_empty()
+            || self.clients.iter_mut().any(|clients| clients.table.free_closed(budget))
     }
 
     pub(super) fn discard(mut self, discarded: &mut Discarded) {

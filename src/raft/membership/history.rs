@@ -101,6 +101,7 @@ impl ConfigurationHistory {
     }
 
     /// Adds the configurations among appended entries, and returns whether there were any.
+    #[inline]
     pub(crate) fn on_append<'a>(&mut self, entries: impl IntoIterator<Item = &'a Entry>) -> bool {
         let appended = entries.into_iter().filter_map(|entry| {
             let configuration = entry.configuration()?;
