@@ -23,6 +23,7 @@ use crate::host::{Host, Settings};
 use crate::inbox::{Inbox, Submitted};
 use crate::interruption::Interruption;
 use crate::node::AppNode;
+use crate::panics::contain;
 use crate::shared::Shared;
 use crate::watch::locked;
 
@@ -145,7 +146,7 @@ impl Backend {
     }
 
     fn on_client_event(&mut self, event: &ClientEvent) {
-        self.client_log.on_event(self.shared.host.now(), event);
+        contain(|| self.client_log.on_event(self.shared.host.now(), event));
         if let ClientEvent::Disconnected(_) = event {
             for holding in self.shared.holdings() {
                 holding.state.get().may_have_run = true;

@@ -12,6 +12,7 @@ use hamok::{Bootstrap, Config, Event, Failure, Incarnation, Node, NodeId, NodeVi
 use crate::backend::Backend;
 use crate::host::{Host, Settings};
 use crate::node::AppNode;
+use crate::panics::{contain, shield};
 use crate::platform::Platform;
 use crate::tasks::Runtime;
 use crate::watch::locked;
@@ -46,7 +47,14 @@ impl ClientRunner {
     ) -> Self {
         client.guard_codecs(|run| drop(catch_unwind(AssertUnwindSafe(run))));
         let host = Arc::new(ClientHost { client: Mutex::new(client), platform });
-        Self { host, backend: None, node: None, waker, stuck_after, outputs: Vec::new() }
+        Self {
+            host,
+            backend: None,
+            node: None,
+            waker: shield(waker),
+            stuck_after,
+            outputs: Vec::new(),
+        }
     }
 
     /// Passes the inputs and the calls of the application to the client. Adds the outputs that concern the
@@ -147,11 +155,11 @@ impl Host for ClientHost {
     }
 
     fn on_call(&self, failure: Option<&Failure>, duration: Duration) {
-        self.platform.on_call(failure, duration);
+        contain(|| self.platform.on_call(failure, duration));
     }
 
     fn on_unused(&self) {
-        self.platform.on_unused();
+        contain(|| self.platform.on_unused());
     }
 }
 

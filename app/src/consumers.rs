@@ -23,6 +23,7 @@ use crate::inbox::Origin;
 use crate::interruption::is_interruption;
 use crate::lines::{Key, Line, Popped};
 use crate::observation::{Activity, Observed, Progress};
+use crate::panics::contained;
 use crate::polls::Condition;
 use crate::pops::PopPermit;
 use crate::retry::Persistence::Retry;
@@ -79,7 +80,7 @@ async fn next_reply(shared: &Arc<Shared>, key: Key, pop: Request) -> Result<Repl
 
         line.last_wait += 1;
         let number = line.last_wait;
-        line.waits.insert(number, sender);
+        line.waits.insert(number, contained(sender));
         (number, mem::replace(&mut line.has_task, true))
     };
 

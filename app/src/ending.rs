@@ -12,6 +12,7 @@ use futures_util::future::join3;
 use hamok::{CollectionKind, Failure, end_process, remove_owned_entries};
 
 use crate::holding::{End, Holding};
+use crate::panics::contain;
 use crate::retry::Persistence::{Always, Retry};
 use crate::shared::Shared;
 
@@ -169,7 +170,7 @@ pub(crate) async fn watch_application(shared: Arc<Shared>, limit: Duration) {
             });
             if is_stuck {
                 let reason = format!("the application did not respond for {limit:?}");
-                tracing::warn!("giving up {:?}: {reason}", holding.subject.name());
+                contain(|| tracing::warn!("giving up {:?}: {reason}", holding.subject.name()));
                 holding.withdraw();
                 holding.end(End::Fail { reason, delay: Duration::ZERO });
             }
@@ -181,7 +182,7 @@ pub(crate) async fn watch_application(shared: Arc<Shared>, limit: Duration) {
             } else {
                 "restart this process, since the format of the group is too old to give up its entries"
             };
-            tracing::warn!("no sign of life for {limit:?}; {action}");
+            contain(|| tracing::warn!("no sign of life for {limit:?}; {action}"));
         }
         if rounds >= ROUNDS {
             end(&shared).await;

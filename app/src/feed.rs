@@ -8,6 +8,7 @@ use std::task::{Context, Poll, Waker};
 use hamok::Index;
 use hamok::clients::Goodbye;
 
+use crate::panics::{Contained, contained};
 use crate::watch::locked;
 
 /// The items for one subscriber. The node never waits for it: if the queue is full, the subscriber
@@ -58,7 +59,7 @@ struct Queue<T> {
     wants_reconnects: bool,
     is_read: bool,
     is_closed: bool,
-    reader: Option<Waker>,
+    reader: Option<Contained<Waker>>,
 }
 
 #[derive(Debug)]
@@ -186,7 +187,7 @@ impl<T> Feed<T> {
 
         let usual = queue.capacity.items;
         queue.items.shrink_to(usual);
-        queue.reader = Some(context.waker().clone());
+        queue.reader = Some(contained(context.waker().clone()));
         Poll::Pending
     }
 

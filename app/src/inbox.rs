@@ -1,9 +1,9 @@
 //! What handles pass to the backend.
 
-use futures_channel::oneshot;
 use futures_util::future::BoxFuture;
 use hamok::{Demand, Failure, Reply, Request};
 
+use crate::panics::Sender;
 use crate::pops::PopPermit;
 use crate::retry::Persistence;
 
@@ -19,7 +19,7 @@ pub(crate) struct Submitted {
     pub(crate) demand: Demand,
     pub(crate) origin: Origin,
     pub(crate) persistence: Persistence,
-    pub(crate) caller: oneshot::Sender<Result<Reply, Failure>>,
+    pub(crate) caller: Sender<Result<Reply, Failure>>,
 }
 
 /// What the process knows about the caller of a request.

@@ -33,6 +33,8 @@ mod node;
 #[doc(hidden)]
 pub mod observation;
 mod obstacles;
+#[doc(hidden)]
+pub mod panics;
 mod pending;
 mod places;
 mod platform;

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use futures_channel::oneshot;
 use hamok::{Failure, Index, Reply};
 
+use crate::panics::Sender;
 use crate::watch::Watch;
 
 /// A line is listed while it has a task, a wait or a value.
@@ -18,7 +18,7 @@ pub(crate) type Key = (String, &'static str);
 #[derive(Default)]
 pub(crate) struct Line {
     /// The waits without a result, by their numbers.
-    pub(crate) waits: BTreeMap<u64, oneshot::Sender<Result<Popped, Failure>>>,
+    pub(crate) waits: BTreeMap<u64, Sender<Result<Popped, Failure>>>,
     pub(crate) last_wait: u64,
     /// The values whose waits were dropped, in the order of their pops.
     pub(crate) spare: VecDeque<Popped>,

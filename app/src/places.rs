@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use event_listener::Event;
 
+use crate::panics::shielded;
 use crate::watch::locked;
 
 /// A number of places that tasks take, and wait for in their order.
@@ -23,7 +24,7 @@ impl Places {
 
     pub(crate) async fn take(self: Arc<Self>) -> Place {
         loop {
-            let released = self.released.listen();
+            let released = shielded(self.released.listen());
             if self.try_take() {
                 drop(released);
                 return Place(self);

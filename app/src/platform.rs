@@ -10,6 +10,8 @@ use crate::tasks::Runtime;
 /// The clock of a node, and optional hooks. Any thread may call its methods.
 ///
 /// A function that returns the time is a platform.
+///
+/// The node continues after a panic in a method without a result. The other methods must not panic.
 pub trait Platform: Send + Sync + RefUnwindSafe + 'static {
     /// Returns the time since any fixed moment. It never decreases, and should include the sleep of the
     /// machine. Guards read it whenever they are checked, also between two steps.

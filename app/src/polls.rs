@@ -8,6 +8,7 @@ use event_listener::EventListener;
 use hamok::Index;
 
 use crate::obstacles::obstacle;
+use crate::panics::{Shielded, shielded};
 use crate::shared::Shared;
 use crate::watch::locked;
 
@@ -27,9 +28,9 @@ pub(crate) enum Condition {
 
 impl Condition {
     /// Completes at the next poll at which the condition holds. It never completes once the node has stopped.
-    pub(crate) fn polled(self, shared: &Arc<Shared>) -> EventListener {
+    pub(crate) fn polled(self, shared: &Arc<Shared>) -> Shielded<EventListener> {
         let poll = &shared.polls[self as usize];
-        let listener = poll.has_held.listen();
+        let listener = shielded(poll.has_held.listen());
         let was_running = mem::replace(&mut *locked(&poll.is_running), true);
         if !was_running {
             shared.spawn(self.poll(Arc::clone(shared)));

@@ -13,6 +13,7 @@ use crate::backend::Backend;
 use crate::frames::{Frames, State};
 use crate::host::{Host, Settings};
 use crate::node::AppNode;
+use crate::panics::{contain, shield};
 use crate::platform::Platform;
 use crate::tasks::Runtime;
 use crate::watch::locked;
@@ -70,7 +71,7 @@ impl Runner {
         let ticker = Ticker::new(&settings.config, settings.tick);
         let (backend, node) = Backend::new(host.clone(), settings);
         let (due, inputs, outputs) = (Some(Duration::ZERO), Vec::new(), Vec::new());
-        (Self { host, backend, waker, ticker, due, inputs, outputs }, node)
+        (Self { host, backend, waker: shield(waker), ticker, due, inputs, outputs }, node)
     }
 
     /// Reads the clock, adds the ticks to the inputs of the next step, and returns the time.
@@ -199,7 +200,7 @@ impl RunnerHost {
         let mut replica = locked(&self.replica);
         if !inputs.is_empty() {
             if let Some(view) = replica.view.take() {
-                self.platform.await_readers(&view);
+                contain(|| self.platform.await_readers(&view));
             }
             replica.node.step_all(inputs.drain(..), outputs);
             replica.locks_until = ticker.after(replica.node.locks_confirmed_for());
@@ -257,7 +258,7 @@ impl Host for RunnerHost {
             Some(_) => self.state().view.status(),
             None => locked(&self.replica).node.status(),
         };
-        self.platform.complete_status(&mut status);
+        contain(|| self.platform.complete_status(&mut status));
         status
     }
 
@@ -282,11 +283,11 @@ impl Host for RunnerHost {
     }
 
     fn on_call(&self, failure: Option<&Failure>, duration: Duration) {
-        self.platform.on_call(failure, duration);
+        contain(|| self.platform.on_call(failure, duration));
     }
 
     fn on_unused(&self) {
-        self.platform.on_unused();
+        contain(|| self.platform.on_unused());
     }
 }
 

@@ -20,6 +20,7 @@ use hamok::{
 use hamok_future::future;
 
 use crate::node::AppNode;
+use crate::panics::shielded;
 use crate::reports::Reports;
 use crate::retry::Persistence;
 use crate::shared::Shared;
@@ -193,7 +194,7 @@ where
 
             // Only the workers change the load, and they are polled after this.
             let changed = self.load.changed();
-            match unless(&mut stop, unless(changed, workers.next())).await {
+            match unless(&mut stop, unless(changed, shielded(workers.next()))).await {
                 None => break,
                 Some(Some(Some(ended))) => ended?,
                 Some(_) => {}
@@ -201,7 +202,7 @@ where
         }
 
         self.is_stopping.update(|is_stopping| *is_stopping = true);
-        while let Some(ended) = workers.next().await {
+        while let Some(ended) = shielded(workers.next()).await {
             ended?;
         }
         Ok(())

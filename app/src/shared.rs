@@ -22,6 +22,7 @@ use crate::holding::{Holding, StoppedWorkers};
 use crate::host::{Host, Settings};
 use crate::inbox::{Inbox, Origin, Submitted};
 use crate::lines::Lines;
+use crate::panics::contained;
 use crate::pops::{PopCount, PopPermit};
 use crate::retry::Persistence;
 use crate::subscribers::Subscribers;
@@ -167,7 +168,7 @@ impl Shared {
         }
 
         let (caller, reply) = oneshot::channel();
-        let call = Submitted { request, demand, origin, persistence, caller };
+        let call = Submitted { request, demand, origin, persistence, caller: contained(caller) };
         let is_posted = !is_rejected && self.post(|inbox| inbox.calls.push(call));
 
         async move {

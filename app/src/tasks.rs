@@ -12,6 +12,7 @@ use futures_channel::oneshot;
 use hamok::Failure;
 
 use crate::observation::{Activity, Observed};
+use crate::panics::contained;
 
 /// Runs the [tasks](crate::AppNode::spawn) of an application, and draws its random numbers.
 pub trait Runtime: Send + Sync + RefUnwindSafe {
@@ -39,6 +40,7 @@ impl<T: 'static> Task<T> {
     #[doc(hidden)]
     pub fn of(work: impl Future<Output = T>) -> (Self, impl Future<Output = ()>) {
         let (sender, result) = oneshot::channel();
+        let sender = contained(sender);
         let run = async move {
             let output = work.await;
             Observed::begin(|| Activity::Return(error_in(&output, sender.is_canceled())));

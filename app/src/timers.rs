@@ -6,11 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Waker;
 use std::time::Duration;
 
+use crate::panics::{Contained, contained};
 use crate::watch::locked;
 
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    wakers: Mutex<BTreeMap<(Duration, u64), Waker>>,
+    wakers: Mutex<BTreeMap<(Duration, u64), Contained<Waker>>>,
     count: AtomicU64,
 }
 
@@ -33,7 +34,7 @@ impl Timers {
     pub(crate) fn fire(&self, now: Duration) {
         let due =
             || Some(locked(&self.wakers).first_entry().filter(|it| it.key().0 <= now)?.remove());
-        std::iter::from_fn(due).for_each(Waker::wake);
+        std::iter::from_fn(due).for_each(Contained::<Waker>::wake);
     }
 }
 
@@ -41,7 +42,8 @@ impl Timer<'_> {
     /// Sets the task to wake. Returns whether this has become the earliest timer.
     pub(crate) fn arm(&self, waker: &Waker) -> bool {
         let mut wakers = locked(&self.timers.wakers);
-        wakers.insert(self.key, waker.clone()).is_none() && wakers.keys().next() == Some(&self.key)
+        wakers.insert(self.key, contained(waker.clone())).is_none()
+            && wakers.keys().next() == Some(&self.key)
     }
 }
 

@@ -9,6 +9,8 @@ use std::task::Poll;
 use event_listener::{Event, EventListener};
 use futures_util::future::{Either, select};
 
+use crate::panics::{Shielded, contain, shielded};
+
 /// A value whose changes tasks can wait for.
 #[derive(Debug, Default)]
 pub(crate) struct Watch<T> {
@@ -33,8 +35,8 @@ impl<T> Watch<T> {
     }
 
     /// Completes at the first change after this call. So call it before reading the value.
-    pub(crate) fn changed(&self) -> EventListener {
-        self.changed.listen()
+    pub(crate) fn changed(&self) -> Shielded<EventListener> {
+        shielded(self.changed.listen())
     }
 
     pub(crate) async fn wait_for(&self, holds: impl Fn(&T) -> bool) {
@@ -68,7 +70,7 @@ pub(crate) async fn yield_now() {
         if mem::replace(&mut has_yielded, true) {
             return Poll::Ready(());
         }
-        context.waker().wake_by_ref();
+        contain(|| context.waker().wake_by_ref());
         Poll::Pending
     })
     .await;

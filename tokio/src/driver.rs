@@ -9,6 +9,7 @@ use std::task::Poll;
 use std::thread;
 use std::time::Duration;
 
+use hamok_app::panics::contain;
 use hamok_server::os::Disk;
 use hamok_server::{Error, Input, Output, Platform as _, Server};
 use tokio::runtime::Handle;
@@ -158,7 +159,7 @@ impl Driver {
             Output::Disk(job) => self.disk.as_ref().expect("the settings name a disk").submit(job),
             Output::Event(event) => {
                 if let Some((report, _)) = &mut self.work.observers {
-                    report.on_event(&event, &self.server);
+                    contain(|| report.on_event(&event, &self.server));
                 }
             }
             Output::Resolve(lookup, address) => self.sockets.resolve(lookup, address),
@@ -177,7 +178,7 @@ impl Driver {
             }
             Output::Notice(level, text) => report::log(level, &text, None),
             Output::Problem(level, it) => report::log(level, &it, Some(it.kind().name())),
-            Output::MessageDropped => measure::dropped_message(),
+            Output::MessageDropped => contain(|| measure::dropped_message()),
             Output::Surveyed(members) => {
                 let status = self.server.runner().expect("it runs").backend().caller().status();
                 self.inbox.on_surveyed(GroupStatus::new(&self.server, &status, &members));
@@ -222,15 +223,16 @@ impl Driver {
         self.sockets.flush(&mut self.work.inputs);
         self.sockets.close_all();
         #[cfg(feature = "clients")]
-        drop(self.clients.take());
+        contain(|| drop(self.clients.take()));
         self.inbox.close();
-        (self.operators, self.remote_store, self.disk, self.work.observers) = Default::default();
+        contain(|| self.remote_store = None);
+        (self.operators, self.disk, self.work.observers) = Default::default();
         match (self.start.take(), result) {
             (Some(start), Err(error)) => drop(start.started.send(Ok(Err(error)))),
             (_, result) => {
                 let result = result.map_err(StopError::of);
                 if let Err(error) = &result {
-                    tracing::error!(%error, "the node has stopped");
+                    contain(|| tracing::error!(%error, "the node has stopped"));
                 }
                 self.ending.send_replace(Some(result));
             }

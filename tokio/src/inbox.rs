@@ -7,6 +7,7 @@ use std::task::{Wake, Waker};
 use std::{fmt, mem};
 
 use futures_util::task::AtomicWaker;
+use hamok_app::panics::shielded;
 use hamok_server::{Command, Input};
 use tokio::sync::oneshot;
 
@@ -40,7 +41,7 @@ impl Inbox {
         let (sender, status) = oneshot::channel();
         Some(self.state()).filter(|state| !state.is_closed)?.surveys.push_back(sender);
         self.push(Input::Command(Command::Survey));
-        status.await.ok()
+        shielded(status).await.ok()
     }
 
     pub(crate) fn on_surveyed(&self, status: GroupStatus) {
@@ -54,7 +55,7 @@ impl Inbox {
     pub(crate) async fn next_step(&self) -> Option<()> {
         let (sender, step) = oneshot::channel();
         Some(self.state()).filter(|state| !state.is_closed)?.observers.push(sender);
-        step.await.ok()
+        shielded(step).await.ok()
     }
 
     /// Ends all waits.

@@ -2,12 +2,14 @@
 
 use std::fmt::Display;
 use std::ops::Deref;
+use std::pin::pin;
 use std::time::Duration;
 
 use hamok::{
     Call, Codec, Emitter, EncodeAs, Failure, Jobs, Lock, MemberRole, NodeId, RunningNode, Status,
     Ticks,
 };
+use hamok_app::panics::shielded;
 use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Observe};
 use hamok_future::future;
 use hamok_server::address::NO_ADDRESS;
@@ -294,7 +296,7 @@ impl Node {
             return Ok(());
         }
         let mut ending = self.ending.clone();
-        let ending = ending.wait_for(Option::is_some).await;
+        let ending = shielded(pin!(ending.wait_for(Option::is_some))).await;
         // The sender is only dropped early if the runtime shuts down.
         ending.map_or(Ok(()), |ending| ending.clone().unwrap_or(Ok(())))
     }

@@ -4,16 +4,17 @@
 //! change. `WARN` shows what may need attention. Changes of collections are never logged.
 
 use hamok::{Event, NodeId};
+use hamok_app::panics::contain;
 use hamok_server::{Level, Server};
 
 /// Writes a line of the server to the log, with the name of its problem if it has one.
 pub(crate) fn log(level: Level, text: &dyn std::fmt::Display, problem: Option<&str>) {
-    match level {
+    contain(|| match level {
         Level::Debug => tracing::debug!(problem, "{text}"),
         Level::Info => tracing::info!(problem, "{text}"),
         Level::Warn => tracing::warn!(problem, "{text}"),
         Level::Error => tracing::error!(problem, "{text}"),
-    }
+    });
 }
 
 /// Writes events to the log, without repetitions.

@@ -12,6 +12,7 @@ use std::time::Duration;
 use bytes::{Buf, Bytes, BytesMut};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use hamok_app::panics::contain;
 use hamok_server::{Cause, Connection, Input, Lookup};
 use tokio::io::{AsyncReadExt, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, lookup_host};
@@ -283,7 +284,9 @@ pub(crate) async fn accept(listener: TcpListener) -> Accepted {
     loop {
         match listener.accept().await {
             Ok((stream, from)) => return (listener, stream, from),
-            Err(error) if !has_warned => tracing::warn!(%error, "cannot accept connections"),
+            Err(error) if !has_warned => {
+                contain(|| tracing::warn!(%error, "cannot accept connections"))
+            }
             Err(_) => {}
         }
         has_warned = true;

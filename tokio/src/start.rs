@@ -4,6 +4,7 @@ use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use hamok_app::panics::{contain, shielded};
 use hamok_server::os::Disk;
 use hamok_server::{Command, Input, LobbyKey, Platform as _, Server};
 use tokio::runtime::Handle;
@@ -119,7 +120,8 @@ impl Builder {
 
 impl Starting {
     async fn complete(mut self) -> Result<Node, StartError> {
-        let started = (&mut self.started).await.expect("the driver reports how the start ends");
+        let started =
+            shielded(&mut self.started).await.expect("the driver reports how the start ends");
         let started = started.unwrap_or_else(|panic| resume_unwind(panic));
         let (app, admin) = started.map_err(StartError::of)?;
         self.inbox = None;
@@ -151,7 +153,7 @@ fn start_disk(folder: PathBuf, driver: Arc<Inbox>) -> Result<Disk, StartError> {
     let disk = Disk::start(folder, move |done| {
         let measured = done.measured_write();
         driver.push(Input::Disk(done));
-        measured.inspect(|(duration, bytes)| measure::write(*duration, *bytes));
+        measured.inspect(|(duration, bytes)| contain(|| measure::write(*duration, *bytes)));
     });
     disk.map_err(StartError::Thread)
 }

@@ -2,12 +2,13 @@
 
 use std::future::poll_fn;
 use std::io;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 use std::thread;
 use std::time::Duration;
 
+use hamok_app::panics::shielded;
 use tokio::runtime::{self, Handle, RuntimeFlavor};
 use tokio::sync::oneshot;
 use tokio::task::{JoinError, JoinSet};
@@ -42,7 +43,7 @@ impl NodeThread {
             let _ = runtime.block_on(ended);
             runtime.shutdown_background();
         })?;
-        result.await.map_err(io::Error::other)?
+        shielded(result).await.map_err(io::Error::other)?
     }
 
     /// Runs a task, and then ends the thread.
@@ -90,5 +91,5 @@ pub(crate) async fn run_on<T: Send + 'static>(
 ) -> Result<T, JoinError> {
     let mut tasks = JoinSet::new();
     tasks.spawn_on(task, runtime);
-    tasks.join_next().await.expect("the set has a task")
+    shielded(pin!(tasks.join_next())).await.expect("the set has a task")
 }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use futures_channel::oneshot;
 use hamok::{Demand, Failure, NotExecuted, Reply, Request, Ticks, WaitsFor};
 
+use crate::panics::Sender;
 use crate::pops::PopPermit;
 use crate::retry::Persistence;
 use crate::shared::Shared;
@@ -13,7 +13,7 @@ pub(super) struct Pending {
     /// `None` for a command that the node has got.
     pub(super) request: Option<Request>,
     pub(super) persistence: Persistence,
-    pub(super) caller: oneshot::Sender<Result<Reply, Failure>>,
+    pub(super) caller: Sender<Result<Reply, Failure>>,
     pub(super) demand: Demand,
     pub(super) since: Duration,
     /// The end of its timeout, unless that is the default one.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::Waker;
 use std::time::Duration;
 
@@ -12,7 +12,9 @@ use hamok::clients::{
     Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput, GatewaySettings,
     Rights,
 };
-use hamok::{Bootstrap, Call, Config, Incarnation, Input, Node, NodeId, Output};
+use hamok::{
+    Bootstrap, Call, Config, Failure, Incarnation, Input, Node, NodeId, NodeView, Output, Status,
+};
 use hamok_app::{AppNode, ClientRunner, Platform, Runner, Settings};
 
 use crate::store::Store;
@@ -54,6 +56,7 @@ pub(crate) struct Process {
 struct Clock {
     milliseconds: AtomicU64,
     readings: AtomicU64,
+    has_broken_hooks: AtomicBool,
 }
 
 impl Group {
@@ -142,6 +145,11 @@ impl Group {
             }
         }
         panic!("it waits for ever");
+    }
+
+    /// Lets the optional hooks of the platform panic.
+    pub(crate) fn break_hooks(&self) {
+        self.clock.has_broken_hooks.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn clock_readings(&self) -> u64 {
@@ -275,10 +283,32 @@ impl Group {
     }
 }
 
+impl Clock {
+    fn run_hook(&self) {
+        assert!(!self.has_broken_hooks.load(Ordering::Relaxed), "this is part of the test");
+    }
+}
+
 impl Platform for Clock {
     fn now(&self) -> Duration {
         self.readings.fetch_add(1, Ordering::Relaxed);
         Duration::from_millis(self.milliseconds.load(Ordering::Relaxed))
+    }
+
+    fn complete_status(&self, _: &mut Status) {
+        self.run_hook();
+    }
+
+    fn await_readers(&self, _: &NodeView) {
+        self.run_hook();
+    }
+
+    fn on_call(&self, _: Option<&Failure>, _: Duration) {
+        self.run_hook();
+    }
+
+    fn on_unused(&self) {
+        self.run_hook();
     }
 }
 

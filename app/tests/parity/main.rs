@@ -7,6 +7,7 @@ mod cases;
 mod consumers;
 mod data;
 mod group;
+mod panics;
 mod program;
 mod reads;
 mod room;

@@ -11,6 +11,7 @@ use hamok::{
     transfer_leadership,
 };
 use hamok_app::AppNode;
+use hamok_app::panics::shielded;
 
 use crate::error::Error;
 use crate::hosted::overview::{Overview, Recovered, Stop, Successor};
@@ -129,7 +130,7 @@ impl Handle {
         }
 
         let result = self.request_recovery()?;
-        let _replaced = result.await.ok().transpose()?;
+        let _replaced = shielded(result).await.ok().transpose()?;
 
         let successor = self.overview.state().successor.take();
         let Successor { app, overview } = successor.ok_or(RecoverError::Stopped)?;
@@ -152,7 +153,7 @@ impl Handle {
             if let Some(result) = self.overview.state().ending.clone() {
                 return result;
             }
-            ended.await;
+            shielded(ended).await;
         }
     }
 
@@ -284,7 +285,7 @@ impl Handle {
     fn call_lobby(&self, call: LobbyCall) -> impl Future<Output = Result<(), LobbyError>> {
         let reply = self.pass_lobby_call(call);
         let stopped = LobbyError::Failed(Failure::Unknown(Unknown::Stopped));
-        async move { reply?.await.unwrap_or(Err(stopped)) }
+        async move { shielded(reply?).await.unwrap_or(Err(stopped)) }
     }
 
     fn pass_lobby_call(

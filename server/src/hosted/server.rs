@@ -9,6 +9,7 @@ use std::{fmt, mem};
 
 use hamok::clients::GatewayStatus;
 use hamok::{Envelope, NodeId, RequestId};
+use hamok_app::panics::shield;
 use hamok_app::{Platform, Runner};
 
 use super::handle::Handle;
@@ -65,7 +66,7 @@ impl Server {
         platform: Arc<dyn Platform>,
         waker: Waker,
     ) -> Result<Self, Error> {
-        let runners = Runners::new(Overview::new(platform, waker));
+        let runners = Runners::new(Overview::new(platform, shield(waker)));
         Ok(Self {
             machine: Lifecycle::new(settings, random, runners)?,
             inputs: Vec::new(),

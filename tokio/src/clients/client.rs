@@ -2,11 +2,13 @@
 
 use std::io;
 use std::ops::Deref;
+use std::pin::pin;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use hamok::{Call, Failure, RunningNode};
 use hamok_app::AppNode;
+use hamok_app::panics::shielded;
 use tokio::runtime::Handle;
 use tokio::sync::{OnceCell, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -96,8 +98,8 @@ impl Client {
 
     pub(super) async fn start(settings: Connect) -> Result<Self, ConnectError> {
         static THREAD: OnceCell<NodeThread> = OnceCell::const_new();
-        let thread = THREAD.get_or_try_init(|| NodeThread::start("hamok-client")).await;
-        let thread = thread.map_err(ConnectError::System)?;
+        let thread = pin!(THREAD.get_or_try_init(|| NodeThread::start("hamok-client")));
+        let thread = shielded(thread).await.map_err(ConnectError::System)?;
         let seed = getrandom::u64()
             .map_err(|error| ConnectError::System(io::Error::other(error.to_string())))?;
 
@@ -109,7 +111,7 @@ impl Client {
             .runtime
             .spawn(async move { Driver::new(settings, seed, started, caller).run(stopped).await });
 
-        let app = result.await.expect("the driver reports how the start ends")?;
+        let app = shielded(result).await.expect("the driver reports how the start ends")?;
         Ok(Self { app, stop })
     }
 }

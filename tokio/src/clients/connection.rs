@@ -9,6 +9,7 @@ use std::task::{Context, Poll};
 
 use hamok::Bytes;
 use hamok::clients::ClientInput;
+use hamok_app::panics::contain;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 
@@ -98,7 +99,7 @@ impl Connection {
             }
             Completed::Renewal(Ok(token)) => inputs.push(ClientInput::Token(self.number, token)),
             Completed::Renewal(Err(error)) => {
-                tracing::warn!(%error, "the client cannot renew its token");
+                contain(|| tracing::warn!(%error, "the client cannot renew its token"));
             }
             Completed::Closed { reason } => inputs.push(ClientInput::Closed(self.number, reason)),
         }

@@ -8,6 +8,7 @@ use std::task::{Context, Poll, Wake};
 use std::time::Duration;
 
 use hamok::clients::{Client, ClientInput, ClientOutput, Goodbye};
+use hamok_app::panics::contain;
 use hamok_app::{AppNode, ClientRunner};
 use hamok_server::os;
 use tokio::runtime::Handle;
@@ -184,9 +185,9 @@ impl Driver {
         // A start that fails returns its reasons instead.
         if self.start.is_none() {
             if reason.is_refusal() && self.failures.get(&address) != Some(&reason) {
-                tracing::warn!(%address, %reason, "the client cannot connect");
+                contain(|| tracing::warn!(%address, %reason, "the client cannot connect"));
             } else if self.failures.is_empty() {
-                tracing::info!(%address, %reason, "the client has lost its connection");
+                contain(|| tracing::info!(%address, %reason, "the client has lost its connection"));
             }
         }
         self.failures.insert(address, reason);
@@ -195,7 +196,7 @@ impl Driver {
     fn on_ready(&mut self) {
         self.failures.clear();
         let Some(start) = self.start.take() else {
-            tracing::info!("the client is connected again");
+            contain(|| tracing::info!("the client is connected again"));
             return;
         };
 

@@ -15,6 +15,7 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Either, select};
 use hamok::Bytes;
 use hamok::clients::{GatewayInput, ReadLimit};
+use hamok_app::panics::contain;
 use hamok_server::Input;
 use hamok_server::http::Request;
 use tokio::net::{TcpListener, TcpStream};
@@ -226,7 +227,7 @@ impl Listener {
 
         let was_open = self.close(id);
         if was_open {
-            tracing::debug!(%reason, "the connection of a client has ended");
+            contain(|| tracing::debug!(%reason, "the connection of a client has ended"));
             self.pass(GatewayInput::Closed(id));
         }
     }

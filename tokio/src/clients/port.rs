@@ -7,6 +7,7 @@ use std::{fmt, io};
 
 use futures_util::{FutureExt, TryFutureExt};
 use hamok::clients::{GatewayOutput, GatewaySettings, Rights};
+use hamok_app::panics::contain;
 use hamok_server::address::shown;
 use socket2::SockRef;
 use subtle::ConstantTimeEq;
@@ -181,7 +182,7 @@ impl Port {
         match output {
             GatewayOutput::Send(id, frame) => self.listener.send(id, frame),
             GatewayOutput::Close(id, reason) => {
-                tracing::debug!(%reason, "closing the connection of a client");
+                contain(|| tracing::debug!(%reason, "closing the connection of a client"));
                 self.listener.close(id);
             }
             GatewayOutput::Authenticate(id, token) => self.checks.begin(id, token),
@@ -190,7 +191,7 @@ impl Port {
             GatewayOutput::Readiness(id, is_ready) => self.listener.answer_probe(id, is_ready),
             GatewayOutput::Notice(id, notice) => {
                 let from = self.listener.address_of(id).map(tracing::field::display);
-                tracing::warn!(from, "{notice}");
+                contain(|| tracing::warn!(from, "{notice}"));
             }
             _ => {}
         }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use futures_util::FutureExt;
+use hamok_app::panics::contain;
 use hamok_server::Server;
 use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -43,12 +44,12 @@ impl Monitor {
             && let Some(Ok(Some(space))) = task.now_or_never()
         {
             server.set_disk_space(space);
-            gauges::of_disk_space(space);
+            contain(|| gauges::of_disk_space(space));
         }
         if self.due <= now {
             self.measure_disk(server);
             self.measure_certificates(server);
-            self.export(server);
+            contain(|| self.export(server));
             self.due = now + INTERVAL;
         }
         self.due.saturating_sub(now)
@@ -57,7 +58,7 @@ impl Monitor {
     fn measure_disk(&mut self, server: &mut Server) {
         if let Some(folder) = self.folder.clone() {
             self.measurement.get_or_insert_with(|| spawn_blocking(move || disk::space_of(&folder)));
-            gauges::of_disk_wait(server.disk_wait());
+            contain(|| gauges::of_disk_wait(server.disk_wait()));
         }
     }
 
@@ -80,9 +81,11 @@ impl Monitor {
         }
 
         server.set_certificates(certificates);
-        gauges::of_certificates(
-            in_use.iter().map(|validity| (role(validity.role), unix_time(validity.end))),
-        );
+        contain(|| {
+            gauges::of_certificates(
+                in_use.iter().map(|validity| (role(validity.role), unix_time(validity.end))),
+            )
+        });
     }
 
     fn export(&self, server: &Server) {
@@ -100,7 +103,7 @@ impl Monitor {
 impl Drop for Monitor {
     /// The process may continue to export the last values.
     fn drop(&mut self) {
-        gauges::of_leader(false, None);
+        contain(|| gauges::of_leader(false, None));
     }
 }
 

@@ -8,6 +8,7 @@ use std::{fmt, io};
 use hamok::{
     GroupId, Index, PlainStore, RemoteAction, RemoteCall, RemoteOperation, RemoteResult, StoreError,
 };
+use hamok_app::panics::contain;
 use hamok_server::Input;
 use tokio::runtime::{self, Handle, Runtime};
 use tokio::task::AbortHandle;
@@ -137,7 +138,7 @@ impl AnyStore {
             }
 
             if let RemoteResult::Refused(_) = result {
-                tracing::debug!(map, "the store returned: {result}");
+                contain(|| tracing::debug!(map, "the store returned: {result}"));
             }
             // If the node has stopped, a later one repeats the call.
             driver.push(Input::Remote(id, result));

@@ -15,6 +15,7 @@ mod locks;
 #[cfg(feature = "clients")]
 #[path = "../support/log.rs"]
 mod log;
+mod panics;
 mod paused_time;
 #[cfg(feature = "clients")]
 mod port_for_clients;
