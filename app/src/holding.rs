@@ -42,6 +42,8 @@ pub(crate) struct State {
     pub(crate) may_have_run: bool,
     /// The job of a claim, and the time until which no other worker can have it.
     pub(crate) attempt: Option<(JobReceipt, Duration)>,
+    /// The time in which its worker must begin a job. Without one, it has until the first extension.
+    pub(crate) patience: Option<Duration>,
     /// Whether the application has received the guard or begun the job.
     pub(crate) is_taken: bool,
     /// Whether the application must stop using it.

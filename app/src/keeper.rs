@@ -224,11 +224,18 @@ impl Keeper {
         // The clocks of the group may be faster than this one.
         let mut valid_until = shared.host.now() + time_left / 2;
         let mut pause = interval.min(time_left / 4);
+        let mut patience = self.patience().filter(|patience| *patience < pause);
         loop {
             holding.state.update(|state| state.attempt = Some((receipt, valid_until)));
+            if let Some(patience) = patience.take() {
+                let extends_at = shared.host.now() + pause;
+                shared.sleep(patience).await;
+                self.return_unless_begun();
+                pause = extends_at.saturating_sub(shared.host.now());
+            }
             shared.sleep(pause).await;
-            // Another job may block the thread of this worker.
-            holding.withdraw();
+            self.return_unless_begun();
+
             let sent = shared.host.now();
             while !self.outlasts(jobs, claim, attempt.saturating_mul(2)) {
                 match self.call(jobs.extend(receipt, shared.settings.ticks(attempt))).await {
@@ -239,6 +246,29 @@ impl Keeper {
             }
             valid_until = sent + attempt / 2;
             pause = (sent + interval).saturating_sub(shared.host.now());
+        }
+    }
+
+    fn patience(&self) -> Option<Duration> {
+        let patience = self.holding.state.get().patience?;
+        let slow_until = self.shared.process.get().slow_until;
+        Some(patience.max(slow_until.saturating_sub(self.shared.host.now())))
+    }
+
+    /// Returns the job to its queue if the worker has not begun it. Its thread may be blocked, or its frames have stopped.
+    ///
+    /// The other idle workers of the process are probably blocked, too, and the job would wait for each in turn. So
+    /// their claims end with this one. A worker that still runs claims again at once.
+    fn return_unless_begun(&self) {
+        if self.holding.is_awaited() {
+            for other in self.shared.holdings() {
+                if other.is_claim() && other.subject.name() == self.holding.subject.name() {
+                    other.withdraw();
+                }
+            }
+        } else {
+            // The poll of a running job is its sign of life.
+            self.holding.state.wake();
         }
     }
 

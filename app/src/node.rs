@@ -399,7 +399,9 @@ impl AppNode {
     where
         F: Future<Output = Result<(), E>> + 'a,
     {
-        workers::work(self.shared(), jobs.clone(), stop, execute, |_, error| error.to_string())
+        workers::work(self.shared(), jobs.clone(), None, stop, execute, |_, error| {
+            error.to_string()
+        })
     }
 
     /// Returns whether a [worker](AppNode::work) of this process still has this attempt at a job.

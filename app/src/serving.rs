@@ -104,6 +104,9 @@ impl AppNode {
     /// [Several requests](Service::with_concurrency) run at once, all in the task of this future. So a function that blocks its
     /// thread delays the others, and the time limit cannot end it.
     ///
+    /// While this future is not polled, a request that has not begun passes to another server after one second. The attempt does not
+    /// count. For 30 s after the polls resume, that takes up to 7.5 s. A request that has begun stays with this server.
+    ///
     /// A job that was [asked](AppNode::ask) or pushed is tried again after an error, but its pusher does not get the text.
     /// After the time limit, an asked job is removed, and a pushed one is tried again.
     ///
@@ -244,7 +247,8 @@ where
         let execute = |job| self.answer(job, counted);
         let on_undecodable =
             |id, error| self.fail(id, format_args!("cannot be decoded: {error}")).to_owned();
-        work(self.node.shared(), self.service.jobs().clone(), stop, execute, on_undecodable).await
+        let jobs = self.service.jobs().clone();
+        work(self.node.shared(), jobs, Some(PATIENCE), stop, execute, on_undecodable).await
     }
 
     /// Executes a request, and stores its result. An error has no text, since an untrusted user may read it.
@@ -414,6 +418,9 @@ impl Drop for Counted<'_> {
         self.enter(Stage::Done);
     }
 }
+
+/// A request that has not begun within this time passes to another server, since its caller waits.
+const PATIENCE: Duration = Duration::from_secs(1);
 
 /// By then, the results of a caller that has crashed have expired. Its further ones must not take their room in turn.
 const STORING_TIME: Duration = Duration::from_secs(600);

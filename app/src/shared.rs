@@ -60,6 +60,9 @@ pub(crate) struct Process {
     pub(crate) by_index: BTreeMap<Index, Arc<Holding>>,
     /// Those that the application has taken.
     pub(crate) by_user: BTreeMap<User, Arc<Holding>>,
+    /// Until when no [patience](crate::holding::State::patience) ends, because a worker has come too late for a job.
+    /// Otherwise a process that always polls late would never begin one.
+    pub(crate) slow_until: Duration,
     /// The number of callers that are about to stop the node.
     pub(crate) closing: u32,
     /// The number of pending calls that remove everything that the process owns.

@@ -51,6 +51,7 @@ const MAX_REASON: usize = 1000;
 pub(crate) async fn work<T, C: Codec<T>, F, E: Display>(
     shared: &Arc<Shared>,
     jobs: Jobs<T, C>,
+    patience: Option<Duration>,
     stop: impl Future,
     mut execute: impl FnMut(Job<T>) -> F,
     on_undecodable: impl Fn(JobId, ValueError) -> String,
@@ -60,7 +61,7 @@ where
 {
     let mut stop = pin!(stop);
     let worked = async {
-        let mut next = NextJob { shared, queue: untyped(jobs.name()), claim: None };
+        let mut next = NextJob { shared, queue: untyped(jobs.name()), patience, claim: None };
         let mut is_stopping = false;
         while !is_stopping {
             let observed = Observed::begin(|| Activity::Job(jobs.name().to_owned()));
@@ -100,6 +101,7 @@ where
 struct NextJob<'a> {
     shared: &'a Arc<Shared>,
     queue: Jobs<()>,
+    patience: Option<Duration>,
     claim: Option<Held>,
 }
 
@@ -113,7 +115,9 @@ impl NextJob<'_> {
         let claim =
             self.queue.claim_for_worker(self.shared.settings.ticks(self.shared.attempt_time()));
         let subject = Subject::Jobs(self.queue.clone());
-        Held::request(self.shared, subject, claim, |claim| Some(claim.index())).await
+        let held = Held::request(self.shared, subject, claim, |claim| Some(claim.index())).await?;
+        held.state.get().patience = self.patience;
+        Ok(held)
     }
 
     /// Waits for a job. It replaces a claim that ends without one.
@@ -127,6 +131,10 @@ impl NextJob<'_> {
             let changed = held.state.changed();
             if !held.touch() {
                 held.removed().await?;
+                if held.state.get().attempt.is_some() {
+                    let until = self.shared.host.now().saturating_add(self.shared.settings.attempt);
+                    self.shared.process.get().slow_until = until;
+                }
                 self.claim = None;
                 continue;
             }

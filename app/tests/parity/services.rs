@@ -305,3 +305,68 @@ fn _spawned(node: hamok_app::AppNode) -> impl Send {
         node.answer(&TEXTS, async |job| Ok::<_, String>(job.value.to_string())).await
     })
 }
+
+/// Runs a future for a number of ticks, and polls it in each.
+fn run_for(group: &mut Group, ticks: u64, mut future: impl Future + Unpin) {
+    for _ in 0..ticks {
+        assert!((&mut future).now_or_never().is_none());
+        group.pass(1);
+    }
+}
+
+#[test]
+fn a_server_that_is_not_polled_delays_a_request_by_one_second() {
+    for is_client in [false, true] {
+        let mut group = Group::new(0);
+        let other = group.connect(trusted());
+        let node = if is_client { group.connect(trusted()) } else { group.member.clone() };
+        let runs = Cell::new(0);
+        let execute = async |job: Job<usize>| {
+            runs.set(runs.get() + 1);
+            Ok::<_, String>(format!("attempt {}", job.attempt))
+        };
+
+        let mut frozen = pin!(node.serve(&TEXTS, execute));
+        group.wait(select(join_all((0..8).map(|_| other.request(&TEXTS, 0))), &mut frozen));
+        run_for(&mut group, 5, &mut frozen);
+        assert!(node.read(|view| view.jobs(TEXTS.jobs()).own_claims().count()) > 1);
+
+        let answer = |group: &mut Group, server| {
+            let request = other.timeout(Duration::from_millis(1_200), other.request(&TEXTS, 0));
+            let Either::Left((result, _)) = group.wait(select(pin!(request), server)) else {
+                panic!("the server has ended");
+            };
+            assert_eq!(result, Some(Ok("attempt 1".into())));
+        };
+        answer(&mut group, other.serve(&TEXTS, execute).boxed_local());
+        answer(&mut group, frozen.boxed_local());
+        assert_eq!(runs.get(), 10);
+    }
+}
+
+#[test]
+fn workers_that_are_not_polled_delay_a_job_only_once() {
+    let mut group = Group::new(0);
+    let member = group.member.clone();
+    let client = group.connect(trusted());
+    let mut frozen = join_all((0..4).map(|_| client.answer(&TEXTS, async |_| Err("frozen"))));
+    run_for(&mut group, 5, &mut frozen);
+
+    let asked = member.timeout(Duration::from_secs(8), member.ask(&TEXTS, 2));
+    assert_eq!(with_worker(&mut group, asked), Some(Ok("xx".into())));
+}
+
+#[test]
+fn the_only_server_answers_if_it_is_polled_every_five_seconds() {
+    let mut group = Group::new(0);
+    let node = group.member.clone();
+    let mut server = pin!(node.serve(&TEXTS, async |_| Ok::<_, String>("late".to_owned())));
+    let mut request = pin!(node.request(&TEXTS, 0));
+
+    for _ in 0..2 {
+        assert_eq!(server.as_mut().now_or_never(), None);
+        run_for(&mut group, 100, &mut request);
+    }
+    assert_eq!(server.as_mut().now_or_never(), None);
+    assert_eq!(group.wait(request), Ok("late".into()));
+}
