@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! export KEY=target/lobby.pem
-//! openssl req -x509 -newkey ed25519 -nodes -subj /CN=lobby -keyout $KEY -out $KEY \
+//! openssl req -x509 -newkey ed25519 -nodes -days 3650 -subj /CN=lobby -keyout $KEY -out $KEY \
 //!     -addext subjectAltName=DNS:lobby -addext basicConstraints=CA:FALSE
 //! cargo run --features quic --bin quic -- 127.0.0.1:7401 target/ada              # prints the invitation
 //! cargo run --features quic --bin quic -- 127.0.0.1:7402 target/bob INVITATION

@@ -26,6 +26,10 @@ pub(crate) async fn bind(relay: &RelayUrl) -> Result<Endpoint> {
         .keep_alive_interval(Duration::from_secs(1))
         .max_idle_timeout(Some(Duration::from_secs(5).try_into()?));
 
+    // iroh only uses a relay that has answered a probe. By default, `iroh-relay` answers none over QUIC.
+    let mut probes = NetReportConfig::minimal();
+    probes.https_probes = true;
+
     // Unlike `presets::N0`, this preset uses no public relay, and publishes no address.
     let endpoint = Endpoint::builder(presets::Minimal)
         .relay_mode(RelayMode::custom([relay.clone()]))
@@ -33,8 +37,7 @@ pub(crate) async fn bind(relay: &RelayUrl) -> Result<Endpoint> {
         // By default, a failed lookup is repeated at public name servers.
         .dns_resolver(DnsResolver::builder().with_system_defaults().disable_fallback().build())
         .portmapper_config(PortmapperConfig::Disabled)
-        // iroh then finds the relay only over UDP. Set `https_probes` for networks that block UDP.
-        .net_report_config(NetReportConfig::minimal())
+        .net_report_config(probes)
         .transport_config(transport.build())
         .alpns(vec![ALPN.into()])
         .bind()

@@ -11,6 +11,9 @@
 //! `RELAY_CERTIFICATE` to that file. The invitation contains the relay's URL and the key of the lobby, so send it only
 //! to the players. The data is only in memory, and a player that starts again is a new player.
 //!
+//! The program `iroh-relay` works, too, once it has a certificate. Set its `enable_quic_addr_discovery`, which is off by
+//! default. Otherwise players do not learn their public addresses, and all packets between routers go through the relay.
+//!
 //! `../game.rs` has the game and its controls, `endpoint.rs` configures iroh, and `transport.rs` is the adapter.
 
 mod endpoint;

@@ -2,7 +2,7 @@
 //! who cannot connect directly. It admits everyone and has no limits; the program `iroh-relay` has such settings.
 //!
 //! ```text
-//! openssl req -x509 -newkey ed25519 -nodes -subj /CN=relay -keyout key.pem -out certificate.pem \
+//! openssl req -x509 -newkey ed25519 -nodes -days 3650 -subj /CN=relay -keyout key.pem -out certificate.pem \
 //!     -addext subjectAltName=IP:203.0.113.7 -addext basicConstraints=CA:FALSE
 //! cargo run --features relay --bin relay -- 203.0.113.7:8443 certificate.pem key.pem
 //! ```
