@@ -178,7 +178,7 @@ impl Driver {
             }
             Output::Notice(level, text) => report::log(level, &text, None),
             Output::Problem(level, it) => report::log(level, &it, Some(it.kind().name())),
-            Output::MessageDropped => contain(|| measure::dropped_message()),
+            Output::MessageDropped => contain(measure::dropped_message),
             Output::Surveyed(members) => {
                 let status = self.server.runner().expect("it runs").backend().caller().status();
                 self.inbox.on_surveyed(GroupStatus::new(&self.server, &status, &members));
