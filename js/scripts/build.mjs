@@ -76,7 +76,7 @@ function compile(profile, ...features) {
   const target = path.resolve(process.env.CARGO_TARGET_DIR ?? '../target', 'js');
   // Messages of panics would contain the paths of this machine.
   const cargoHome = process.env.CARGO_HOME ?? path.join(os.homedir(), '.cargo');
-  const flags = `--remap-path-prefix=${cargoHome}=`;
+  const flags = [`--remap-path-prefix=${cargoHome}=`, '--cfg=hamok_npm'].join('\x1f');
   const options = `--locked -p hamok-js --profile ${profile} --target wasm32-unknown-unknown`.split(
     ' ',
   );

@@ -90,7 +90,10 @@ pub struct Settings {
     /// the only voter. A write is acknowledged once the only voter has it.
     pub avoids_two_voters: bool,
     /// Whether a player without a vote joins a lobby that another one has [recovered](crate::Handle::recover), once
-    /// its own group has no majority. It discards its data then, and never founds a group. Its guards end first, its
+    /// its own group has no majority. It does so only if that lobby descends from its group, and if it holds no later
+    /// change than the survivors of that recovery. Otherwise it needs a call.
+    ///
+    /// It discards its data then, and never founds a group. Its guards end first, its
     /// pending calls end as `Unknown`, and the server emits [`Started`](crate::Output::Started) again. Default false.
     pub follows_recovery: bool,
     /// Returns to a seat without a data folder. It is ignored if it belongs to another lobby, or if the folder has

@@ -122,7 +122,7 @@ pub enum NotExecuted {
     /// - Its host has set `keeps_format_version`. The lobby then does not switch for clients, either. Host a lobby
     ///   without that setting.
     /// - A player with a seat lacks the version. Update its game, or remove it.
-    /// - A member does not respond, or the leader has never met an absent player. Wait for that player, or remove it.
+    /// - A player is missing that the leader has not met since its start, or that runs a release up to 0.1.4. Wait for it, or remove it.
     /// - The caller or the leader runs [a release that cannot switch](crate::manual::upgrades#lobbies). Update its game.
     GroupTooOld {
         /// The format version of the group.

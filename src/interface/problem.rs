@@ -43,7 +43,7 @@ macro_rules! kinds {
         /// detects `Waiting` if a majority of the voters does not reply, and `SecondGroup` if that group sends
         /// to it, and `DiskSlow` if its writes are not confirmed. A server detects the rest. A node stops reporting a problem when it has passed.
         ///
-        /// [`Status::problem`](crate::Status::problem) only has the kinds up to `MessageTooLarge`, `DiskSlow`, `StoreFailing`, and
+        /// [`Status::problem`](crate::Status::problem) only has the kinds up to `MessageTooLarge`, `DiskSlow`, `StoreFailing`, `SlowSteps`, and
         /// in a lobby those from `WrongVersion` to `LobbyEnded`. The handle of a server or a client adds `ResultsFull` while
         /// its own calls or workers wait for room.
         ///
@@ -191,6 +191,10 @@ kinds! {
     ///
     /// It is a warning, so that it does not hold up the rolling restart that corrects a password.
     StoreFailing: "store_failing", Warning;
+    /// This server leads, and its steps keep coming more than half an election timeout late, so the timers of the group run
+    /// slowly. It hands over if another voter is on time, unless that one would need its replies for a majority, and they
+    /// take a whole election timeout.
+    SlowSteps: "slow_steps", Warning;
 }
 
 impl ProblemKind {

@@ -41,6 +41,10 @@ struct IncompleteSnapshot {
 const PIECE_BYTES: usize = 1 << 16;
 
 impl Stored {
+    /// By how many entries a recovery advances the log. Only for `hamok-server`.
+    #[doc(hidden)]
+    pub const SKIPPED_ENTRIES: u64 = 1_000_000_000_000;
+
     /// Creates the state of an empty disk.
     #[must_use]
     pub fn new() -> Self {
@@ -251,6 +255,15 @@ impl Stored {
         };
         members.keep_seats_of(&former);
         Ok(recovered)
+    }
+
+    /// Changes the id of a group that was just recovered, and has not started. Only for `hamok-server`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_group(mut self, group: GroupId) -> Self {
+        self.hard.group = Some(group);
+        self.rename_group(group);
+        self
     }
 
     /// Frees the chunks of a snapshot that is being read. Their sum remains.

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use super::Node;
+use crate::config::Priority;
 use crate::interface::{NodeRequest, Request, RequestKind};
 use crate::log::{RestoreError, Stored};
 use crate::types::{LobbyPolicy, NodeId, Peer, Ticks};
@@ -55,6 +56,12 @@ impl Node {
     /// Call [`idle_ticks`](Node::idle_ticks) again afterwards.
     pub fn set_replaceable(&mut self, members: impl IntoIterator<Item = (Peer, Ticks)>) {
         self.engine().raft.set_replaceable(members.into_iter());
+    }
+
+    /// Replaces [`Config::priority`](crate::Config::priority). Only for `hamok-server`.
+    #[doc(hidden)]
+    pub fn set_priority(&mut self, priority: Priority) {
+        self.engine().raft.set_priority(priority);
     }
 
     /// Makes this node a player of a lobby, and sets its policy. Only for `hamok-server`.

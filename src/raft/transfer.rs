@@ -42,6 +42,10 @@ impl Raft {
         }
     }
 
+    pub(crate) fn set_priority(&mut self, priority: Priority) {
+        self.core.config.priority = priority;
+    }
+
     pub(crate) fn transferring_to(&self) -> Option<NodeId> {
         self.role.as_leader()?.transfer.as_ref().map(|transfer| transfer.to.id)
     }

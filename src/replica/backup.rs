@@ -122,6 +122,6 @@ fn first_id(index: Index) -> u64 {
 }
 
 /// By how many entries a restore or a recovery advances the log. No group appends as many.
-pub(crate) const SKIPPED_ENTRIES: u64 = 1_000_000_000_000;
+pub(crate) const SKIPPED_ENTRIES: u64 = crate::log::Stored::SKIPPED_ENTRIES;
 pub(crate) const SKIPS_IDS_FROM_VERSION: u8 = 4;
 const CHUNK_BYTES: usize = 32 << 10;

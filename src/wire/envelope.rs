@@ -135,6 +135,13 @@ impl Envelope {
         Some(Identity { peer: Peer { id: self.header.to.id, incarnation }, life })
     }
 
+    /// Returns the group of the sender, if it has one. Only for `hamok-server`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn group(&self) -> Option<GroupId> {
+        self.header.group
+    }
+
     /// Returns the name of the message, such as `"AppendEntries"`.
     #[must_use]
     #[inline]

@@ -156,8 +156,8 @@ pub use hamok_app::{
 };
 pub use hamok_server::os::folder_name;
 pub use hamok_server::{
-    Invitation, InvitationError, LobbyError, LobbyKey, LobbyPhase, LobbyRefusal, LobbyStatus, Quit,
-    RecoverError, TicketError,
+    Invitation, InvitationError, LobbyError, LobbyKey, LobbyPhase, LobbyRefusal, LobbySplit,
+    LobbyStatus, Quit, RecoverError, TicketError,
 };
 // `hamok::Ticket` is another type, and a program may import all names of both crates.
 pub use hamok_server::Ticket as LobbyTicket;

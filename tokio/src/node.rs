@@ -280,9 +280,21 @@ impl Node {
     /// # Errors
     /// See [`RecoverError`]. This node continues, unless it has stopped.
     pub async fn recover(&self) -> Result<Self, RecoverError> {
-        let app = self.app.recover().await?;
+        Ok(self.replaced_by(self.app.recover().await?))
+    }
+
+    /// Discards the data of this player, and joins the other group of a [split](LobbyStatus::split) lobby. Returns the
+    /// node that replaces this one. [`hamok_server::Handle::switch_group`] has the rules.
+    ///
+    /// # Errors
+    /// See [`RecoverError`]. This node continues, unless it has stopped.
+    pub async fn switch_group(&self) -> Result<Self, RecoverError> {
+        Ok(self.replaced_by(self.app.switch_group().await?))
+    }
+
+    fn replaced_by(&self, app: Handle) -> Self {
         let admin = Admin { caller: (&*app).into(), ..self.admin.clone() };
-        Ok(Self { app, admin, ending: self.ending.clone() })
+        Self { app, admin, ending: self.ending.clone() }
     }
 
     /// Waits until the node has stopped, or a [recovery](Node::recover) has replaced it.
@@ -352,7 +364,7 @@ impl Node {
     }
 
     /// Leaves the lobby, or [ends](Node::end) it if no other player can get a vote. Call it when the player closes the
-    /// window.
+    /// window of a game without saves. **It gives up the seat and the saved match**, which [`shutdown`](Self::shutdown) keeps.
     ///
     /// The node begins to stop after two election timeouts, which are 2 seconds by default. On a slow link, it takes up to
     /// twice as long if the others would lose their majority, so hide the window first. An end adds up to a second. It waits

@@ -21,6 +21,8 @@ pub(crate) enum Job {
     /// Renames the log to this file.
     SetAside(File),
     Write(Write),
+    /// Replaces the log atomically by an image and the writes after it.
+    Replace(Vec<Write>),
     /// Unlocks the folder. It is always the last job.
     Close(Ending),
 }

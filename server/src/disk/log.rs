@@ -119,7 +119,7 @@ impl Log {
             } else if write.starts_file() {
                 // It contains everything that was written before it.
                 self.buffer.clear();
-                self.replace(files, write).await?;
+                self.replace(files, Replacement::new(write, self.bytes)).await?;
             } else {
                 self.add_to_buffer(&write);
             }
@@ -142,6 +142,27 @@ impl Log {
         }
         self.buffer.clear();
         self.buffer.shrink_to(files.host.limits().part_bytes);
+        Ok(Outcome::Persisted { id, bytes: self.bytes, duration: None })
+    }
+
+    /// Replaces the file atomically by an image and the writes after it.
+    pub(super) async fn replace_by(
+        &mut self,
+        files: &mut Files<impl Host>,
+        mut writes: Vec<Write>,
+    ) -> io::Result<Outcome> {
+        let id = writes.last().expect("there is an image").id();
+        let image = writes.remove(0);
+        assert!(image.starts_file());
+
+        let encode = |write: Write| {
+            let mut frames = Vec::new();
+            write.encode_append(Preceding::Unsynced, &mut frames);
+            frames
+        };
+        let mut new = Replacement::new(image, self.bytes);
+        new.frames = Box::new(new.frames.chain(writes.into_iter().map(encode)));
+        self.replace(files, new).await?;
         Ok(Outcome::Persisted { id, bytes: self.bytes, duration: None })
     }
 
@@ -209,13 +230,13 @@ impl Log {
     }
 
     /// Replaces the file atomically.
-    async fn replace(&mut self, files: &mut Files<impl Host>, image: Write) -> io::Result<()> {
+    async fn replace(&mut self, files: &mut Files<impl Host>, new: Replacement) -> io::Result<()> {
         self.abandon_replacement(files).await;
         // Nothing more is appended to the old file, and the new one may need its descriptor.
         files.attempt(Operation::Close(File::Log)).await;
         create_when_possible(files).await?;
 
-        let replacement = self.replacement.insert(Replacement::new(image, self.bytes));
+        let replacement = self.replacement.insert(new);
         replacement.write_part(files, u64::MAX, self.bytes).await?;
         files.perform(REPLACE_LOG).await?;
         self.finish_replacement(files).await

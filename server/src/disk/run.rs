@@ -50,6 +50,7 @@ impl<H: Host> Worker<H> {
                     }
                     Job::SetAside(to) => self.move_log(to).await.map(|()| Outcome::Finished),
                     Job::Write(write) => self.log.write(&mut self.files, write).await,
+                    Job::Replace(writes) => self.log.replace_by(&mut self.files, writes).await,
                     Job::Close(ending) => return Ok(ending),
                 };
                 let outcome = outcome.map_err(|error| self.error(File::Log, error))?;
@@ -66,7 +67,13 @@ impl<H: Host> Worker<H> {
         loop {
             match self.files.jobs.pop_front() {
                 Some(Job::Close(ending)) => return ending,
-                Some(Job::Open | Job::StoreId(_) | Job::SetAside(_) | Job::Write(_)) => {}
+                Some(
+                    Job::Open
+                    | Job::StoreId(_)
+                    | Job::SetAside(_)
+                    | Job::Write(_)
+                    | Job::Replace(_),
+                ) => {}
                 None => self.files.host.receive(&mut self.files.jobs, Wait::ForJob).await,
             }
         }

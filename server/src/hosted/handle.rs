@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::hosted::overview::{Overview, Recovered, Stop, Successor};
 use crate::lobby::{Invitation, LobbyError, LobbyStatus, Quit, RecoverError, Ticket};
 use crate::machine::io::{Command, LobbyCall};
-use crate::machine::lobby::check_recovery;
+use crate::machine::lobby::{Press, check_press};
 
 /// A running server, as its application uses it. It dereferences to [`AppNode`].
 ///
@@ -109,13 +109,15 @@ impl Handle {
     /// **Acknowledged changes may be lost, and survivors that do not reach each other continue as separate groups.**
     ///
     /// One survivor founds a new group under the name of the lobby. Of those that all others reach, it is the one with
-    /// the most recent log, and the text of the problem names it. A player that cannot be reached founds the group only
+    /// the most recent log, and [`LobbyStatus::founder`] names it. A player that cannot be reached founds the group only
     /// if no reachable one has data, as when a host without a disk returns. It then passes its vote to that host.
     ///
-    /// The others wait for that group, discard their data and join it. So do missing players who return later and call
-    /// this method. While they reach the new group, they elect no leader, even if they are a majority. An only voter that
-    /// returns keeps leading, and can join with this method unless other players have continued with it. Invitations, seat
-    /// tickets, the limit of the seats and the closing remain valid.
+    /// The others wait for that group, and join it. So does a [superseded](crate::LobbyPhase::Superseded) player that calls
+    /// this method. Missing players that start again elect no leader while they are superseded, even if they are a
+    /// majority. Invitations, seat tickets, the limit of the seats and the closing remain valid.
+    ///
+    /// A player that joins keeps its data until the new data has arrived, also in its folder. If the other group refuses it or has no
+    /// leader for a lock timeout, the player returns to its data. The new handle is then `Replaced`, too.
     ///
     /// All handles, guards and streams of the former node then end. This method returns the handle of the new
     /// node, and the server also emits it with [`Started`](crate::Output::Started). Await
@@ -125,11 +127,26 @@ impl Handle {
     /// # Errors
     /// See [`RecoverError`]. The node continues, unless it has stopped.
     pub async fn recover(&self) -> Result<Self, RecoverError> {
+        self.replace_node(Press::Recover).await
+    }
+
+    /// Joins the other group of a [split](LobbyStatus::split) lobby, also if this player is not superseded.
+    ///
+    /// **The player discards its data**, and its group loses it as in a crash. A superseded group admits only players
+    /// that have a seat there. Otherwise this is like [`recover`](Self::recover), but it never founds a group.
+    ///
+    /// # Errors
+    /// See [`RecoverError`]. The node continues, unless it has stopped.
+    pub async fn switch_group(&self) -> Result<Self, RecoverError> {
+        self.replace_node(Press::SwitchGroup).await
+    }
+
+    async fn replace_node(&self, press: Press) -> Result<Self, RecoverError> {
         if self.invitation.is_none() {
             return Err(RecoverError::NoLobby);
         }
 
-        let result = self.request_recovery()?;
+        let result = self.request_recovery(press)?;
         let _replaced = shielded(result).await.ok().transpose()?;
 
         let successor = self.overview.state().successor.take();
@@ -206,7 +223,7 @@ impl Handle {
     }
 
     /// Leaves the lobby, or [ends](Handle::end) it if no other player can get a vote. Call it when the player closes the
-    /// window.
+    /// window of a game without saves. **It gives up the seat and the saved match**, which [`shutdown`](Self::shutdown) keeps.
     ///
     /// The server begins to stop after two election timeouts, which are 2 seconds by default. On a slow link, it takes up to
     /// twice as long if the others would lose their majority, so hide the window first. An end adds up to a second. It waits
@@ -310,15 +327,17 @@ impl Handle {
     }
 
     /// Returns the result of a recovery. It is cancelled at once if the node has already ended.
-    fn request_recovery(&self) -> Result<oneshot::Receiver<Recovered>, RecoverError> {
+    fn request_recovery(&self, press: Press) -> Result<oneshot::Receiver<Recovered>, RecoverError> {
         let status = self.status();
         let (sender, result) = oneshot::channel();
 
         let mut state = self.overview.state();
         if state.successor.is_none() && state.ending.is_none() {
-            check_recovery(&status, state.lobby.phase)?;
-            state.recoveries.retain(|call| !call.is_canceled());
-            state.recoveries.push(sender);
+            if !state.is_replaced {
+                check_press(press, &status, state.lobby.phase)?;
+            }
+            state.recoveries.retain(|(_, call)| !call.is_canceled());
+            state.recoveries.push((press, sender));
         }
         Ok(result)
     }

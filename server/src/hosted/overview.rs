@@ -13,6 +13,7 @@ use hamok_app::{AppNode, Platform, Runtime};
 use crate::error::Error;
 use crate::lobby::{LobbyError, LobbyPhase, LobbyStatus, RecoverError};
 use crate::machine::io::{Command, LobbyCall};
+use crate::machine::lobby::Press;
 use crate::machine::survey_problem::SurveyProblem;
 
 /// The platform of the node: that of the adapter, with the problems that the server has found.
@@ -44,8 +45,8 @@ pub(crate) struct State {
     pub(crate) quits: Vec<Command>,
     /// What a handle asks of the server.
     pub(crate) request: Option<Stop>,
-    /// The calls of `recover` that wait for a decision.
-    pub(crate) recoveries: Vec<oneshot::Sender<Recovered>>,
+    /// The calls of `recover` and `switch_group` that wait for a decision. The last one counts.
+    pub(crate) recoveries: Vec<(Press, oneshot::Sender<Recovered>)>,
     /// Whether a recovery has ended the node, and the server continues with another one.
     pub(crate) is_replaced: bool,
     /// That node, once it runs, until a call of `recover` takes it.
@@ -116,7 +117,7 @@ impl Overview {
 
         let calls = std::mem::take(&mut self.state().recoveries);
         let replaced = Arc::new(Replaced(self));
-        for call in calls {
+        for (_, call) in calls {
             // The caller may have stopped waiting.
             drop(call.send(Ok(Arc::clone(&replaced))));
         }

@@ -24,6 +24,7 @@ use crate::machine::finding::Finding;
 use crate::machine::health::{Certificate, DiskSpace};
 use crate::machine::io::Command;
 use crate::machine::lifecycle::{Lifecycle, Phase};
+use crate::machine::lobby::Press;
 use crate::machine::members::MemberReport;
 use crate::machine::{self, Trace};
 use crate::settings::Settings;
@@ -37,8 +38,8 @@ pub struct Server {
     pub(super) inputs: Vec<machine::Input>,
     /// It is empty between two steps.
     outputs: Vec<machine::Output>,
-    /// Whether the machine has got [`Recover`](machine::Input::Recover), and has not answered.
-    awaits_recovery: bool,
+    /// The press that the machine has got, and has not answered.
+    press: Option<Press>,
     /// During a recovery: the overview of the former node, whose handles wait for the next one.
     former: Option<Arc<Overview>>,
     /// The calls on the lobby that the machine has got, and the number of all so far.
@@ -71,7 +72,7 @@ impl Server {
             machine: Lifecycle::new(settings, random, runners)?,
             inputs: Vec::new(),
             outputs: Vec::new(),
-            awaits_recovery: false,
+            press: None,
             former: None,
             lobby_callers: BTreeMap::new(),
             lobby_calls: 0,
@@ -229,16 +230,18 @@ impl Server {
         }
 
         let mut state = self.overview().state();
-        state.recoveries.retain(|call| !call.is_canceled());
-        let is_wanted = !state.recoveries.is_empty() && state.request.is_none();
+        state.recoveries.retain(|(_, call)| !call.is_canceled());
+        let last = state.recoveries.last().map(|(press, _)| *press);
+        let wanted = last.filter(|_| state.request.is_none());
         drop(state);
 
-        if is_wanted && !self.awaits_recovery {
-            self.inputs.push(machine::Input::Recover);
-        } else if !is_wanted && self.awaits_recovery {
-            self.inputs.push(machine::Input::CancelRecovery);
+        if mem::replace(&mut self.press, wanted) != wanted {
+            self.inputs.push(match wanted {
+                Some(Press::Recover) => machine::Input::Recover,
+                Some(Press::SwitchGroup) => machine::Input::SwitchGroup,
+                None => machine::Input::CancelRecovery,
+            });
         }
-        self.awaits_recovery = is_wanted;
     }
 
     /// Returns the input that stops the server, if a handle has asked for that or the last one is gone.
@@ -378,13 +381,13 @@ impl Server {
         self.lobby_callers.clear();
         let next = Arc::new(runners.overview.replace());
         self.former = Some(mem::replace(&mut runners.overview, next));
-        self.awaits_recovery = false;
+        self.press = None;
     }
 
     fn on_recovery_refused(&mut self, error: RecoverError) {
-        self.awaits_recovery = false;
+        self.press = None;
         let calls = mem::take(&mut self.overview().state().recoveries);
-        for call in calls {
+        for (_, call) in calls {
             // The caller may have stopped waiting.
             drop(call.send(Err(error)));
         }

@@ -3,7 +3,7 @@
 //! The address of a player is `HOME.NUMBER`. All can connect to the host and to the home `open`. Only the players of
 //! any other home can connect to it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Waker;
@@ -21,9 +21,13 @@ pub(crate) struct Party {
     /// The other end of each connection.
     ends: BTreeMap<(usize, Connection), (usize, Connection)>,
     accepted: u64,
+    /// The players whose own link is down.
+    offline: BTreeSet<usize>,
     /// How long bytes and closings take to arrive.
     pub(crate) latency: Duration,
     in_transit: VecDeque<InTransit>,
+    /// The milliseconds between the steps of the slow players.
+    pub(crate) frames: BTreeMap<usize, u128>,
 }
 
 struct InTransit {
@@ -118,6 +122,14 @@ impl Party {
     /// Lets the connections of a player go silent. It can open new ones.
     pub(crate) fn change_address(&mut self, player: usize) {
         self.ends.retain(|(one, _), (other, _)| *one != player && *other != player);
+    }
+
+    /// Takes the links of exactly these players down.
+    pub(crate) fn set_offline(&mut self, players: &[usize]) {
+        self.offline = players.iter().copied().collect();
+        for player in players {
+            self.change_address(*player);
+        }
     }
 
     pub(crate) fn node(&self, player: usize) -> Handle {
@@ -219,6 +231,13 @@ impl Party {
             }
 
             for number in 0..self.players.len() {
+                if self
+                    .frames
+                    .get(&number)
+                    .is_some_and(|frame| !self.now().as_millis().is_multiple_of(*frame))
+                {
+                    continue;
+                }
                 let Player { server: Some(server), inputs, .. } = &mut self.players[number] else {
                     continue;
                 };
@@ -270,6 +289,10 @@ impl Party {
         }
 
         let peer: usize = number.parse().expect("it is a number");
+        if self.offline.contains(&player) || self.offline.contains(&peer) {
+            return;
+        }
+
         let accepted = Connection::accepted(self.accepted);
         self.accepted += 1;
         self.ends.insert((player, connection), (peer, accepted));

@@ -1,6 +1,8 @@
 //! The life of a lobby, through the handles of its players.
 
+mod frames;
 mod setbacks;
+mod splits;
 mod versions;
 
 use std::collections::BTreeSet;

@@ -47,6 +47,8 @@ pub enum RecoverError {
     Stopped,
     /// The player has no vote, reaches no other player, and cannot be reached by them. Wait for the host, or quit.
     Unreachable,
+    /// [`switch_group`](crate::Handle::switch_group) has found no other group with a leader.
+    NoOtherGroup,
 }
 
 impl fmt::Display for RecoverError {
@@ -58,6 +60,7 @@ impl fmt::Display for RecoverError {
                 "this player has no data, and joins once another has recovered the lobby"
             }
             Self::Stopped => "the node has stopped",
+            Self::NoOtherGroup => "no other group of this lobby responds",
             Self::Unreachable => {
                 "no player can connect to this one; wait for the host, or call `quit`"
             }

@@ -19,6 +19,25 @@ pub struct LobbyStatus {
     pub has_ended: bool,
     /// What this player is doing, and what it can do now.
     pub phase: LobbyPhase,
+    /// Without a majority: the player whose call of [`recover`](crate::Handle::recover) founds the next group. The
+    /// calls of the others wait for it.
+    pub founder: Option<NodeId>,
+    /// Set while another group of this lobby responds and has a leader. Show it in any phase.
+    pub split: Option<LobbySplit>,
+    /// Whether this player has no leader, and no member of the lobby has replied to its last attempt. While it is
+    /// [`Joining`](LobbyPhase::Joining), the match has probably ended, or its host cannot be reached. It keeps trying.
+    pub has_no_reply: bool,
+}
+
+/// The two sides of a [split lobby](hamok::manual::lobbies#two-groups). Only the players that have replied to this one
+/// count. With further groups, the other side is the one that this player would join.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
+#[non_exhaustive]
+pub struct LobbySplit {
+    /// The number of players in the group of this one, including itself.
+    pub players: usize,
+    /// The number of players in the other group.
+    pub other_players: usize,
 }
 
 /// What a player is doing. A game chooses its screen by it.
@@ -26,7 +45,7 @@ pub struct LobbyStatus {
 /// [`Status::problem`](hamok::Status::problem) has the details for a log, with addresses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
 pub enum LobbyPhase {
-    /// It looks for its lobby, or receives the data. Wait, or quit.
+    /// It looks for its lobby, or receives the data. Wait, or quit. See [`LobbyStatus::has_no_reply`].
     #[default]
     Joining,
     /// The lobby does not admit it. Quit.
@@ -41,8 +60,12 @@ pub enum LobbyPhase {
         /// Whether the remaining players can also continue with [`recover`](crate::Handle::recover). Let them decide.
         can_recover: bool,
     },
-    /// Another player has recovered the lobby. Call [`recover`](crate::Handle::recover) to discard the data of this
-    /// player and join, or quit.
+    /// Another group continues the lobby. Call [`recover`](crate::Handle::recover) to discard the data of this
+    /// player and join, or quit. While `status().ready` is true, the player can also play on, but its group admits no
+    /// new players.
+    ///
+    /// Of two groups with leaders, exactly one has this phase. That is the former group if at least half of the players
+    /// took part in the recovery, and otherwise the recovered one.
     Superseded,
     /// A recovery has ended the node of this handle. [`recover`](crate::Handle::recover) returns the handle of the next
     /// node, unless an earlier call has done so.

@@ -58,7 +58,7 @@ pub enum Input {
     /// risks that [`Handle::recover`](crate::Handle::recover) names. The result is
     /// [`Recovering`](Output::Recovering) or [`RecoveryRefused`](Output::RecoveryRefused).
     Recover,
-    /// Withdraws [`Recover`](Input::Recover), unless it has had its result.
+    /// Withdraws [`Recover`](Input::Recover) or [`SwitchGroup`](Input::SwitchGroup), unless it has had its result.
     CancelRecovery,
     /// An input that reaches the node without a connection. Only for the relay of the npm package.
     #[doc(hidden)]
@@ -69,6 +69,9 @@ pub enum Input {
     /// The digest of the tokens of clients, which the members compare. Only for `hamok serve`.
     #[doc(hidden)]
     TokenDigest(u32),
+    /// Joins the other group of a split lobby, as [`Handle::switch_group`](crate::Handle::switch_group) does. It has the
+    /// results of [`Recover`](Input::Recover).
+    SwitchGroup,
 }
 
 /// What a player asks of its [lobby](hamok::manual::lobbies).

@@ -13,13 +13,13 @@ use std::mem;
 use std::time::Duration;
 
 use hamok::clients::Gateway;
-use hamok::{Config, Failure, NotExecuted, Request, RequestId, Role, Ticks};
+use hamok::{Config, Failure, NotExecuted, Request, RequestId, Role, Stored, Ticks};
 
 use super::health::Checks;
 use super::identity::card::Progress;
 use super::identity::survey::Survey;
 use super::io::{Command, Input, Level, LobbyCall, Output, Rejection};
-use super::lobby::{self, check_recovery};
+use super::lobby::{self, Press, check_press};
 use super::network::{Endpoint, Network, Probes};
 use super::running::Running;
 use super::slot::Slot;
@@ -41,8 +41,8 @@ pub(crate) struct Lifecycle<S> {
     pub(crate) phase: Phase,
     /// Set from the first start of a node on. The slot then has a node.
     pub(crate) running: Option<Running>,
-    /// Whether an [`Input::Recover`] waits for the verdict of a survey.
-    pub(super) wants_recovery: bool,
+    /// The data of the former node of a player, until that of another group has arrived.
+    pub(super) former_data: Option<Box<Stored>>,
     /// The deadline of [`Command::StopAfterTimeout`] or [`Command::StopSoon`].
     pub(super) stops_at: Option<Duration>,
     /// Whether the server has set its log aside, or does so when it stops.
@@ -104,7 +104,7 @@ impl<S: Slot> Lifecycle<S> {
             checks: Checks::default(),
             phase: Phase::Opening,
             running: None,
-            wants_recovery: false,
+            former_data: None,
             stops_at: None,
             has_left: false,
         })
@@ -258,8 +258,9 @@ impl<S: Slot> Lifecycle<S> {
             Input::Command(Command::StopSoon) => self.stop_soon(),
             Input::Lobby(id, call) => self.on_lobby_call(id, call),
             Input::StopAfterLeaving => self.begin_to_leave(),
-            Input::Recover => self.on_recover(),
-            Input::CancelRecovery => self.wants_recovery = false,
+            Input::Recover => self.on_press(Press::Recover),
+            Input::SwitchGroup => self.on_press(Press::SwitchGroup),
+            Input::CancelRecovery => self.pass_press(None),
             Input::Wakeup
             | Input::Resolved(..)
             | Input::Accepted(..)
@@ -340,6 +341,10 @@ impl<S: Slot> Lifecycle<S> {
 
     /// Sets the deadline for a server that tries to leave, unless it has an earlier one. Returns the deadline.
     fn stop_after(&mut self, timeout: impl Fn(&Config) -> Ticks) -> Option<Duration> {
+        if let Some(Running { lobby: Some(lobby), .. }) = &mut self.running {
+            lobby.follows_recovery = false;
+        }
+
         match (&self.phase, &self.running) {
             // A player that has not asked to join has nothing to leave.
             (Phase::Running, Some(Running { lobby: Some(_), watch, .. }))
@@ -367,7 +372,12 @@ impl<S: Slot> Lifecycle<S> {
         };
         let Some(Running { lobby: Some(lobby), config, .. }) = &mut self.running else { return };
 
-        if matches!(lobby.status.phase, LobbyPhase::Stranded { .. } | LobbyPhase::Superseded) {
+        // A superseded group may play on, and then needs the handover.
+        let has_company = self.endpoint.network.own.profile.has_leader
+            && lobby.status.split.is_some_and(|split| split.players > 1);
+        if matches!(lobby.status.phase, LobbyPhase::Stranded { .. } | LobbyPhase::Superseded)
+            && !has_company
+        {
             self.close(Ok(()));
         } else {
             let soon = self.settings.duration(config.election_timeout).saturating_mul(2);
@@ -394,20 +404,29 @@ impl<S: Slot> Lifecycle<S> {
         self.endpoint.network.context.outputs.push(Output::LobbyReply(id, Err(error)));
     }
 
-    fn on_recover(&mut self) {
+    fn on_press(&mut self, press: Press) {
         let lobby_phase = self.lobby().map(|lobby| lobby.status.phase).unwrap_or_default();
         let result = match self.phase {
             _ if self.settings.lobby.is_none() => Err(RecoverError::NoLobby),
-            Phase::Running => check_recovery(&self.slot.status(), lobby_phase),
+            Phase::Running => check_press(press, &self.slot.status(), lobby_phase),
             Phase::Opening | Phase::Claiming(_) => Err(RecoverError::NoData),
             Phase::Leaving { .. } | Phase::Closing { .. } | Phase::Stopped => {
                 Err(RecoverError::Stopped)
             }
         };
 
-        self.wants_recovery = result.is_ok();
+        self.pass_press(result.is_ok().then_some(press));
         if let Err(error) = result {
             self.endpoint.network.context.outputs.push(Output::RecoveryRefused(error));
+        }
+    }
+
+    fn pass_press(&mut self, press: Option<Press>) {
+        if let Some(Running { stepper: Some(_), lobby: Some(lobby), .. }) = &mut self.running {
+            lobby.events.push(lobby::Event::Pressed(press));
+            // With a leader, the next survey would be seconds away.
+            let network = &mut self.endpoint.network;
+            network.has_news |= press.is_some() && network.own.profile.has_leader;
         }
     }
 
@@ -461,7 +480,7 @@ impl<S: Slot> Lifecycle<S> {
                 } else if self.must_give_up() {
                     self.close(Ok(()));
                 } else {
-                    self.answer_recovery()?;
+                    self.recover_if_decided()?;
                     self.give_up_abandoned_group()?;
                 }
             }

@@ -100,7 +100,7 @@
 //! | leave the group | Request [`leave`](hamok::leave). If that succeeds, pass [`Input::StopAfterLeaving`]. |
 //! | leave, end, limit or close a lobby | Pass [`Input::Lobby`]. |
 //! | quit | Pass [`Command::StopAfterTimeout`](crate::Command::StopAfterTimeout) or [`StopSoon`](crate::Command::StopSoon), and leave. |
-//! | recover a lobby | Pass [`Input::Recover`]. |
+//! | recover a lobby | Pass [`Input::Recover`] or [`Input::SwitchGroup`]. |
 //!
 //! # Replay a run
 //!
@@ -127,6 +127,7 @@ pub(crate) mod finding;
 pub(crate) mod health;
 pub(crate) mod identity;
 pub(crate) mod io;
+mod lateness;
 pub(crate) mod lifecycle;
 pub(crate) mod lobby;
 mod measurements;

@@ -5,23 +5,24 @@ use std::mem;
 use std::time::Duration;
 
 use hamok::{
-    Config, Failure, Index, Input, LobbyPolicy, MemberRole, Outcome, Peer, Reply, RequestId,
-    Status, Ticks, Unknown,
+    Config, EntryContent, Failure, Index, Input, LobbyPolicy, MemberRole, Outcome, Peer, Problem,
+    Reply, RequestId, Status, Stored, Ticks, Unknown,
 };
 
-use super::identity::card::Card;
+use super::identity::card::{Card, LastEntry};
 use super::identity::seats::is_replaced;
+use super::identity::survey::Survey;
 use super::io::Output;
 use super::lobby::{
-    Absent, Action, CallFailure, Event, Member, Player, RequestNumber, Role, Rules, Timeouts, View,
-    ranked_entry,
+    Absent, Action, CallFailure, Event, Member, Player, Recovery, RequestNumber, Role, Rules,
+    Sighting, Timeouts, View, group_to_join, ranked_entry,
 };
 use super::network::Network;
 use super::slot::Slot;
 use super::stepper::Stepper;
 use super::survey_problem::SurveyProblem;
 use crate::address::NO_ADDRESS;
-use crate::lobby::{LobbyError, LobbyStatus};
+use crate::lobby::{LobbyError, LobbyPhase, LobbyStatus};
 use crate::settings::Settings;
 
 /// What a server has for one node of a lobby.
@@ -32,6 +33,15 @@ pub(crate) struct PlayerDriver {
     pub(crate) status: LobbyStatus,
     /// Whether `ready` need not wait for a promotion.
     pub(crate) gets_no_vote: bool,
+    /// How the server continues after this step, if the node ends.
+    pub(crate) recovery: Option<Recovery>,
+    /// That setting, until the server is about to stop.
+    pub(crate) follows_recovery: bool,
+    election_timeout: Duration,
+    /// Whether no member has replied to the last survey, and no leader since then.
+    has_no_reply: bool,
+    /// What the player has decided after a survey in this step.
+    actions: Vec<Action>,
     /// Its rows take long to build, so they are only built for a review.
     view: View,
     /// The version of the connections in the view, and the entry up to which its rules were read.
@@ -47,16 +57,20 @@ pub(crate) struct PlayerDriver {
 }
 
 impl PlayerDriver {
-    /// Returns the driver of a node that starts now. Its server has looked for the lobby since `begun`.
+    /// Returns the driver of a node that starts now, perhaps by a `recovery`. Its server has looked for the lobby since `begun`.
     pub(crate) fn new(
         me: Peer,
         config: &Config,
         settings: &Settings,
         stepper: &mut Stepper,
+        recovery: Option<Recovery>,
         begun: Duration,
         now: Duration,
     ) -> Self {
-        let first_rules = Rules::of_host(settings);
+        let mut first_rules = Rules::of_host(settings);
+        if let Some(Recovery::Found { cut, .. }) = recovery {
+            first_rules.cuts.push(cut);
+        }
         for request in first_rules.requests() {
             stepper.own_request(request.until_known());
         }
@@ -67,10 +81,15 @@ impl PlayerDriver {
             request: config.request_timeout,
         };
         Self {
-            player: Player::new(timeouts, begun, now),
+            player: Player::new(timeouts, begun, now).after(recovery),
             events: Vec::new(),
             status: LobbyStatus::default(),
             gets_no_vote: false,
+            recovery: None,
+            follows_recovery: settings.follows_recovery,
+            election_timeout: timeouts.election,
+            has_no_reply: false,
+            actions: Vec::new(),
             view: View { has_key: settings.lobby_key.is_some(), ..View::new(me) },
             connections: 0,
             applied: None,
@@ -99,7 +118,8 @@ impl PlayerDriver {
         }
 
         let events = mem::take(&mut self.events);
-        for action in self.player.step(network.context.now, &self.view, &events) {
+        self.actions.extend(self.player.step(network.context.now, &self.view, &events));
+        for action in mem::take(&mut self.actions) {
             match action {
                 Action::Request { number, request, timeout } => {
                     self.requests.insert(stepper.own_request(request.encode(timeout)), number);
@@ -117,13 +137,60 @@ impl PlayerDriver {
                 }
                 Action::SetReach(reach) => {
                     network.own.profile.last_entry = Some(ranked_entry(&status, reach));
+                    network.own.profile.cuts.clone_from(&self.view.rules.cuts);
                 }
                 Action::SetProblem(found) => *problem = SurveyProblem(found),
+                Action::Diagnose(_) => unreachable!("`on_survey` returns it"),
+                Action::Recover(recovery) => self.recovery = Some(recovery),
+                Action::RefusePress(error) => {
+                    network.context.outputs.push(Output::RecoveryRefused(error))
+                }
             }
         }
 
         problem.complete(&mut status);
         self.status.phase = self.player.phase_for_game(&status);
+        self.has_no_reply &= status.leader.is_none();
+        self.status.has_no_reply = self.has_no_reply;
+    }
+
+    /// Steps the player with a survey, and returns the problem of its group. The next poll carries out the rest.
+    pub(crate) fn on_survey(
+        &mut self,
+        slot: &impl Slot,
+        network: &Network,
+        me: &Card,
+        survey: &Survey,
+    ) -> Option<Problem> {
+        self.has_no_reply = !survey.cards().any(|card| card.has_group);
+
+        let status = slot.status();
+        let event = if let Some(group) = self.player.joins() {
+            Event::Sought { is_led: group_to_join(me, survey, Some(group)).is_ok() }
+        } else if me.has_group {
+            let find_last_change = || last_change(&slot.node().stored());
+            let seen = Sighting::new(me, &status, survey, self.election_timeout, find_last_change);
+            Event::Surveyed(Box::new(seen))
+        } else {
+            return None;
+        };
+
+        // A press that was withdrawn in this step must not take effect.
+        let mut events: Vec<Event> =
+            self.events.extract_if(.., |it| matches!(it, Event::Pressed(_))).collect();
+        events.push(event);
+        self.player.next_review = network.context.now;
+        self.update_view(slot, &status, network);
+
+        let mut problem = None;
+        for action in self.player.step(network.context.now, &self.view, &events) {
+            if let Action::Diagnose(found) = action {
+                problem = found;
+            } else {
+                self.actions.push(action);
+            }
+        }
+        problem
     }
 
     pub(crate) fn gives_up_at(&self) -> Option<Duration> {
@@ -143,6 +210,8 @@ impl PlayerDriver {
 
         self.connections = network.players.version;
         view.has_address = network.address != NO_ADDRESS;
+        view.follows_recovery = self.follows_recovery
+            && !matches!(self.status.phase, LobbyPhase::Refused(_) | LobbyPhase::Leaving);
         view.membership = status.membership;
         view.is_ready = status.ready;
         view.leader = status.leader;
@@ -185,6 +254,14 @@ impl PlayerDriver {
     }
 }
 
+/// Returns the last entry that may contain a call. Elections, members and time are no changes of a person.
+fn last_change(stored: &Stored) -> LastEntry {
+    let mut entries = stored.entries().iter().rev();
+    let call = entries.find(|entry| matches!(entry.content(), Some(EntryContent::Call { .. })));
+    let id = call.map_or(stored.start(), |entry| entry.id());
+    LastEntry { term: id.term.get(), index: id.index.get() }
+}
+
 fn members(status: &Status, network: &Network) -> Vec<Member> {
     let Network { players, own, .. } = network;
     let configuration = &status.configuration;
@@ -209,6 +286,7 @@ fn members(status: &Status, network: &Network) -> Vec<Member> {
             responds,
             is_replaced,
             is_old,
+            newest_version: players.newest_version(peer.id),
             dialed: players.dialed_by(peer.id).collect(),
             is_missed_by_hidden_member,
         });
@@ -221,6 +299,7 @@ fn absent(status: &Status, network: &Network) -> Vec<Absent> {
         id: peer.id,
         is_old: is_old(network, peer),
         was_met: network.players.has_met(peer.id),
+        newest_version: network.players.newest_version(peer.id),
     };
     status.configuration.absent().map(row).collect()
 }

@@ -82,7 +82,8 @@ impl Problems {
         }
         self.logged = Some(Line { problem: problem.clone(), at: now, delay });
 
-        let level = if problem.kind() == ProblemKind::StoreFailing {
+        let level = if matches!(problem.kind(), ProblemKind::StoreFailing | ProblemKind::SlowSteps)
+        {
             Level::Warn
         } else if problem.kind() != ProblemKind::Waiting {
             Level::Error

@@ -2,74 +2,68 @@
 
 use std::mem;
 
-use hamok::{Membership, Node};
+use hamok::Node;
 
 use super::io::{Level, Output};
 use super::lifecycle::{Lifecycle, Phase};
-use super::lobby::{Recovery, Verdict};
+use super::lobby::Recovery;
 use super::network::{Addresses, Network};
 use super::running::Running;
 use super::slot::Slot;
 use super::start::{Claim, Contents};
 use crate::address::NO_ADDRESS;
 use crate::error::Error;
-use crate::lobby::LobbyPhase;
 use crate::settings::Settings;
 
 impl<S: Slot> Lifecycle<S> {
-    /// Carries out or refuses a recovery, if the program wants one and a survey has just decided.
-    pub(super) fn answer_recovery(&mut self) -> Result<(), Error> {
-        let running = self.running.as_mut().expect("a node runs in this phase");
-        let verdict = mem::replace(&mut running.watch.verdict, Verdict::Undecided);
-        if verdict == Verdict::Recover(Recovery::Join) && self.follows_recovery() {
-            self.wants_recovery = true;
-        }
-        if !self.wants_recovery {
-            return Ok(());
-        }
+    /// Carries out the recovery on which the player has decided in this step, if any.
+    pub(super) fn recover_if_decided(&mut self) -> Result<(), Error> {
+        let Some(Running { lobby: Some(lobby), .. }) = &mut self.running else { return Ok(()) };
+        self.former_data.take_if(|_| lobby.player.joins().is_none());
 
-        match verdict {
-            Verdict::Undecided => {}
-            Verdict::Recover(recovery) => {
-                self.wants_recovery = false;
-                self.recover(recovery)?;
-            }
-            Verdict::Refuse(error) => {
-                self.wants_recovery = false;
-                self.endpoint.network.context.outputs.push(Output::RecoveryRefused(error));
-            }
+        match lobby.recovery.take() {
+            // The data has arrived after the survey.
+            Some(Recovery::Return { .. }) if self.former_data.is_none() => Ok(()),
+            Some(recovery) => self.recover(recovery),
+            None => Ok(()),
         }
-        Ok(())
     }
 
-    /// Whether the player joins a recovered lobby without a call. The former group may still need a voter.
-    fn follows_recovery(&self) -> bool {
-        self.settings.follows_recovery
-            && self.stops_at.is_none()
-            && self.lobby().is_some_and(|lobby| lobby.status.phase == LobbyPhase::Superseded)
-            && self.slot.status().membership != Membership::Voter
-    }
-
-    /// Ends the node of a lobby, and claims the seat for another one. Its first write replaces the log.
+    /// Ends the node of a lobby, and claims the seat for another one.
     fn recover(&mut self, recovery: Recovery) -> Result<(), Error> {
-        let Self { running, slot, endpoint, storage, settings, .. } = self;
+        let Self { running, slot, endpoint, storage, settings, former_data, .. } = self;
         let running = running.as_mut().expect("a node runs in this phase");
 
-        let mut contents = Contents { id: Some(endpoint.network.own.id), ..Contents::default() };
-        if recovery == Recovery::Found {
-            let stored = slot.node().stored();
-            let recovered = Node::recover_lobby(stored)
-                .map_err(|error| Error::Restore { path: storage.path.clone(), error })?;
-            contents.log = Some(Ok(Box::new(recovered)));
-        }
+        let data = match recovery {
+            Recovery::Found { rank, .. } => {
+                let recovered = Node::recover_lobby(slot.node().stored())
+                    .map_err(|error| Error::Restore { path: storage.path.clone(), error })?;
+                Some(Box::new(
+                    recovered.with_group(rank.group_id(endpoint.network.context.random())),
+                ))
+            }
+            Recovery::Join(_) => {
+                *former_data = Some(Box::new(slot.node().stored()));
+                None
+            }
+            Recovery::Return { .. } => former_data.take(),
+        };
+        storage.keep_log(former_data.is_some());
+        let contents =
+            Contents { id: Some(endpoint.network.own.id), log: data.map(Ok), can_append: false };
 
         running.stop(&mut endpoint.network.context);
         endpoint.close();
         let network = &mut endpoint.network;
         network.context.outputs.push(Output::Recovering);
         let text = match recovery {
-            Recovery::Found => "founding a new group with the data of this player",
-            Recovery::Join => "discarding the data of this player, to join the recovered lobby",
+            Recovery::Found { .. } => "founding a new group with the data of this player",
+            Recovery::Join(_) => {
+                "discarding the data of this player once it has joined the other group"
+            }
+            Recovery::Return { .. } => {
+                "the other group has not admitted this player, which continues with its data"
+            }
         };
         network.context.log(Level::Warn, text.into());
 
@@ -80,7 +74,9 @@ impl<S: Slot> Lifecycle<S> {
         let config = running.config.clone();
         settings.configure(move |new| *new = config);
 
-        self.phase = Phase::Claiming(Box::new(Claim::new(network, storage, settings, contents)?));
+        let mut claim = Claim::new(network, storage, settings, contents)?;
+        claim.recovery = Some(recovery);
+        self.phase = Phase::Claiming(Box::new(claim));
         network.context.step_again();
         Ok(())
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hamok::clients::GatewayInput;
 use hamok::{
-    Bootstrap, Config, Envelope, Event, Input, Node, NodeId, RemoteResult, Role, Status,
+    Bootstrap, Config, Envelope, Event, Input, Node, NodeId, Priority, RemoteResult, Role, Status,
     StoreError, Ticks,
 };
 
@@ -19,6 +19,7 @@ use super::identity::card::{Card, Progress};
 use super::identity::seats::{Vacancies, Vacancy, is_replaced};
 use super::identity::survey::Survey;
 use super::io::Output;
+use super::lateness::Lateness;
 use super::lobby::{self, Player};
 use super::members::{self, MemberReport};
 use super::network::{Endpoint, Network, Probes, Watch};
@@ -42,6 +43,7 @@ pub(crate) struct Running {
     /// The surveys that the program has requested.
     pub(crate) probes: VecDeque<Probes>,
     vacancies: Vacancies,
+    lateness: Lateness,
     /// The former members that this leader does not greet.
     replaced: Vec<NodeId>,
     has_remote_store: bool,
@@ -66,7 +68,9 @@ impl Running {
         endpoint: &mut Endpoint,
         settings: &Settings,
     ) -> Self {
-        let Claim { mut node, config, seeds, traced_data, begun, has_begun_to_join, .. } = claim;
+        let Claim {
+            mut node, config, seeds, traced_data, begun, has_begun_to_join, recovery, ..
+        } = claim;
         node.guard_codecs(|run| drop(catch_unwind(AssertUnwindSafe(run))));
         if has_begun_to_join {
             node.forbid_founding();
@@ -97,10 +101,11 @@ impl Running {
         let now = endpoint.network.context.now;
         let lobby = settings
             .lobby
-            .map(|_| PlayerDriver::new(me, &config, settings, &mut stepper, begun, now));
+            .map(|_| PlayerDriver::new(me, &config, settings, &mut stepper, recovery, begun, now));
 
         let mut running = Self {
             vacancies: Vacancies::new(&config),
+            lateness: Lateness::new(election_timeout),
             config,
             stepper: Some(stepper),
             watch,
@@ -113,9 +118,7 @@ impl Running {
             outputs: Vec::new(),
         };
         running.poll_player(slot, &mut endpoint.network);
-        let player = running.lobby.as_mut().map(|lobby| &mut lobby.player);
-        let contacts = running.watch.on_survey(&mut endpoint.network, slot, player, survey);
-        running.on_surveyed(slot, endpoint, contacts);
+        running.on_surveyed(slot, endpoint, survey);
         running
     }
 
@@ -126,14 +129,23 @@ impl Running {
         endpoint: &mut Endpoint,
         storage: &mut Storage,
     ) -> Result<(), Error> {
+        if self.lateness.concerns(&endpoint.network) {
+            self.observe_lateness(slot, &mut endpoint.network);
+        }
+
         let now = endpoint.network.context.now;
         endpoint.greet(&|| progress(slot, storage, now));
-        endpoint.receive(&mut |envelope| self.stepper().push(Input::Receive(envelope)));
-        let player = self.lobby.as_mut().map(|lobby| &mut lobby.player);
-        if !player.as_deref().is_some_and(Player::has_left)
-            && let Some(contacts) = self.watch.poll(&mut endpoint.network, slot, player)
+        // A node without a group would enter the first one that admits it.
+        let chosen = self.player().and_then(Player::joins);
+        endpoint.receive(&mut |envelope| {
+            if chosen.is_none() || envelope.group() == chosen {
+                self.stepper().push(Input::Receive(envelope));
+            }
+        });
+        if !self.player().is_some_and(Player::has_left)
+            && let Some(survey) = self.watch.poll(&mut endpoint.network, slot)
         {
-            self.on_surveyed(slot, endpoint, contacts);
+            self.on_surveyed(slot, endpoint, &survey);
         }
 
         storage.warn_if_hung(&mut endpoint.network.context);
@@ -223,6 +235,20 @@ impl Running {
         self.stepper.as_mut().expect("a node that has ended makes no step")
     }
 
+    fn observe_lateness(&mut self, slot: &mut impl Slot, network: &mut Network) {
+        let has_yielded = self.lateness.yields;
+        let omits_ticks = self.stepper().omits_ticks();
+        self.lateness.on_step(network, &slot.status(), omits_ticks);
+        if self.lateness.yields != has_yielded {
+            let priority = if has_yielded { self.config.priority } else { Priority::Low };
+            slot.node_mut().set_priority(priority);
+        }
+
+        let problem = self.lateness.problem();
+        network.has_news |= problem != self.watch.slow_steps;
+        self.watch.slow_steps = problem;
+    }
+
     fn step_node(
         &mut self,
         slot: &mut impl Slot,
@@ -253,7 +279,10 @@ impl Running {
                 hamok::Output::Persist(_) | hamok::Output::Send(_) | hamok::Output::Remote(_)
                     if has_lost_data => {}
                 hamok::Output::Persist(write) => {
-                    if let Some(durable) = storage.persist(context, write) {
+                    if storage.holds_writes() && !is_admitted(&slot.status()) {
+                        self.stepper().push(Input::Persisted(write.id()));
+                        storage.hold(write);
+                    } else if let Some(durable) = storage.persist(context, write) {
                         self.stepper().push(Input::Persisted(durable));
                     }
                 }
@@ -285,8 +314,7 @@ impl Running {
     fn may_send(&self, envelope: &Envelope) -> bool {
         let greets_replaced =
             envelope.receiver().is_none() && self.replaced.contains(&envelope.to());
-        let is_superseded = self.player().is_some_and(|player| player.observer.is_superseded);
-        !greets_replaced && !is_superseded
+        !greets_replaced && !self.player().is_some_and(Player::is_muted)
     }
 
     fn on_event(&mut self, slot: &mut impl Slot, network: &mut Network, event: &Event) {
@@ -318,21 +346,20 @@ impl Running {
         if has_leader || network.own.profile.has_leader {
             self.watch.problem.on_leader();
         }
-        if has_leader && let Some(lobby) = &mut self.lobby {
-            lobby.player.observer.on_leader();
-        }
 
         network.own.on_leader_changed(leader, network.context.now);
         self.update_seats(slot, network);
     }
 
-    /// `contacts` are the nodes that must learn the address of this one.
-    fn on_surveyed(
-        &mut self,
-        slot: &mut impl Slot,
-        endpoint: &mut Endpoint,
-        contacts: Vec<NodeId>,
-    ) {
+    fn on_surveyed(&mut self, slot: &mut impl Slot, endpoint: &mut Endpoint, survey: &Survey) {
+        let network = &mut endpoint.network;
+        let diagnosis = self
+            .lobby
+            .as_mut()
+            .and_then(|lobby| lobby.on_survey(slot, network, &network.card(), survey));
+        let player = self.lobby.as_ref().map(|lobby| &lobby.player);
+        let contacts = self.watch.on_survey(network, slot, player, diagnosis, survey);
+
         for id in contacts {
             endpoint.connect(id);
         }
@@ -394,6 +421,10 @@ pub(crate) fn member_reports<'a>(
     let now = network.context.now;
     let me = network.card_with(progress(slot, storage, now));
     members::reports(&me, &network.own, &slot.status().configuration, replies, now)
+}
+
+fn is_admitted(status: &Status) -> bool {
+    status.configuration.contains(status.identity.peer)
 }
 
 fn progress(slot: &impl Slot, storage: &Storage, now: Duration) -> Progress {

@@ -17,7 +17,7 @@ use crate::machine::identity::seats::{inherited_id, may_still_run};
 use crate::machine::identity::survey::Survey;
 use crate::machine::identity::{claims, diagnosis};
 use crate::machine::io::Level;
-use crate::machine::lobby::last_entry_of;
+use crate::machine::lobby::{Recovery, last_entry_of};
 use crate::machine::network::{Network, Round, Seeds};
 use crate::machine::storage::Storage;
 use crate::settings::Settings;
@@ -31,6 +31,8 @@ pub(crate) struct Claim {
     pub(crate) traced_data: Option<Stored>,
     /// Whether an earlier process has begun to join a group with this folder. If its log is damaged, it may have.
     pub(crate) has_begun_to_join: bool,
+    /// Set if it replaces the node of a player.
+    pub(crate) recovery: Option<Recovery>,
     /// Whether its id has never been used.
     is_new: bool,
     /// The id in the folder. A ticket may replace it.
@@ -169,6 +171,7 @@ impl Claim {
             None => Node::new(config.clone()).map_err(Error::Config)?,
         };
         folder.describe(&node);
+        folder.network.own.newest_version = Some(config.newest_version);
 
         let seeds = Seeds {
             addresses: settings.seeds.clone(),
@@ -186,7 +189,8 @@ impl Claim {
             config,
             seeds,
             traced_data,
-            has_begun_to_join: forbids_founding || is_damaged,
+            has_begun_to_join: forbids_founding || is_damaged && !is_alone(settings),
+            recovery: None,
             is_new,
             stored_id,
             sets_log_aside,
@@ -351,12 +355,18 @@ impl Folder<'_> {
         if is_valid && stored.is_none() { Some(ticket.player) } else { id }
     }
 
-    /// Fails unless the log is damaged, and the server may get its data from the group.
+    /// Fails unless the log is damaged, and the server may get its data from the group or needs none.
     fn require_rejoin(&mut self, error: RestoreError) -> Result<(), Error> {
         let context = &mut self.network.context;
         let path = self.storage.path.clone();
         if !is_damage(error) {
             return Err(Error::Restore { path, error });
+        }
+        // A host would discard that data even if it were intact.
+        if self.settings.replaces_other_lobby
+            && self.settings.lobby.is_some_and(|lobby| lobby.is_new)
+        {
+            return Ok(());
         }
         if !self.settings.rejoins_if_damaged || is_alone(self.settings) {
             return Err(Error::Damaged { path, error });

@@ -86,6 +86,11 @@ impl Stepper {
         self.ticker.advance(clock, || slot.node(), &mut self.inputs);
     }
 
+    /// Whether the next step follows a pause, of which the node does not get all ticks.
+    pub(crate) fn omits_ticks(&self) -> bool {
+        self.inputs.iter().any(|input| matches!(input, hamok::Input::Resumed))
+    }
+
     pub(crate) fn push(&mut self, input: hamok::Input) {
         self.inputs.push(input);
     }

@@ -28,6 +28,8 @@ pub(crate) struct Storage {
     has_warned: bool,
     /// The longest wait that has ended since it was last taken.
     longest_wait: Duration,
+    /// While the log must keep the data of the former node: the writes of the present one, from its last image on.
+    held: Option<Vec<Write>>,
 }
 
 /// The writes that the disk has not confirmed.
@@ -60,7 +62,26 @@ impl Storage {
         debug_assert_eq!(self.is_busy(), self.has_disk, "the server waits for each job of a disk");
     }
 
-    /// Requests a write. Returns its id if it needs no confirmation from the disk.
+    /// Sets whether the next node leaves the log unchanged until it [persists](Self::persist) a write.
+    pub(crate) fn keep_log(&mut self, is_kept: bool) {
+        self.held = (is_kept && self.has_disk).then(Vec::new);
+    }
+
+    pub(crate) fn holds_writes(&self) -> bool {
+        self.held.is_some()
+    }
+
+    /// Keeps a write in memory. It counts as durable, as without a disk: its node has no vote yet, and after a crash
+    /// that incarnation never returns.
+    pub(crate) fn hold(&mut self, write: Write) {
+        let held = self.held.as_mut().expect("the log is kept");
+        if write.starts_file() {
+            held.clear();
+        }
+        held.push(write);
+    }
+
+    /// Requests a write, and those that are held. Returns its id if it needs no confirmation from the disk.
     pub(crate) fn persist(&mut self, context: &mut Context, write: Write) -> Option<WriteId> {
         if !self.has_disk {
             return Some(write.id());
@@ -68,7 +89,13 @@ impl Storage {
 
         let since = self.unconfirmed.map_or(context.now, |earlier| earlier.since);
         self.unconfirmed = Some(Unconfirmed { last: write.id(), since });
-        context.outputs.push(Output::Disk(DiskJob(Job::Write(write))));
+        let job = if self.holds_writes() {
+            self.hold(write);
+            Job::Replace(self.held.take().unwrap_or_default())
+        } else {
+            Job::Write(write)
+        };
+        context.outputs.push(Output::Disk(DiskJob(job)));
         None
     }
 

@@ -31,8 +31,11 @@ pub(crate) fn unmeasured_problem(status: &Status) -> Option<Problem> {
 
 /// Whether a problem that a survey has found is over once the node has a leader.
 fn ends_with_leader(problem: &Problem) -> bool {
-    use ProblemKind::{CopiedData, LobbyEnded, SameAddress, SecondGroup, SlowNetwork};
-    !matches!(problem.kind(), CopiedData | LobbyEnded | SameAddress | SecondGroup | SlowNetwork)
+    use ProblemKind::{CopiedData, LobbyEnded, SameAddress, SecondGroup, SlowNetwork, SlowSteps};
+    !matches!(
+        problem.kind(),
+        CopiedData | LobbyEnded | SameAddress | SecondGroup | SlowNetwork | SlowSteps
+    )
 }
 
 /// Chooses between the problem of the core node and the one that a survey has found.

@@ -292,13 +292,20 @@ impl Decision<'_> {
     fn early_upgrade(&self, versions: &BTreeMap<Identity, (u8, u32)>) -> Option<String> {
         let [old, new] = [self.step.before, self.step.after]
             .map(|status| (status.configuration.version(), status.configuration.schema_version()));
-        let supports = |peer| {
+        let suffices = |own: &(u8, u32)| own.0.max(old.0) >= new.0 && own.1.max(old.1) >= new.1;
+        let permits = |peer| {
+            // The players of a lobby must not wait for one that is away, if its game has the version.
+            if self.is_lobby {
+                return versions
+                    .iter()
+                    .rfind(|(it, _)| it.peer == peer)
+                    .is_some_and(|(_, own)| suffices(own));
+            }
             let own =
                 self.leader.life(peer).and_then(|life| versions.get(&Identity { peer, life }));
-            own.is_some_and(|own| (own.0.max(old.0) >= new.0) && own.1.max(old.1) >= new.1)
+            own.is_some_and(suffices) && !self.is_silent(peer)
         };
-        let peer =
-            self.others().find(|it| old != new && (!supports(*it) || self.is_silent(*it)))?;
+        let peer = self.others().find(|it| old != new && !permits(*it))?;
         Some(format!("the versions were raised to {new:?}, but {peer} is silent or older"))
     }
 

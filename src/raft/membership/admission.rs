@@ -142,7 +142,7 @@ impl Leader {
         if !self.may_begin_change(core) {
             return Ok(());
         }
-        if let Some(policy) = &core.seats.lobby {
+        if let Some(policy) = core.seats.lobby() {
             if policy.index != core.configurations.index() {
                 return Ok(());
             }

@@ -53,7 +53,7 @@ impl Leader {
     ) -> Result<Configuration, AdminRefusal> {
         let current = core.configurations.configuration();
         let mut target = current.changed(changes).map_err(AdminRefusal::Change)?;
-        if core.seats.lobby.is_some()
+        if core.seats.lobby().is_some()
             && target.is_joint()
             && are_removals(changes)
             && !self.has_responsive_majority(core, &target)
@@ -250,16 +250,19 @@ impl Leader {
         let configuration = core.configurations.configuration();
         let current = configuration.versions();
         let mut supported = core.config.versions();
-        if let Some(policy) = &core.seats.lobby {
+        if let Some(policy) = core.seats.lobby() {
             supported.format = supported.format.min(self.lobby_version(core, policy));
         }
         supported.unsupported_by(current)?;
         for peer in core.configurations.others().iter() {
-            // The next process of a silent member may support less.
-            if !self.is_responsive(core, *peer) {
+            if self.is_responsive(core, *peer) {
+                supported = supported.min(self.progress.get(peer)?.capabilities?.versions);
+            } else if core.seats.lobby()?.may_be_silent.contains(peer) {
+                supported.schema = current.schema;
+            } else {
+                // The next process of a silent member may support less.
                 return None;
             }
-            supported = supported.min(self.progress.get(peer)?.capabilities?.versions);
         }
         let raised = supported.max(current);
         (raised != current).then(|| configuration.with_versions(raised))

@@ -11,7 +11,7 @@ use crate::wire::Task;
 
 impl Raft {
     pub(crate) fn set_lobby_policy(&mut self, policy: LobbyPolicy) {
-        let former = self.core.seats.lobby.as_ref();
+        let former = self.core.seats.lobby();
         if former.is_none_or(|former| former.promotable != policy.promotable)
             && let Role::Leader(leader) = &mut self.role
         {
@@ -30,7 +30,7 @@ impl Leader {
         let Task::Change(changes) = task else { return false };
         let limit = core.config.election_timeout.get() + core.config.heartbeat_interval.get();
 
-        core.seats.lobby.is_some()
+        core.seats.lobby().is_some()
             && are_removals(changes)
             && self.progress.iter().any(|(peer, progress)| {
                 progress.acked_round <= self.admin.waits_since_round
@@ -42,7 +42,7 @@ impl Leader {
     /// Whether the policy names a learner. An only voter will depend on that learner, so it first waits for a reply:
     /// a learner that has waited for its vote may have crashed a moment ago.
     pub(super) fn may_promote(&self, core: &Core, learner: Peer) -> bool {
-        let Some(policy) = &core.seats.lobby else { return true };
+        let Some(policy) = core.seats.lobby() else { return true };
         if policy.index != core.configurations.index() || !policy.promotable.contains(&learner) {
             return false;
         }
@@ -64,7 +64,7 @@ impl Leader {
 
 impl Core {
     pub(in crate::raft) fn is_in_lobby(&self) -> bool {
-        self.seats.lobby.is_some()
+        self.seats.lobby().is_some()
     }
 
     /// Returns the configuration in which the voter that the policy names is a learner.
@@ -73,11 +73,11 @@ impl Core {
     }
 
     pub(super) fn voter_to_demote(&self) -> Option<Peer> {
-        let policy = self.seats.lobby.as_ref()?;
+        let policy = self.seats.lobby()?;
         policy.demoted.filter(|_| policy.index == self.configurations.index())
     }
 
     pub(super) fn is_replaced_player(&self, voter: Peer) -> bool {
-        self.seats.lobby.as_ref().is_some_and(|policy| policy.replaced == Some(voter))
+        self.seats.lobby().is_some_and(|policy| policy.replaced == Some(voter))
     }
 }

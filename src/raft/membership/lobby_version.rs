@@ -1,7 +1,7 @@
 //! How a lobby switches to the format version that a call needs.
 //!
 //! A player *demands* that version in its replies to heartbeats, for two election timeouts. The leader switches if
-//! its [`LobbyPolicy`] allows that, and all members respond and support the version. It sends no refusal: the call
+//! its [`LobbyPolicy`] allows that, and all members are known to support the version. It sends no refusal: the call
 //! fails when the demand ends.
 //!
 //! A demand takes the place of the supported version, with the bit [`DEMAND`]. Leaders up to release 0.1.3 conclude
@@ -20,7 +20,7 @@ impl Raft {
     /// Demands a version for a call. Returns whether the call should wait for it. Always false outside a lobby.
     pub(crate) fn demand_version(&mut self, needed: u8) -> bool {
         let core = &mut self.core;
-        let Some(policy) = &core.seats.lobby else { return false };
+        let Some(policy) = core.seats.lobby() else { return false };
         if needed <= policy.default_version || needed > policy.max_version {
             return false;
         }
@@ -46,7 +46,7 @@ impl Core {
     /// Returns the format version for a reply to a heartbeat.
     pub(in crate::raft) fn reported_version(&self) -> u8 {
         let supported = self.config.newest_version;
-        let Some(policy) = &self.seats.lobby else { return supported };
+        let Some(policy) = self.seats.lobby() else { return supported };
 
         if policy.hides_later_versions {
             let current = self.configurations.configuration().version();

@@ -14,6 +14,14 @@ pub(crate) struct Seats {
     pub(super) demand: Option<Demand>,
 }
 
+impl Seats {
+    /// The npm package has no lobbies, and its size is limited. So its build lets the compiler omit their code.
+    #[inline(always)]
+    pub(super) fn lobby(&self) -> Option<&LobbyPolicy> {
+        if cfg!(hamok_npm) { None } else { self.lobby.as_ref() }
+    }
+}
+
 /// A format version that a call needs, and when this player began to demand it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Demand {

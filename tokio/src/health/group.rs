@@ -142,9 +142,11 @@ impl GroupStatus {
         let error = problems.iter().find(|it| it.severity == Severity::Error).map(|it| {
             it.server.as_ref().map_or_else(|| it.text.clone(), |at| format!("{at}: {}", it.text))
         });
-        // This warning is among `problems`, and leaves the group healthy.
-        let own_problem =
-            status.problem.as_ref().filter(|it| it.kind() != ProblemKind::StoreFailing);
+        // These warnings are among `problems`, and leave the group healthy.
+        let own_problem = status
+            .problem
+            .as_ref()
+            .filter(|it| !matches!(it.kind(), ProblemKind::StoreFailing | ProblemKind::SlowSteps));
         let own_limit = server.runner().map(|it| it.settings().config.max_snapshot_bytes);
         let accepted = reports.iter().filter_map(|it| it.max_snapshot_bytes).chain(own_limit).min();
         Self {

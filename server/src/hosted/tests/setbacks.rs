@@ -253,3 +253,17 @@ fn a_frame_does_not_wait_for_the_thread_of_the_node() {
     party.pause(6);
     assert_eq!(draw_during_a_step(&party), Ok([true, true, false, false]));
 }
+
+#[test]
+fn a_joining_player_says_that_nobody_replies() {
+    let mut party = Party::new(&["open"]);
+    party.set_offline(&[0]);
+    let guest = party.start(GUEST, |_| {});
+    party.run_for(1);
+    assert!(lobby(&party, guest).has_no_reply && !lobby(&party, 0).has_no_reply);
+    assert_eq!(phase(&party, guest), LobbyPhase::Joining);
+
+    party.set_offline(&[]);
+    assert_eq!(party.ready(guest), Ok(()));
+    assert!(!lobby(&party, guest).has_no_reply);
+}

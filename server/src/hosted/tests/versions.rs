@@ -85,34 +85,52 @@ fn a_player_that_lacks_the_version_and_joins_during_a_call_either_plays_or_is_re
 }
 
 #[test]
-fn a_missing_player_prevents_the_switch_until_it_is_absent_and_the_leader_has_met_it() {
-    let removes_silent_players = |settings: &mut Settings| {
-        settings.configure(|config| config.remove_after = Some(Ticks::new(120)));
-    };
+fn a_missing_player_that_the_leader_has_met_limits_the_switch_to_its_version() {
+    let request = async |node: Handle| node.call(MOVES.request(1, Ticks::new(100))).await.is_ok();
 
-    for is_leader_new in [false, true] {
-        let mut party = Party::default();
-        party.start("open", removes_silent_players);
-        party.start(GUEST, |_| {});
-        assert_eq!(party.ready(1), Ok(()));
-        party.crash(1);
-        party.run_for(2);
-        assert_eq!(party.call(0, ask), Err(TOO_OLD));
-        party.wait(|party| party.node(0).status().configuration.absent().count() == 1);
+    for (newest, expected) in [(7, 7), (6, 6), (5, 4)] {
+        for seconds in [0, 3, 20] {
+            let mut party = Party::default();
+            party.start("open", |it| it.configure(|it| it.remove_after = Some(Ticks::new(200))));
+            party.start(GUEST, |it| it.configure(move |it| it.newest_version = newest));
+            assert_eq!(party.ready(1), Ok(()));
+            party.crash(1);
+            party.run_for(seconds);
+            assert_eq!(
+                party.node(0).status().configuration.absent().count(),
+                usize::from(seconds == 20)
+            );
 
-        if is_leader_new {
-            let successor = party.start("open", |_| {});
-            party.wait(|party| party.votes(successor));
-            assert_eq!(party.call(0, hand_over), Ok(()));
-            assert_eq!(party.call(0, ask), Err(TOO_OLD));
-
-            let remove = change_members([MemberChange::Remove(party.id(1))]);
-            let node = party.node(0);
-            let mut removal = Pending::new(async move { node.call(remove).await });
-            party.wait(|_| removal.try_take() == Some(Ok(())));
+            assert_eq!(party.call(0, request), expected > 4);
+            assert_eq!(party.node(0).status().version, expected, "after {seconds} s");
         }
-        assert_eq!(party.call(0, ask), Ok(()));
     }
+}
+
+#[test]
+fn the_next_leader_switches_without_the_host_that_has_crashed() {
+    let mut party = Party::new(&["open"; 3]);
+    party.crash(0);
+    party.run_for(4);
+    assert_eq!(party.call(1, ask), Ok(()));
+}
+
+#[test]
+fn a_missing_player_that_the_leader_has_never_met_prevents_the_switch() {
+    let mut party = Party::new(&["open", GUEST]);
+    party.crash(1);
+    party.run_for(10);
+    let successor = party.start("open", |_| {});
+    party.wait(|party| party.votes(successor));
+    assert_eq!(party.call(0, hand_over), Ok(()));
+    assert_eq!(party.call(0, ask), Err(TOO_OLD));
+
+    let missing = party.id(1);
+    let remove = move |node: Handle| async move {
+        node.call(change_members([MemberChange::Remove(missing)])).await
+    };
+    assert_eq!(party.call(0, remove), Ok(()));
+    assert_eq!(party.call(0, ask), Ok(()));
 }
 
 #[test]

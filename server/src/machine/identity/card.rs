@@ -75,6 +75,16 @@ pub(crate) struct Profile {
     /// In a reply of `hamok serve`: the digest of its tokens. Follows after `vacated`. Releases up to 0.1.2 send none.
     #[serde(skip)]
     pub(crate) token_digest: Option<u32>,
+    /// In a lobby: the recoveries that have led to its group. Follows after the digest. Releases up to 0.1.4 send none.
+    #[serde(skip)]
+    pub(crate) cuts: Vec<Cut>,
+}
+
+/// Where a recovery has left a group. No survivor had a later term or index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Cut {
+    pub(crate) group: GroupId,
+    pub(crate) end: LastEntry,
 }
 
 /// How far a server follows its group.
@@ -86,7 +96,7 @@ pub(crate) struct Progress {
 }
 
 /// The end of a log. Raft §5.4.1: the log with the highest contains the committed entries of all others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct LastEntry {
     pub(crate) term: u64,
     pub(crate) index: u64,
@@ -106,6 +116,10 @@ impl Card {
     pub(crate) fn is_of(&self, peer: Peer) -> bool {
         let has_data = |profile: &Profile| profile.data == Some(peer.incarnation);
         self.id == peer.id && self.profile.as_ref().map_or(self.has_group, has_data)
+    }
+
+    pub(crate) fn group(&self) -> Option<GroupId> {
+        self.profile.as_ref()?.group
     }
 
     pub(crate) fn process(&self) -> Option<u64> {
@@ -222,7 +236,7 @@ impl Card {
 
     /// Returns the name of its group, for messages.
     pub(crate) fn group_name(&self) -> String {
-        match self.profile.as_ref().and_then(|profile| profile.group) {
+        match self.group() {
             Some(group) => format!("group {group}"),
             None => format!("the group of {}", self.address),
         }

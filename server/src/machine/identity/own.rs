@@ -13,6 +13,8 @@ pub(crate) struct Own {
     /// The seat. It is final once the process runs.
     pub(crate) id: NodeId,
     pub(crate) profile: Profile,
+    /// The latest format version that its node supports.
+    pub(crate) newest_version: Option<u8>,
     /// The processes that have claimed this seat or address since this node last had a leader.
     pub(crate) claimants: Vec<Card>,
     /// What it sends in its replies.
@@ -47,6 +49,7 @@ impl Own {
         Self {
             id,
             profile,
+            newest_version: None,
             claimants: Vec::new(),
             condition: None,
             survey: Survey::default(),

@@ -3,18 +3,21 @@
 use std::time::Duration;
 
 use hamok::{
-    Failure, JoinRefusal, LobbyPolicy, NodeId, NotExecuted, Problem, Refusal, RequestId, Ticks,
-    Unknown,
+    Failure, GroupId, JoinRefusal, LobbyPolicy, NodeId, NotExecuted, Problem, Refusal, RequestId,
+    Ticks, Unknown,
 };
 
 use super::connectivity::Reach;
 use super::phase::refusal_problem;
 use super::rules::{self, request_of};
-use crate::lobby::LobbyStatus;
+use super::sides::Rank;
+use super::sighting::Sighting;
+use crate::lobby::{LobbyStatus, RecoverError};
+use crate::machine::identity::card::Cut;
 use crate::machine::io::LobbyCall;
 
 /// What has happened since the last step.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Event {
     /// The members, their connections, the leader or the rules have changed.
     ViewChanged,
@@ -26,13 +29,23 @@ pub(crate) enum Event {
     Refused(JoinRefusal),
     /// The server stops at this time, which is soon, unless the others need this player. If the player cannot leave until then, it ends the lobby.
     StopsAt(Duration),
+    /// A survey has ended, and the player has a group. The result is an [`Action::Diagnose`].
+    Surveyed(Box<Sighting>),
+    /// A survey has ended while the player [joins](super::Player::joins) a group, which has a leader or not.
+    Sought { is_led: bool },
+    /// The program waits for an [`Action::Recover`] or an [`Action::RefusePress`], or has stopped waiting.
+    Pressed(Option<Press>),
 }
 
 /// What the server does for a player.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     /// Pass a request to the node. Without a timeout, it has the default one.
-    Request { number: RequestNumber, request: Request, timeout: Option<Ticks> },
+    Request {
+        number: RequestNumber,
+        request: Request,
+        timeout: Option<Ticks>,
+    },
     /// Reply to a call of the program.
     Reply(RequestId, Result<(), CallFailure>),
     /// Make a step at this time, at the latest.
@@ -40,11 +53,37 @@ pub(crate) enum Action {
     /// Instruct the node. It may be the same policy as before.
     SetPolicy(LobbyPolicy),
     /// Show this status, except for its phase. `ready` need not wait for a promotion if the player gets no vote.
-    SetStatus { status: LobbyStatus, gets_no_vote: bool },
+    SetStatus {
+        status: LobbyStatus,
+        gets_no_vote: bool,
+    },
     /// Publish how well this player is reached, for its rank in a recovery.
     SetReach(Reach),
     /// Show this problem in place of what the last survey has found.
     SetProblem(Option<Problem>),
+    /// The survey has found this problem.
+    Diagnose(Option<Problem>),
+    /// End the node and this player, and start the next ones.
+    Recover(Recovery),
+    RefusePress(RecoverError),
+}
+
+/// What a person has decided.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Press {
+    Recover,
+    SwitchGroup,
+}
+
+/// How a player continues with another node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Recovery {
+    /// It founds a new group with its data.
+    Found { rank: Rank, cut: Cut },
+    /// It joins this group, whose data then replaces its own.
+    Join(GroupId),
+    /// That data does not arrive, so it continues with its own.
+    Return { refused_by: Option<GroupId> },
 }
 
 /// A request of a player to its node.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{NodeId, Problem, ProblemKind};
+use hamok::{GroupId, NodeId, Problem, ProblemKind};
 
+use super::sides::{Side, has_leader, sides};
 use crate::address::NO_ADDRESS;
 use crate::machine::identity::card::Card;
 use crate::machine::identity::survey::{Reason, Survey};
@@ -11,8 +12,16 @@ use crate::machine::identity::survey::{Reason, Survey};
 /// Returns a member of the group that a player without one joins. It never founds one.
 ///
 /// It waits for a leader, since a group without one may be replaced by a recovery.
-pub(crate) fn group_to_join<'a>(me: &Card, survey: &'a Survey) -> Result<&'a Card, Problem> {
-    let led = survey.cards().filter(|card| has_leader(card));
+/// Unless it has chosen a group, it takes the one with the highest rank.
+pub(crate) fn group_to_join<'a>(
+    me: &Card,
+    survey: &'a Survey,
+    chosen: Option<GroupId>,
+) -> Result<&'a Card, Problem> {
+    let is_led = |side: &Side| side.led_at.is_some();
+    let group = chosen.or(sides(me, survey).into_iter().find(is_led).map(|side| side.group));
+
+    let led = survey.cards().filter(|card| has_leader(card) && card.group() == group);
     led.max_by_key(|card| card.members.len()).ok_or_else(|| nothing_to_join(me, survey))
 }
 
@@ -89,10 +98,6 @@ pub(super) fn incompatible_seed(me: &Card, survey: &Survey) -> Option<String> {
     Some(format!("cannot connect to {seed} ({})", survey.failures[seed].text))
 }
 
-pub(super) fn has_leader(card: &Card) -> bool {
-    card.has_group && card.reports(|profile| profile.has_leader)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -125,9 +130,10 @@ mod tests {
     }
 
     #[test]
-    fn a_new_player_joins_the_largest_group_with_a_leader() {
+    fn a_new_player_joins_the_highest_or_the_chosen_group_with_a_leader() {
         let two = survey("", "b group=1 led members=bd, c group=2 led members=c");
-        assert_eq!(group_to_join(&card("a"), &two).map(|member| member.id), Ok(id('b')));
+        let joined = |chosen| group_to_join(&card("a"), &two, chosen).map(|member| member.id);
+        assert_eq!([None, Some(GroupId::new(1))].map(joined), [Ok(id('c')), Ok(id('b'))]);
 
         for (seeds, results, expected) in [
             ("bc", "b group=1 lost", "MajorityLost"),
@@ -137,7 +143,7 @@ mod tests {
             ("a", "", "a player of the lobby at a;"),
         ] {
             assert_problems(
-                group_to_join(&card("a"), &survey(seeds, results)).err(),
+                group_to_join(&card("a"), &survey(seeds, results), None).err(),
                 expected,
                 results,
             );

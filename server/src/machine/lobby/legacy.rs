@@ -12,6 +12,7 @@ use crate::machine::identity::card::LastEntry;
 // An admission causes none of these otherwise, except that any group is full with 63 members.
 pub(super) const ENDED: ChangeRefusal = ChangeRefusal::NoVoterLeft;
 pub(super) const CLOSED: ChangeRefusal = ChangeRefusal::NoSuchMember { id: NodeId::new(0) };
+pub(super) const SUPERSEDED: ChangeRefusal = ChangeRefusal::NoSuchMember { id: NodeId::new(1) };
 pub(super) const FULL: ChangeRefusal = ChangeRefusal::TooManyMembers;
 
 /// The bit in the index of a [ranked entry](ranked_entry) that stands for [`Reach::Some`].

@@ -12,7 +12,8 @@
 //! | `policy.rs`, `versions.rs` | who gets a vote and a seat, who can take over, and the format version |
 //! | `connectivity.rs` | what follows from the connections of this player over time |
 //! | `rules.rs` | what the lobby stores about itself |
-//! | `joining.rs`, `recovery.rs` | what a survey shows: the group to join, a lost majority, and who recovers |
+//! | `joining.rs`, `sighting.rs` | what a survey shows to a player without a group, and to one with a group |
+//! | `sides.rs`, `recovery.rs` | which of two groups counts; who recovers, and who joins whom |
 //! | `routine.rs` | which players a regular survey need not ask |
 //! | `legacy.rs` | players of release 0.1.2, and the encodings that were borrowed for them |
 
@@ -28,6 +29,8 @@ mod policy;
 mod recovery;
 mod routine;
 mod rules;
+mod sides;
+mod sighting;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
@@ -35,11 +38,12 @@ mod tests;
 mod versions;
 mod view;
 
-pub(crate) use self::io::{Action, CallFailure, Event, RequestNumber};
+pub(crate) use self::io::{Action, CallFailure, Event, Press, Recovery, RequestNumber};
 pub(crate) use self::joining::{group_to_join, may_ignore};
 pub(crate) use self::legacy::{last_entry_of, ranked_entry};
 pub(crate) use self::player::{Player, Timeouts};
-pub(crate) use self::recovery::{Recovery, Verdict, check_recovery};
+pub(crate) use self::recovery::check_press;
 pub(crate) use self::routine::lasting_replies;
 pub(crate) use self::rules::Rules;
+pub(crate) use self::sighting::Sighting;
 pub(crate) use self::view::{Absent, Member, Role, View};

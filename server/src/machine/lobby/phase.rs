@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use hamok::{JoinRefusal, Problem, ProblemKind, Status, Ticks};
 
-use super::legacy::{CLOSED, ENDED, FULL};
+use super::legacy::{CLOSED, ENDED, FULL, SUPERSEDED};
 use super::view::View;
 use crate::lobby::{LobbyPhase, LobbyRefusal};
 
@@ -82,6 +82,11 @@ impl Phase {
         refusal_problem(reason).kind().is_refusal().then_some(reason)
     }
 
+    /// Whether the leader refuses the player since another group outranks its own.
+    pub(super) fn is_sent_on(self) -> bool {
+        matches!(self, Self::Refused { reason: JoinRefusal::Change(SUPERSEDED), .. })
+    }
+
     /// Returns the phase that a game sees. `stranded` is the one that it has if the lobby has lost its majority.
     pub(super) fn for_game(self, status: &Status, stranded: LobbyPhase) -> LobbyPhase {
         let problem = status.problem.as_ref().map(Problem::kind);
@@ -125,6 +130,11 @@ pub(super) fn refusal_problem(reason: JoinRefusal) -> Problem {
             ProblemKind::LobbyFull,
             "the lobby is full; ask a player to raise its limit or to remove a missing player, or \
              return to your seat with its data folder or ticket",
+        ),
+        JoinRefusal::Change(SUPERSEDED) => Problem::new(
+            ProblemKind::Waiting,
+            "waiting for the other group of this lobby, which has split; if this lasts, ask a player of \
+             that group for an invitation",
         ),
         JoinRefusal::Version(version) => Problem::new(
             ProblemKind::WrongVersion,

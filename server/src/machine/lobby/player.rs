@@ -3,18 +3,16 @@
 use std::mem;
 use std::time::Duration;
 
-use hamok::{JoinRefusal, Membership, Problem, RequestId, Status, Ticks};
+use hamok::{GroupId, JoinRefusal, Membership, Problem, RequestId, Status, Ticks};
 
 use super::calls::{Call, Check, Progress, Situation, Wait};
 use super::connectivity::Connectivity;
-use super::io::{Action, CallFailure, Event, Request, RequestNumber};
+use super::io::{Action, CallFailure, Event, Recovery, Request, RequestNumber};
 use super::phase::{Ending, Exit, Phase, Step};
-use super::recovery::{Assessment, Observer};
+use super::recovery::Observer;
 use super::view::View;
 use super::{leaving, legacy, policy};
 use crate::lobby::{LobbyPhase, LobbyStatus};
-use crate::machine::identity::card::Card;
-use crate::machine::identity::survey::Survey;
 use crate::machine::io::LobbyCall;
 
 /// The state of one node in its lobby.
@@ -29,7 +27,7 @@ pub(crate) struct Player {
     withdrawal: Wait,
     next_request: RequestNumber,
     connectivity: Connectivity,
-    pub(crate) observer: Observer,
+    observer: Observer,
     /// Whether the last policy has let the node admit and promote players.
     decides: bool,
     /// The latest time of the next review. The view must be complete then.
@@ -65,10 +63,20 @@ impl Player {
             withdrawal: Wait::Nothing,
             next_request: RequestNumber::default(),
             connectivity: Connectivity::new(timeouts.election, now),
-            observer: Observer::new(timeouts.election, timeouts.lock, begun),
+            observer: Observer::new(timeouts.lock, begun),
             decides: false,
             next_review: now,
         }
+    }
+
+    /// Tells a new player how it has replaced the former one.
+    pub(crate) fn after(mut self, recovery: Option<Recovery>) -> Self {
+        match recovery {
+            Some(Recovery::Join(group)) => self.observer.joins = Some(group),
+            Some(Recovery::Return { refused_by }) => self.observer.needs_press.extend(refused_by),
+            Some(Recovery::Found { .. }) | None => {}
+        }
+        self
     }
 
     /// Takes the events since the last step. Call it before the first step of the node, and after each.
@@ -76,6 +84,7 @@ impl Player {
         let former_phase = self.phase;
         let mut actions = Vec::new();
 
+        self.observer.on_view(view, now);
         for event in events {
             match *event {
                 Event::ViewChanged => self.next_review = now,
@@ -83,6 +92,14 @@ impl Player {
                 Event::Reply(number, result) => self.on_reply(view, number, result),
                 Event::Refused(reason) => self.on_refused(now, reason),
                 Event::StopsAt(time) => self.deadline = Some(time),
+                Event::Surveyed(ref seen) => {
+                    self.observer.on_survey(view, self.connectivity.reach, seen, now, &mut actions);
+                    self.next_review = now;
+                }
+                Event::Sought { is_led } => {
+                    self.observer.on_sought(is_led, self.phase, now, &mut actions);
+                }
+                Event::Pressed(press) => self.observer.press = press,
             }
         }
         if view.rules.has_ended && self.phase.ending().is_none() {
@@ -109,16 +126,14 @@ impl Player {
         actions
     }
 
-    /// Returns the problem of a player that has a group, and how it would recover.
-    pub(crate) fn on_survey(
-        &mut self,
-        me: &Card,
-        status: &Status,
-        survey: &Survey,
-        now: Duration,
-    ) -> Assessment {
-        self.observer.reach = self.connectivity.reach;
-        self.observer.on_survey(me, status, survey, now)
+    /// Returns the only group that it may join, until its data has arrived. Its server keeps the former data meanwhile.
+    pub(crate) fn joins(&self) -> Option<GroupId> {
+        self.observer.joins
+    }
+
+    /// Whether its node must send nothing, so that it does not revive a former group.
+    pub(crate) fn is_muted(&self) -> bool {
+        self.observer.is_muted
     }
 
     /// Returns the phase that a game sees. `status` includes the problem that the server has found.
@@ -290,6 +305,8 @@ impl Player {
             is_closed: view.rules.is_closed,
             max_players: view.rules.max_players,
             has_ended: self.phase.has_lobby_ended(view),
+            founder: self.observer.founder,
+            split: self.observer.split,
             ..LobbyStatus::default()
         };
         let had_dial_time = self.connectivity.observe_dial_time(view, now);
@@ -297,8 +314,14 @@ impl Player {
         self.connectivity.observe_reach(view, now);
 
         let reach = self.connectivity.reach;
+        let mut policy = policy::policy(view, self.phase, reach, self.decides);
+        // The other group decides whether there is a seat, so this refusal takes precedence.
+        if self.decides && self.observer.stranded == LobbyPhase::Superseded {
+            policy.refusal = Some(legacy::SUPERSEDED);
+        }
+
         actions.push(Action::SetStatus { status, gets_no_vote });
-        actions.push(Action::SetPolicy(policy::policy(view, self.phase, reach, self.decides)));
+        actions.push(Action::SetPolicy(policy));
         actions.push(Action::SetReach(reach));
     }
 

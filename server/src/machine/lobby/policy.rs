@@ -19,6 +19,7 @@ pub(super) fn policy(view: &View, phase: Phase, reach: Reach, decides: bool) -> 
         demoted: None,
         default_version: versions::default_version(view, decides),
         max_version: versions::max_version(view, decides),
+        may_be_silent: versions::may_be_silent(view, decides),
         hides_later_versions: versions::hides_later_versions(view),
     };
     if !decides {
@@ -279,7 +280,12 @@ mod tests {
         view.rules.max_players = Some(3);
         assert_eq!(refusal(&view, false), None);
 
-        view.absent.push(Absent { id: id('c'), is_old: false, was_met: true });
+        view.absent.push(Absent {
+            id: id('c'),
+            is_old: false,
+            was_met: true,
+            newest_version: None,
+        });
         assert_eq!(refusal(&view, false), Some(legacy::FULL));
         view.rules.is_closed = true;
         assert_eq!(refusal(&view, false), Some(legacy::CLOSED));

@@ -1,176 +1,222 @@
-//! Whether a lobby has lost its majority, and who recovers it. Both follow from the surveys of a member.
+//! Whether a lobby has lost its majority or has split, and how a player continues. `sides.rs` has the rule.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::{Membership, NodeId, Peer, Problem, ProblemKind, Status};
+use hamok::{GroupId, Membership, NodeId, Problem, ProblemKind, Status};
 
 use super::connectivity::Reach;
-use super::joining::{has_leader, incompatible_seed};
-use super::legacy;
-use crate::address::{can_be_dialed, is_private};
-use crate::lobby::{LobbyPhase, RecoverError};
-use crate::machine::identity::card::{Card, LastEntry};
-use crate::machine::identity::diagnosis;
-use crate::machine::identity::survey::Survey;
+use super::io::{Action, Press, Recovery};
+use super::phase::Phase;
+use super::sides::Side;
+use super::sighting::{Majority, Sighting, Survivor};
+use super::view::View;
+use crate::lobby::{LobbyPhase, LobbySplit, RecoverError};
+use crate::machine::identity::card::{Cut, LastEntry};
 
-/// Follows the surveys of a member of a lobby.
+/// Follows the surveys of a player.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Observer {
-    election_timeout: Duration,
+pub(super) struct Observer {
     lock_timeout: Duration,
-    /// When this server last had a leader, or a majority replied.
-    pub(crate) had_majority_at: Duration,
-    /// Since when its majority has depended on a voter that [disputes](disputes_majority) it.
+    /// When this server last had a leader, or a majority replied. While it joins: when it last found its group.
+    had_majority_at: Duration,
+    /// Since when its majority has been disputed.
     disputed_since: Option<Duration>,
-    /// Set if it had the highest rank in the survey before.
+    /// Set if it was the first survivor in the survey before.
     lead: Option<Lead>,
-    pub(super) reach: Reach,
+    /// When another survivor was last the first one.
+    preceded_at: Option<Duration>,
     /// Whether the node has had a leader since its start.
     had_leader: bool,
+    /// How many players its group had in the last survey with a leader.
+    company: Option<usize>,
+    /// The groups that it only joins after a press: they have refused it, or were seen to lack its changes.
+    pub(super) needs_press: BTreeSet<GroupId>,
+    /// The call of the program that waits for a survey.
+    pub(super) press: Option<Press>,
+    /// The group for which the player gives up its former data, until the new data has arrived.
+    pub(super) joins: Option<GroupId>,
     /// Whether the player has returned to a lobby that was recovered without it. Its node then sends nothing,
     /// so that a majority of such players does not revive the former group.
-    pub(crate) is_superseded: bool,
-    /// What the player can do without a majority, according to the last survey that has found none.
+    pub(super) is_muted: bool,
+    /// What the player can do if the last survey has found a lost majority or a split.
     pub(super) stranded: LobbyPhase,
+    pub(super) founder: Option<NodeId>,
+    pub(super) split: Option<LobbySplit>,
 }
 
-/// Since when a survivor has had the highest rank, with this number of replies.
+/// Since when a survivor has been the first one, with this number of replies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Lead {
     since: Duration,
     replies: usize,
 }
 
-/// How a survivor continues.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Recovery {
-    /// It founds a new group with its data.
-    Found,
-    /// It discards its data, and joins the group that another one has founded.
-    Join,
+/// What a press does after a survey. `None` if it waits for the next one.
+type Verdict = Option<Result<Recovery, RecoverError>>;
+
+/// What follows from a survey.
+struct Assessment {
+    problem: Option<Problem>,
+    of_recover: Verdict,
+    /// The group that the player may join without a press.
+    continued_by: Option<GroupId>,
 }
 
-/// What a call of `recover` does after a survey.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
-    /// It waits for the next survey.
-    Undecided,
-    Recover(Recovery),
-    Refuse(RecoverError),
-}
-
-/// What follows from a survey for a player that has a group.
-pub(crate) struct Assessment {
-    pub(crate) problem: Option<Problem>,
-    pub(crate) verdict: Verdict,
-}
-
-/// The survivor with the highest rank founds the new group. Ranks are compared in the order of the fields.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Rank {
-    has_group: bool,
-    last_entry: Option<LastEntry>,
-    id: NodeId,
-}
+const CANNOT_RECOVER: LobbyPhase = LobbyPhase::Stranded { can_recover: false };
 
 impl Observer {
-    pub(super) fn new(election_timeout: Duration, lock_timeout: Duration, now: Duration) -> Self {
+    pub(super) fn new(lock_timeout: Duration, now: Duration) -> Self {
         Self {
-            election_timeout,
             lock_timeout,
             had_majority_at: now,
             disputed_since: None,
             lead: None,
-            reach: Reach::All,
+            preceded_at: None,
             had_leader: false,
-            is_superseded: false,
-            stranded: LobbyPhase::Stranded { can_recover: false },
+            company: None,
+            needs_press: BTreeSet::new(),
+            press: None,
+            joins: None,
+            is_muted: false,
+            stranded: CANNOT_RECOVER,
+            founder: None,
+            split: None,
         }
     }
 
-    pub(crate) fn on_leader(&mut self) {
-        self.had_leader = true;
-        self.disputed_since = None;
-        self.is_superseded = false;
+    /// Call it in each step.
+    pub(super) fn on_view(&mut self, view: &View, now: Duration) {
+        // The entry that admits a player follows all earlier data.
+        self.joins.take_if(|_| view.own_row().is_some());
+
+        if view.leader.is_some() {
+            self.had_leader = true;
+            self.had_majority_at = now;
+            self.disputed_since = None;
+            self.is_muted = false;
+            self.founder = None;
+        }
     }
 
-    /// Returns the problem of a server that has a group, and how it would recover.
+    /// Handles a survey of a player that [joins](Self::joins). Its group may have crashed, or have joined the former one.
+    pub(super) fn on_sought(
+        &mut self,
+        is_led: bool,
+        phase: Phase,
+        now: Duration,
+        actions: &mut Vec<Action>,
+    ) {
+        let is_refused = phase.is_sent_on() || phase.final_refusal().is_some();
+        if is_led && !is_refused {
+            self.had_majority_at = now;
+        } else if self.joins.is_some() && now - self.had_majority_at >= self.lock_timeout {
+            actions.push(Action::Recover(Recovery::Return {
+                refused_by: self.joins.filter(|_| is_refused),
+            }));
+        }
+        actions.extend(self.press.take().map(|_| Action::RefusePress(RecoverError::NoData)));
+    }
+
+    /// Handles a survey of any other player that has a group.
     pub(super) fn on_survey(
         &mut self,
-        me: &Card,
-        status: &Status,
-        survey: &Survey,
+        view: &View,
+        reach: Reach,
+        seen: &Sighting,
         now: Duration,
-    ) -> Assessment {
-        let is_present = |peer| cards_of(peer, me, survey).next().is_some();
-        let voters = &status.configuration;
+        actions: &mut Vec<Action>,
+    ) {
+        let Assessment { problem, of_recover, continued_by } = self.assess(view, reach, seen, now);
+        actions.push(Action::Diagnose(problem));
 
-        let successor = survey.cards().find(|card| card.is_foreign_to(me) && has_leader(card));
-        let is_led = status.leader.is_some() || diagnosis::has_leader(me, survey);
-        self.is_superseded = successor.is_some() && !is_led && !self.had_leader;
-
-        let has_majority =
-            !self.is_superseded && !voters.is_empty() && voters.is_quorum(is_present);
-        let agrees = |peer| cards_of(peer, me, survey).any(|card| !disputes_majority(card, status));
-        let is_outdated = self.has_lasting_dispute(has_majority && !voters.is_quorum(agrees), now);
-        if is_led || has_majority && !is_outdated {
-            self.had_majority_at = now;
-            self.lead = None;
-            let problem = successor.map(second_group).or_else(|| self.slow_network(status, survey));
-            let problem = problem.or_else(|| diagnosis::delay(me, status, survey));
-            if successor.is_some_and(|successor| is_left_behind(me, successor, status, survey)) {
-                self.stranded = LobbyPhase::Superseded;
-                return Assessment { problem, verdict: Verdict::Recover(Recovery::Join) };
+        // The former group may still need a voter.
+        let follows = view.follows_recovery && view.membership != Membership::Voter;
+        let verdict = match self.press {
+            Some(Press::SwitchGroup) => {
+                let join = seen.rivals.first().map(|rival| Recovery::Join(rival.group));
+                Some(join.ok_or(RecoverError::NoOtherGroup))
             }
-
-            self.stranded = LobbyPhase::Stranded { can_recover: false };
-            return Assessment { problem, verdict: Verdict::Refuse(RecoverError::HasMajority) };
-        }
-
-        if let Some(address) = successor.map(Card::name) {
-            let text = format!(
-                "the lobby has continued without this player, as a new group at {address}; call \
-                 `recover` to discard this player's data and join it"
-            );
-            self.stranded = LobbyPhase::Superseded;
-            let problem = Some(Problem::new(ProblemKind::MajorityLost, text));
-            return Assessment { problem, verdict: Verdict::Recover(Recovery::Join) };
-        }
-
-        // A recovered log outranks the one that it was made from, also before its group has a leader.
-        let first =
-            survey.cards().filter(|card| rank(card) > rank(me)).max_by_key(|card| rank(card));
-        let verdict = if first.is_none() {
-            self.verdict_of_first(status, survey, now)
-        } else {
-            self.lead = None;
-            Verdict::Undecided
+            _ if follows && continued_by.is_some() => continued_by.map(Recovery::Join).map(Ok),
+            Some(Press::Recover) => of_recover,
+            None => None,
         };
-
-        let founder = self.founder(me, first, status, survey);
-        self.stranded = LobbyPhase::Stranded { can_recover: founder.is_ok() };
-        let may_return =
-            voters.is_empty() || voters.is_quorum(|peer| !has_lost_data(peer, me, survey));
-        let missing = may_return.then(|| missing_voters(me, status, survey, is_outdated));
-        Assessment { problem: Some(self.no_majority(missing, founder, now)), verdict }
+        if let Some(result) = verdict {
+            self.press = None;
+            actions.push(result.map_or_else(Action::RefusePress, Action::Recover));
+        }
     }
 
-    /// Returns the player that a recovery would choose, or why there is none. `first` outranks this one.
-    fn founder<'a>(
-        &self,
-        me: &'a Card,
-        first: Option<&'a Card>,
-        status: &Status,
-        survey: &Survey,
-    ) -> Result<&'a Card, &'static str> {
-        let has_data = |card: &Card| rank(card).last_entry.is_some_and(|last| last.index > 0);
-        if status.last.index.get() == 0 && !first.is_some_and(has_data) {
-            Err("no remaining player has received the data")
-        } else if self.is_stranded(status, survey) {
-            Err("no other can connect to it")
-        } else {
-            Ok(first.unwrap_or(me))
+    fn assess(&mut self, view: &View, reach: Reach, seen: &Sighting, now: Duration) -> Assessment {
+        let Sighting { own, rivals, .. } = seen;
+        let higher = rivals.first().filter(|rival| rival.outranks(own));
+        let continuation = self.continuation(seen);
+        self.is_muted = higher.or(continuation).is_some() && !seen.is_led && !self.had_leader;
+        self.split = rivals
+            .first()
+            .map(|rival| LobbySplit { players: own.players, other_players: rival.players });
+        self.founder = None;
+        if view.leader.is_some() {
+            self.company = Some(own.players);
         }
+
+        let is_outdated = self.has_lasting_dispute(seen.majority == Majority::Disputed, now);
+        if seen.is_led || seen.majority != Majority::Missing && !is_outdated && !self.is_muted {
+            self.had_majority_at = now;
+            self.lead = None;
+            self.stranded = if higher.is_some() { LobbyPhase::Superseded } else { CANNOT_RECOVER };
+
+            let problem = rivals.first().map(|rival| second_group(own, rival));
+            let join = higher.map(|rival| Recovery::Join(rival.group));
+            let of_recover = Some(join.ok_or(RecoverError::HasMajority));
+            return Assessment {
+                problem: problem.or_else(|| seen.delay.clone()),
+                of_recover,
+                continued_by: None,
+            };
+        }
+
+        // A lower rank counts only if this player loses nothing, or has returned from a crash to a smaller side.
+        let has_taken_over = |rival: &&Side| {
+            !self.had_leader
+                && rival.recoveries() > own.recoveries()
+                && rival.players >= own.players
+        };
+        let continued_by = continuation.map(|side| side.group);
+        if let Some(successor) = higher.or(continuation).or(rivals.iter().find(has_taken_over)) {
+            self.stranded = LobbyPhase::Superseded;
+            self.split =
+                Some(LobbySplit { players: own.players, other_players: successor.players });
+            let of_recover = Some(Ok(Recovery::Join(successor.group)));
+            return Assessment {
+                problem: Some(continued_elsewhere(successor)),
+                of_recover,
+                continued_by,
+            };
+        }
+
+        let founder = founder(view, reach, seen);
+        self.founder = founder.ok().map(|survivor| survivor.id);
+        self.stranded = LobbyPhase::Stranded { can_recover: founder.is_ok() };
+        let problem = Some(self.no_majority(seen.missing.as_deref(), founder, now));
+        Assessment {
+            problem,
+            of_recover: self.verdict_of_survivor(view, reach, seen, now),
+            continued_by,
+        }
+    }
+
+    /// Returns the group that this player may follow.
+    fn continuation<'a>(&mut self, seen: &'a Sighting) -> Option<&'a Side> {
+        let continues = |rival: &Side| rival.continues(&seen.own, seen.last_change);
+
+        // The log of a group without a cut soon grows past these changes.
+        let lacking = seen.rivals.iter().filter(|rival| !rival.stores_cut() && !continues(rival));
+        self.needs_press.extend(lacking.map(|rival| rival.group));
+
+        seen.rivals
+            .iter()
+            .find(|rival| continues(rival) && !self.needs_press.contains(&rival.group))
     }
 
     /// A short dispute proves nothing: the other voter may not have noticed yet that the majority is back.
@@ -183,41 +229,51 @@ impl Observer {
         now - *self.disputed_since.get_or_insert(now) >= self.lock_timeout
     }
 
-    /// Returns the verdict of a survivor that has found none with a higher rank.
-    fn verdict_of_first(&mut self, status: &Status, survey: &Survey, now: Duration) -> Verdict {
-        let replies = survey.replies.len();
+    fn verdict_of_survivor(
+        &mut self,
+        view: &View,
+        reach: Reach,
+        seen: &Sighting,
+        now: Duration,
+    ) -> Verdict {
+        if seen.first.id != view.me.id {
+            self.lead = None;
+            self.preceded_at = Some(now);
+            return None;
+        }
+
         let was_first = self.lead.is_some();
-        self.lead.take_if(|lead| lead.replies != replies);
-        let since = self.lead.get_or_insert(Lead { since: now, replies }).since;
+        self.lead.take_if(|lead| lead.replies != seen.replies);
+        let since = self.lead.get_or_insert(Lead { since: now, replies: seen.replies }).since;
 
         // One survey may miss a survivor, which closes its connections when it recovers. A player that may
         // depend on a relay misses all of them, until each has connected again.
-        let needs_no_relay = self.reach == Reach::All && status.membership == Membership::Voter;
-        let is_certain = was_first && (needs_no_relay || now - since >= self.lock_timeout);
+        let needs_no_relay = reach == Reach::All && view.membership == Membership::Voter;
+        // A founder without an address is silent until it has connected again.
+        let awaits_founder = self.preceded_at.is_some_and(|at| now - at < self.lock_timeout);
+        let is_certain =
+            was_first && !awaits_founder && (needs_no_relay || now - since >= self.lock_timeout);
 
-        if status.last.index.get() == 0 {
-            Verdict::Refuse(RecoverError::NoData)
+        if !seen.has_data {
+            Some(Err(RecoverError::NoData))
         } else if !is_certain {
-            Verdict::Undecided
-        } else if self.is_stranded(status, survey) {
-            Verdict::Refuse(RecoverError::Unreachable)
+            None
+        } else if is_unreachable(view, reach, seen) {
+            Some(Err(RecoverError::Unreachable))
         } else {
-            Verdict::Recover(Recovery::Found)
+            let players = self.company.unwrap_or(view.members.len());
+            let rank = seen.own.rank().of_child(seen.survivors, players);
+            // Another survivor may have a longer log. Its changes are lost, but they precede the recovery.
+            let end = LastEntry { term: seen.term, index: seen.own.index };
+            Some(Ok(Recovery::Found { rank, cut: Cut { group: seen.own.group, end } }))
         }
-    }
-
-    /// Whether no other player could join a group that this one founds.
-    fn is_stranded(&self, status: &Status, survey: &Survey) -> bool {
-        self.reach == Reach::Nobody
-            && status.membership != Membership::Voter
-            && survey.replies.is_empty()
     }
 
     /// `missing` names the voters that can restore the majority. It is `None` if too many run again without their data.
     fn no_majority(
         &self,
-        missing: Option<String>,
-        founder: Result<&Card, &str>,
+        missing: Option<&str>,
+        founder: Result<&Survivor, &str>,
         now: Duration,
     ) -> Problem {
         if now - self.had_majority_at < self.lock_timeout {
@@ -239,7 +295,7 @@ impl Observer {
             (None, Ok(founder)) => format!(
                 "the lobby has lost its majority, since voters have returned without their data; call \
                  `recover` on each remaining player to continue with the data of {}",
-                founder.name()
+                founder.name
             ),
             (None, Err(obstacle)) => format!(
                 "the lobby has lost its majority, since voters have returned without their data; this \
@@ -249,7 +305,7 @@ impl Observer {
                 "the lobby has lost its majority: no reply from {missing}; if it has ended, {way_out}; \
                  otherwise wait for them, or call `recover` on each remaining player to continue with \
                  the data of {}",
-                founder.name()
+                founder.name
             ),
             (Some(missing), Err(obstacle)) => format!(
                 "the lobby is out of reach or has ended: no reply from {missing}; this player cannot \
@@ -258,104 +314,63 @@ impl Observer {
         };
         Problem::new(ProblemKind::MajorityLost, text)
     }
-
-    /// The core only reports a round trip at which elections fail.
-    fn slow_network(&self, status: &Status, survey: &Survey) -> Option<Problem> {
-        let own = |peer| (peer == status.identity.peer).then_some(Duration::ZERO);
-        let round_trip = |peer: Peer| own(peer).or(survey.round_trips.get(&peer.id).copied());
-        let voters = &status.configuration;
-        let suffices = |limit: &Duration| {
-            voters.is_quorum(|peer| round_trip(peer).is_some_and(|time| time <= *limit))
-        };
-
-        let time = voters.voters().filter_map(round_trip).filter(suffices).min()?;
-        if time <= self.election_timeout / 2 {
-            return None;
-        }
-
-        // Rounded, since a changed text is logged again.
-        let text = format!(
-            "a round trip to a majority of the players takes about {} ms, which exceeds half the \
-             election timeout of {} ms; raise `election_timeout` on all players",
-            time.as_millis().next_multiple_of(50),
-            self.election_timeout.as_millis()
-        );
-        Some(Problem::new(ProblemKind::SlowNetwork, text))
-    }
 }
 
-/// Refuses a recovery for the reasons that need no survey.
-pub(crate) fn check_recovery(status: &Status, phase: LobbyPhase) -> Result<(), RecoverError> {
+/// Refuses a press for the reasons that need no survey.
+pub(crate) fn check_press(
+    press: Press,
+    status: &Status,
+    phase: LobbyPhase,
+) -> Result<(), RecoverError> {
     if status.group.is_none() {
         Err(RecoverError::NoData)
-    } else if status.leader.is_some() && phase != LobbyPhase::Superseded {
+    } else if press == Press::Recover && status.leader.is_some() && phase != LobbyPhase::Superseded
+    {
         Err(RecoverError::HasMajority)
     } else {
         Ok(())
     }
 }
 
-/// Whether a member has continued the lobby without its only voter, and nobody has stayed with that voter.
-fn is_left_behind(me: &Card, successor: &Card, status: &Status, survey: &Survey) -> bool {
-    status.configuration.voters().eq([status.identity.peer])
-        && me.has_member(successor.id)
-        && !successor.has_member(me.id)
-        && !survey.cards().any(|card| card.is_in_group_of(me))
-}
-
-/// Returns the replies of a member. A voter that has recovered keeps its incarnation, but votes in the new group.
-fn cards_of<'a>(peer: Peer, me: &'a Card, survey: &'a Survey) -> impl Iterator<Item = &'a Card> {
-    let group = survey.cards().filter(|card| !card.is_foreign_to(me)).chain([me]);
-    group.filter(move |card| card.is_of(peer))
-}
-
-/// Whether a player without a group has the seat or the place of a member. The same private address proves nothing.
-fn has_lost_data(peer: Peer, me: &Card, survey: &Survey) -> bool {
-    let address = me.address_of(peer.id).filter(|it| can_be_dialed(it) && !is_private(it));
-    let replaces = |card: &Card| card.id == peer.id || Some(card.address.as_str()) == address;
-    let is_replaced = survey.displaced.contains(&peer.id)
-        || survey.cards().any(|card| !card.has_group && replaces(card));
-    is_replaced && cards_of(peer, me, survey).next().is_none()
-}
-
-/// Names the voters that a player waits for. `is_outdated` if the others have a log with further ones.
-fn missing_voters(me: &Card, status: &Status, survey: &Survey, is_outdated: bool) -> String {
-    let voters = &status.configuration;
-    let missing = if voters.is_empty() {
-        survey.seeds.join(", ")
-    } else if is_outdated {
-        "voters that the other players need".into()
+/// Returns the player that a recovery would choose, or why there is none.
+fn founder<'a>(
+    view: &View,
+    reach: Reach,
+    seen: &'a Sighting,
+) -> Result<&'a Survivor, &'static str> {
+    if !seen.has_data && !seen.first.has_data {
+        Err("no remaining player has received the data")
+    } else if is_unreachable(view, reach, seen) {
+        Err("no other can connect to it")
     } else {
-        let is_missing = |peer: &Peer| {
-            cards_of(*peer, me, survey).next().is_none() && !has_lost_data(*peer, me, survey)
-        };
-        diagnosis::addresses(me, voters.voters().filter(is_missing))
-    };
-
-    match incompatible_seed(me, survey) {
-        Some(refusal) => format!("{missing}; {refusal}"),
-        None => missing,
+        Ok(&seen.first)
     }
 }
 
-fn rank(card: &Card) -> Rank {
-    let last_entry = card.profile.as_ref().and_then(|profile| profile.last_entry);
-    Rank { has_group: card.has_group, last_entry, id: card.id }
+/// Whether no other player could join a group that this one founds.
+fn is_unreachable(view: &View, reach: Reach, seen: &Sighting) -> bool {
+    reach == Reach::Nobody && view.membership != Membership::Voter && seen.replies == 0
 }
 
-/// Whether a player reports a lost majority, and has a longer log, which may name other voters.
-///
-/// Only a longer log counts, so that two players do not keep each other's reports alive.
-fn disputes_majority(card: &Card, status: &Status) -> bool {
-    let is_longer = |last: LastEntry| legacy::log_length(last) > status.last.index.get();
-    card.reports(|profile| profile.has_lost_majority && profile.last_entry.is_some_and(is_longer))
-}
-
-fn second_group(other: &Card) -> Problem {
+fn continued_elsewhere(successor: &Side) -> Problem {
     let text = format!(
-        "the lobby has split: {} continues it as a separate group, which was recovered while the two \
-         could not reach each other; to unite them, start the players of one group without their data",
-        other.name()
+        "the lobby has continued without this player, as a new group at {}; call `recover` to discard \
+         this player's data and join it",
+        successor.led_at.as_deref().unwrap_or_default()
+    );
+    Problem::new(ProblemKind::MajorityLost, text)
+}
+
+fn second_group(own: &Side, rival: &Side) -> Problem {
+    let advice = if rival.outranks(own) {
+        "call `recover` to discard this player's data and join it, or play on"
+    } else {
+        "its players can join this group; call `switch_group` to join theirs instead"
+    };
+    let text = format!(
+        "the lobby has split: {} continues it as a separate group, since one side has recovered while the \
+         two could not reach each other; {advice}",
+        rival.led_at.as_deref().unwrap_or_default()
     );
     Problem::new(ProblemKind::SecondGroup, text)
 }
@@ -363,57 +378,84 @@ fn second_group(other: &Card) -> Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::identity::card::Card;
+    use crate::machine::identity::survey::Survey;
+    use crate::machine::lobby::last_entry_of;
+    use crate::machine::lobby::testing::view;
     use crate::machine::testing::{assert_problems, card, id, ms, status, survey};
 
     const ME: &str = "a group=1 members=abc lobby=5";
-    const HAS_MAJORITY: Verdict = Verdict::Refuse(RecoverError::HasMajority);
+    const HAS_MAJORITY: Verdict = Some(Err(RecoverError::HasMajority));
 
     fn observer() -> Observer {
-        Observer::new(ms(1_000), ms(6_000), ms(1_000))
+        Observer::new(ms(6_000), ms(1_000))
+    }
+
+    impl Observer {
+        fn see(
+            &mut self,
+            me: &Card,
+            status: &Status,
+            survey: &Survey,
+            now: Duration,
+        ) -> Assessment {
+            let view = View { leader: status.leader, ..view("a, b, c") };
+            let seen = Sighting::new(me, status, survey, ms(1_000), || last_entry_of(status));
+            self.assess(&view, Reach::All, &seen, now)
+        }
     }
 
     #[test]
     fn the_survivor_with_the_most_recent_log_recovers_after_two_surveys() {
-        let found = Verdict::Recover(Recovery::Found);
-        for (results, verdict, problem) in [
-            ("", found, "MajorityLost … from b, c; … data of a"),
-            ("d group=1 lobby=4, e lobby=9", found, "data of a"),
-            ("d group=1 lobby=7, e group=1 lobby=6", Verdict::Undecided, "data of d"),
-            ("b group=2 lobby=5", Verdict::Undecided, "data of b"),
+        for (results, founds, problem) in [
+            ("", true, "MajorityLost … from b, c; … data of a"),
+            ("d group=1 lobby=4, e lobby=9", true, "data of a"),
+            ("d group=1 lobby=7, e group=1 lobby=6", false, "data of d"),
+            ("b group=2 lobby=1000000000005", false, "data of b"),
+            ("b group=2 lobby=9", true, "data of a"),
         ] {
             let mut observer = observer();
             let survey = survey("", results);
 
-            let first = observer.on_survey(&card(ME), &status(None), &survey, ms(6_999));
-            assert_eq!(first.verdict, Verdict::Undecided, "{results}");
+            let first = observer.see(&card(ME), &status(None), &survey, ms(6_999));
+            assert_eq!(first.of_recover, None, "{results}");
             assert_problems(first.problem, "Waiting … no reply from b, c", results);
 
-            let second = observer.on_survey(&card(ME), &status(None), &survey, ms(7_000));
-            assert_eq!(second.verdict, verdict, "{results}");
+            let second = observer.see(&card(ME), &status(None), &survey, ms(7_000));
+            assert_eq!(
+                matches!(second.of_recover, Some(Ok(Recovery::Found { .. }))),
+                founds,
+                "{results}"
+            );
             assert_problems(second.problem, problem, results);
         }
     }
 
     #[test]
-    fn a_player_joins_a_recovered_lobby_unless_its_own_group_continues() {
-        let join = Verdict::Recover(Recovery::Join);
-        for (had_leader, results, verdict, is_superseded, problem) in [
+    fn a_player_joins_a_recovered_lobby_unless_its_own_group_continues_with_a_higher_rank() {
+        let join = Some(Ok(Recovery::Join(GroupId::new(2))));
+        for (had_leader, results, verdict, is_muted, problem) in [
             (false, "b group=1", HAS_MAJORITY, false, "a majority of the voters replies"),
             (false, "d group=1 led", HAS_MAJORITY, false, "waiting for the leader"),
             (false, "b group=1, c group=2 led", join, true, "a new group at c"),
             (true, "c group=2 led", join, false, "a new group at c"),
-            (true, "b group=1, c group=2 led", HAS_MAJORITY, false, "SecondGroup"),
-            (false, "b group=1 led, c group=2 led", HAS_MAJORITY, false, "SecondGroup"),
+            (true, "b group=1, c group=2 led", join, false, "SecondGroup … `recover`"),
+            (
+                false,
+                "b group=1 led, c group=0 led",
+                HAS_MAJORITY,
+                false,
+                "SecondGroup … `switch_group`",
+            ),
         ] {
             let mut observer = observer();
             if had_leader {
-                observer.on_leader();
+                observer.on_view(&view("a, b, c"), ms(1_000));
             }
 
-            let found =
-                observer.on_survey(&card(ME), &status(None), &survey("", results), ms(1_000));
-            assert_eq!(found.verdict, verdict, "{results}");
-            assert_eq!(observer.is_superseded, is_superseded, "{results}");
+            let found = observer.see(&card(ME), &status(None), &survey("", results), ms(1_000));
+            assert_eq!(found.of_recover, verdict, "{results}");
+            assert_eq!(observer.is_muted, is_muted, "{results}");
             assert_problems(found.problem, problem, results);
         }
     }
@@ -431,30 +473,60 @@ mod tests {
             let mut observer = observer();
             let survey = survey("", results);
             for time in [1_000, 6_999] {
-                let early = observer.on_survey(&card(ME), &status, &survey, ms(time));
-                assert_eq!(early.verdict, HAS_MAJORITY, "{results}");
+                let early = observer.see(&card(ME), &status, &survey, ms(time));
+                assert_eq!(early.of_recover, HAS_MAJORITY, "{results}");
             }
 
-            let late = observer.on_survey(&card(ME), &status, &survey, ms(13_000));
+            let late = observer.see(&card(ME), &status, &survey, ms(13_000));
             assert_problems(late.problem, expected, results);
         }
     }
 
     #[test]
+    fn a_group_of_an_earlier_release_is_not_followed_just_because_its_log_grows() {
+        let mut status = status(None);
+        status.last.index = hamok::Index::new(110);
+        let follows = |observer: &mut Observer, length| {
+            let rival = format!("c group=2 led lobby={}", hamok::Stored::SKIPPED_ENTRIES + length);
+            observer.see(&card(ME), &status, &survey("", &rival), ms(1_000)).continued_by.is_some()
+        };
+        assert!(follows(&mut observer(), 110));
+
+        let mut observer = observer();
+        assert!(!follows(&mut observer, 12) && !follows(&mut observer, 200));
+    }
+
+    #[test]
+    fn a_survivor_does_not_take_the_place_of_a_founder_that_is_silent_for_a_moment() {
+        let mut observer = observer();
+        let mut founds = |results, time| {
+            observer
+                .see(&card(ME), &status(None), &survey("", results), ms(time))
+                .of_recover
+                .is_some()
+        };
+        assert!(!founds("d group=1 lobby=7", 9_000));
+        assert_eq!([10_000, 11_000, 15_000].map(|time| founds("", time)), [false, false, true]);
+    }
+
+    #[test]
     fn a_recovery_needs_data_and_no_leader() {
         assert_eq!(
-            check_recovery(&status(Some('b')), LobbyPhase::Playing),
+            check_press(Press::Recover, &status(Some('b')), LobbyPhase::Playing),
             Err(RecoverError::HasMajority)
         );
         let mut status = status(None);
-        assert_eq!(check_recovery(&status, LobbyPhase::Playing), Ok(()));
+        assert_eq!(check_press(Press::Recover, &status, LobbyPhase::Playing), Ok(()));
 
         status.last.index = hamok::Index::ZERO;
-        let found = observer().on_survey(&card(ME), &status, &survey("", ""), ms(1_000));
-        assert_eq!(found.verdict, Verdict::Refuse(RecoverError::NoData));
+        let found = observer().see(&card(ME), &status, &survey("", ""), ms(1_000));
+        assert_eq!(found.of_recover, Some(Err(RecoverError::NoData)));
 
         status.group = None;
-        assert_eq!(check_recovery(&status, LobbyPhase::Playing), Err(RecoverError::NoData));
+        assert_eq!(
+            check_press(Press::Recover, &status, LobbyPhase::Playing),
+            Err(RecoverError::NoData)
+        );
     }
 
     #[test]
@@ -467,7 +539,7 @@ mod tests {
             ("d group=1 lobby=3", "call `recover` … data of d"),
         ] {
             let me = card("a group=1 members=abc lobby=0");
-            let found = observer().on_survey(&me, &status, &survey("", results), ms(9_000));
+            let found = observer().see(&me, &status, &survey("", results), ms(9_000));
             assert_problems(found.problem, expected, results);
         }
     }
@@ -480,7 +552,7 @@ mod tests {
             ("b data=99, x address=c", "without their data; call `recover` … data of a"),
             ("b data=99", "no reply from c; … wait for them"),
         ] {
-            let found = observer().on_survey(&card(ME), &status, &survey("", results), ms(9_000));
+            let found = observer().see(&card(ME), &status, &survey("", results), ms(9_000));
             assert_problems(found.problem, expected, results);
         }
     }
@@ -491,7 +563,7 @@ mod tests {
         {
             let mut survey = survey("", "");
             survey.round_trips = [(id('b'), ms(900)), (id('c'), ms(nearest))].into();
-            let found = observer().on_survey(&card(ME), &status(Some('b')), &survey, ms(1_000));
+            let found = observer().see(&card(ME), &status(Some('b')), &survey, ms(1_000));
             assert_problems(found.problem, expected, "");
         }
     }

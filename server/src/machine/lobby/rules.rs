@@ -1,7 +1,8 @@
 //! What a lobby stores about itself. It is replicated, so it survives other leaders, restarts and recoveries.
 
-use hamok::{Call, Map, Node, NodeId, Ticks};
+use hamok::{Call, GroupId, Map, Node, NodeId, Ticks};
 
+use crate::machine::identity::card::{Cut, LastEntry};
 use crate::settings::Settings;
 
 /// The content of the reserved map. A lobby has that map only after one of the calls below.
@@ -16,6 +17,8 @@ pub(crate) struct Rules {
     pub(super) avoids_two_voters: bool,
     /// The players that are about to leave, in the order of their announcements.
     pub(super) leaving: Vec<NodeId>,
+    /// The recoveries that have led to this group. The latest is last.
+    pub(crate) cuts: Vec<Cut>,
 }
 
 /// A write to the reserved map.
@@ -30,6 +33,10 @@ const KEEPS_VERSION: &str = "keeps_version";
 const AVOIDS_TWO_VOTERS: &str = "avoids_two_voters";
 /// The id of the player follows, and is also the value.
 const LEAVING: &str = "leaving/";
+/// The former group, a slash and a term follow. The value is the index.
+const CUT: &str = "cut/";
+/// Handshakes carry the cuts. A player that has missed more recoveries needs a press.
+const MAX_CUTS: usize = 8;
 const NO_LIMIT: u64 = u64::MAX;
 
 impl Rules {
@@ -46,7 +53,7 @@ impl Rules {
         }
     }
 
-    /// Returns the requests that store the rules [of a host](Self::of_host).
+    /// Returns the requests that store the rules [of a host](Self::of_host), or the cut of a founder.
     pub(crate) fn requests(&self) -> Vec<hamok::Request> {
         let mut writes = Vec::new();
         if self.max_players.is_some() {
@@ -58,12 +65,15 @@ impl Rules {
         if self.avoids_two_voters {
             writes.push(RULES.set(AVOIDS_TWO_VOTERS, 1));
         }
+        for Cut { group, end } in &self.cuts {
+            writes.push(RULES.set(format!("{CUT}{}/{}", group.get(), end.term), end.index));
+        }
         writes.into_iter().map(request_of).collect()
     }
 
     /// Reads what the node has applied. The `first` rules hold until others are stored.
     pub(crate) fn read(node: &Node, first: &Self) -> Self {
-        let mut rules = first.clone();
+        let mut rules = Self { cuts: Vec::new(), ..first.clone() };
         for (key, value) in node.map(&RULES).iter().flatten() {
             match key.as_str() {
                 MAX_PLAYERS if value == NO_LIMIT => rules.max_players = None,
@@ -73,9 +83,13 @@ impl Rules {
                 KEEPS_VERSION => rules.keeps_version = true,
                 AVOIDS_TWO_VOTERS => rules.avoids_two_voters = true,
                 key if key.starts_with(LEAVING) => rules.leaving.push(NodeId::new(value)),
-                _ => {}
+                key => rules.cuts.extend(parse_cut(key, value)),
             }
         }
+
+        rules.cuts.extend(&first.cuts);
+        rules.cuts.dedup();
+        rules.cuts.drain(..rules.cuts.len().saturating_sub(MAX_CUTS));
         rules
     }
 
@@ -83,6 +97,12 @@ impl Rules {
     pub(super) fn leaves_before(&self, one: NodeId, other: NodeId) -> bool {
         self.leaving.iter().take_while(|id| **id != other).any(|id| *id == one)
     }
+}
+
+fn parse_cut(key: &str, index: u64) -> Option<Cut> {
+    let (group, term) = key.strip_prefix(CUT)?.split_once('/')?;
+    let end = LastEntry { term: term.parse().ok()?, index };
+    Some(Cut { group: GroupId::new(group.parse().ok()?), end })
 }
 
 pub(super) fn set_max_players(limit: Option<usize>) -> Write {

@@ -66,6 +66,7 @@ pub(super) fn member(letter: char, role: Role, dialed: &str) -> Member {
         responds: true,
         is_replaced: false,
         is_old: false,
+        newest_version: None,
         dialed: dialed.chars().map(id).collect(),
         is_missed_by_hidden_member: false,
     }

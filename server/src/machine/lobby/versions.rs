@@ -2,9 +2,9 @@
 //!
 //! `decides` is true if this player leads, and has applied the latest rules.
 
-use hamok::Config;
+use hamok::{Config, Peer};
 
-use super::view::View;
+use super::view::{Absent, Member, View};
 
 /// The latest format version of release 0.1.2, the first one with lobbies.
 const OPEN_VERSION: u8 = 4;
@@ -19,7 +19,7 @@ pub(super) fn default_version(view: &View, decides: bool) -> u8 {
 
 /// Returns the latest version that the host allows, and that all players with a seat may support.
 ///
-/// The core of the leader checks the members. Absent players report nothing, so the leader must have met them.
+/// The core of the leader checks the members that respond. The leader must have met the other players.
 pub(super) fn max_version(view: &View, decides: bool) -> u8 {
     let has_old_player = view.members.iter().any(|member| member.is_old)
         || view.absent.iter().any(|absent| absent.is_old);
@@ -28,13 +28,25 @@ pub(super) fn max_version(view: &View, decides: bool) -> u8 {
         default_version(view, decides)
     } else if has_old_player {
         OPEN_VERSION
-    } else if !decides || view.absent.is_empty() {
-        Config::LATEST_VERSION
-    } else if view.absent.iter().all(|absent| absent.was_met) {
-        TRUNKS_VERSION
+    } else if decides {
+        let of_members = view.members.iter().filter_map(|member| member.newest_version);
+        of_members
+            .chain(view.absent.iter().map(version_of_absent))
+            .fold(Config::LATEST_VERSION, u8::min)
     } else {
-        OPEN_VERSION
+        Config::LATEST_VERSION
     }
+}
+
+fn version_of_absent(absent: &Absent) -> u8 {
+    absent.newest_version.unwrap_or(if absent.was_met { TRUNKS_VERSION } else { OPEN_VERSION })
+}
+
+/// Returns the members for which a switch does not wait, since they have announced their version.
+pub(super) fn may_be_silent(view: &View, decides: bool) -> Vec<Peer> {
+    let lowest = default_version(view, decides);
+    let is_known = |member: &&Member| decides && member.newest_version >= Some(lowest);
+    view.members.iter().filter(is_known).map(|member| member.peer).collect()
 }
 
 /// A leader of release 0.1.3 ignores the rule of the host, but waits for a member that reports an earlier version.

@@ -12,6 +12,8 @@ pub(crate) struct View {
     pub(crate) me: Peer,
     pub(crate) has_address: bool,
     pub(crate) has_key: bool,
+    /// Whether it has that setting, and neither quits nor was removed.
+    pub(crate) follows_recovery: bool,
     /// The clock for the deadlines of calls.
     pub(crate) uptime: Ticks,
     pub(crate) membership: Membership,
@@ -44,6 +46,8 @@ pub(crate) struct Member {
     pub(crate) is_replaced: bool,
     /// Whether it runs a release up to 0.1.2, which does not report its connections.
     pub(crate) is_old: bool,
+    /// The latest format version that it supports, if it has announced one to the viewer.
+    pub(crate) newest_version: Option<u8>,
     /// The players to which it has opened a connection that responds.
     pub(crate) dialed: BTreeSet<NodeId>,
     /// Whether a member that is two relays away from the viewer has not dialed this one.
@@ -68,6 +72,7 @@ pub(crate) struct Absent {
     pub(crate) is_old: bool,
     /// Whether the viewer has had a connection with it.
     pub(crate) was_met: bool,
+    pub(crate) newest_version: Option<u8>,
 }
 
 impl View {
@@ -77,6 +82,7 @@ impl View {
             me,
             has_address: true,
             has_key: false,
+            follows_recovery: false,
             uptime: Ticks::ZERO,
             membership: Membership::NoGroup,
             is_ready: false,

@@ -249,15 +249,19 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
     let mut frame = postcard::to_extend(&fields, start).expect("it is plain data");
     if let Some(profile) = profile {
         // A field is also sent if a later one is.
-        let sends_vacated = profile.has_trunks || profile.token_digest.is_some();
+        let sends_digest = profile.token_digest.is_some() || !profile.cuts.is_empty();
+        let sends_vacated = profile.has_trunks || sends_digest;
         if profile.client_address.is_some() || sends_vacated {
             frame = postcard::to_extend(&profile.client_address, frame).expect("it is plain data");
         }
         if sends_vacated {
             frame = postcard::to_extend(&profile.vacated, frame).expect("it is plain data");
         }
-        if profile.token_digest.is_some() {
+        if sends_digest {
             frame = postcard::to_extend(&profile.token_digest, frame).expect("it is plain data");
+        }
+        if !profile.cuts.is_empty() {
+            frame = postcard::to_extend(&profile.cuts, frame).expect("it is plain data");
         }
     }
 
@@ -312,7 +316,9 @@ fn decode<T: for<'a> Deserialize<'a>>(frame: &[u8]) -> Result<Decoded<T>, Handsh
 
             let (vacated, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
             profile.vacated = vacated;
-            profile.token_digest = postcard::from_bytes(rest).unwrap_or_default();
+            let (token_digest, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+            profile.token_digest = token_digest;
+            profile.cuts = postcard::from_bytes(rest).unwrap_or_default();
 
             profile.has_trunks = features & HAS_TRUNKS != 0;
             extension.wants_trunk = features & WANTS_TRUNK != 0;

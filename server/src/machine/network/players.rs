@@ -33,6 +33,9 @@ pub(super) struct Presence {
     pub(super) dialed_by: BTreeSet<NodeId>,
     /// The players that it reaches only through a relay.
     pub(super) distant: BTreeSet<NodeId>,
+    /// The latest format version that it supports. Releases up to 0.1.4 neither send nor relay it.
+    #[serde(skip)]
+    pub(super) newest_version: Option<u8>,
 }
 
 #[derive(Debug)]
@@ -43,6 +46,7 @@ struct Known {
     reached_at: Option<String>,
     /// The same for an earlier process with the same addresses.
     formerly_at: Option<String>,
+    newest_version: Option<u8>,
 }
 
 /// The most players that are remembered without being present or members.
@@ -112,6 +116,11 @@ impl Players {
         self.known.contains_key(&id)
     }
 
+    /// Returns the latest format version that the last process of a player has announced.
+    pub(crate) fn newest_version(&self, id: NodeId) -> Option<u8> {
+        self.known.get(&id)?.newest_version
+    }
+
     /// Whether a refusal at the address of a node concerns that node. A router refuses connections, too, and a private
     /// address may lead to another computer in this home.
     pub(super) fn trusts_refusal(&self, id: NodeId) -> bool {
@@ -128,7 +137,7 @@ impl Players {
             self.known.retain(|id, _| is_member(*id));
         }
 
-        for Presence { process, id, addresses, .. } in present.values() {
+        for Presence { process, id, addresses, newest_version, .. } in present.values() {
             if self.known.get(id).is_none_or(|known| !present.contains_key(&known.process)) {
                 let former = self.known.remove(id).filter(|former| former.addresses == *addresses);
                 let known = Known {
@@ -136,8 +145,13 @@ impl Players {
                     addresses: addresses.clone(),
                     reached_at: None,
                     formerly_at: former.and_then(|former| former.reached_at.or(former.formerly_at)),
+                    newest_version: None,
                 };
                 self.known.insert(*id, known);
+            }
+
+            if let Some(known) = self.known.get_mut(id).filter(|known| known.process == *process) {
+                known.newest_version = known.newest_version.or(*newest_version);
             }
         }
 

@@ -12,7 +12,7 @@ use crate::machine::identity::card::Card;
 use crate::machine::identity::survey::{Failure, Survey};
 use crate::machine::identity::{claims, diagnosis, founding, joining};
 use crate::machine::io::Level;
-use crate::machine::lobby::{self, Player, Verdict};
+use crate::machine::lobby::{self, Player};
 use crate::machine::problems::{Problems, Stage};
 use crate::machine::slot::Slot;
 use crate::machine::survey_problem::{SurveyProblem, unmeasured_problem};
@@ -20,6 +20,8 @@ use crate::machine::survey_problem::{SurveyProblem, unmeasured_problem};
 pub(crate) struct Watch {
     seeds: Seeds,
     pub(crate) problem: SurveyProblem,
+    /// What the next survey reports if it finds nothing else.
+    pub(crate) slow_steps: Option<Problem>,
     round: Option<Round>,
     /// When the last survey ended, and when to check whether the next one is needed.
     surveyed_at: Duration,
@@ -38,8 +40,6 @@ pub(crate) struct Watch {
     abandoned_in: u64,
     /// Why seeds refuse this node. Each reason is logged once.
     refusals: BTreeMap<String, String>,
-    /// How a lobby would recover after the last survey, until the server takes it.
-    pub(crate) verdict: Verdict,
 }
 
 /// What follows from a survey.
@@ -70,6 +70,7 @@ impl Watch {
         Self {
             seeds,
             problem: SurveyProblem::default(),
+            slow_steps: None,
             round: None,
             surveyed_at: now,
             check_at: now,
@@ -83,30 +84,18 @@ impl Watch {
             doubts_since: None,
             abandoned_in: 0,
             refusals: BTreeMap::new(),
-            verdict: Verdict::Undecided,
         }
     }
 
-    /// Returns the same as [`on_survey`](Self::on_survey) when a survey ends.
-    pub(crate) fn poll(
-        &mut self,
-        network: &mut Network,
-        slot: &mut impl Slot,
-        mut player: Option<&mut Player>,
-    ) -> Option<Vec<NodeId>> {
-        if network.own.profile.has_leader
-            && let Some(player) = &mut player
-        {
-            player.observer.had_majority_at = network.context.now;
-        }
-
+    /// Returns a survey that has ended, for [`on_survey`](Self::on_survey).
+    pub(crate) fn poll(&mut self, network: &mut Network, slot: &impl Slot) -> Option<Survey> {
         if self.round.is_none() {
             self.begin_survey_if_needed(network, slot);
         }
 
         let survey = self.round.as_mut()?.poll(network)?;
         self.round = None;
-        Some(self.on_survey(network, slot, player, &survey))
+        Some(survey)
     }
 
     /// One survey is not enough, since the handshakes of older servers have no checksum.
@@ -165,11 +154,14 @@ impl Watch {
     }
 
     /// Acts on a survey. Returns the nodes that need a connection from this one, to learn its address.
+    ///
+    /// `diagnosis` is what the player has concluded from it.
     pub(crate) fn on_survey(
         &mut self,
         network: &mut Network,
         slot: &mut impl Slot,
-        player: Option<&mut Player>,
+        player: Option<&Player>,
+        diagnosis: Option<Problem>,
         survey: &Survey,
     ) -> Vec<NodeId> {
         let me = network.card();
@@ -177,13 +169,13 @@ impl Watch {
         let status = slot.status();
 
         let is_player = player.is_some();
-        let of_player = player.as_deref().and_then(Player::problem);
+        let of_player = player.and_then(Player::problem);
 
         let conflict = claims::conflict(&me, survey);
         let plan = if me.has_group {
             self.plan_as_member(network, &me, &status, player, survey)
         } else if conflict.is_none() {
-            self.plan_without_group(network, &me, is_player, survey)
+            self.plan_without_group(network, &me, player, survey)
         } else {
             Plan::default()
         };
@@ -196,7 +188,7 @@ impl Watch {
             slot.node_mut().set_contacts(&contacts, plan.may_found);
         }
 
-        let problem = conflict.or(plan.problem);
+        let problem = conflict.or(diagnosis).or(plan.problem);
         let profile = &mut network.own.profile;
         if profile.founders != plan.founders {
             profile.founders = plan.founders;
@@ -211,7 +203,8 @@ impl Watch {
         let confirmed = self.problems.confirm(problem.clone(), stage, now);
         // A lobby has already waited for a lock timeout.
         let is_certain = is_player && profile.has_lost_majority;
-        self.problem = SurveyProblem(of_player.or(if is_certain { problem } else { confirmed }));
+        let found = if is_certain { problem } else { confirmed };
+        self.problem = SurveyProblem(of_player.or(found).or_else(|| self.slow_steps.clone()));
 
         self.log_refusals(network, survey);
         self.surveyed_at = now;
@@ -224,18 +217,14 @@ impl Watch {
         network: &mut Network,
         me: &Card,
         status: &Status,
-        player: Option<&mut Player>,
+        player: Option<&Player>,
         survey: &Survey,
     ) -> Plan {
         let now = network.context.now;
         network.own.record_survey(me, survey, &status.configuration, now);
         let is_player = player.is_some();
         let problem = match player {
-            Some(player) => {
-                let assessment = player.on_survey(me, status, survey, now);
-                self.verdict = assessment.verdict;
-                assessment.problem
-            }
+            Some(_) => None,
             None => diagnosis::of_member(me, status, survey, &network.own.claimants),
         };
 
@@ -268,11 +257,12 @@ impl Watch {
         &mut self,
         network: &mut Network,
         me: &Card,
-        is_player: bool,
+        player: Option<&Player>,
         survey: &Survey,
     ) -> Plan {
-        let plan = if is_player {
-            lobby::group_to_join(me, survey).map(|member| plan_contact(network, me, member, survey))
+        let plan = if let Some(player) = player {
+            lobby::group_to_join(me, survey, player.joins())
+                .map(|member| plan_contact(network, me, member, survey))
         } else {
             joining::group_to_join(me, survey).and_then(|member| match member {
                 Some(member) => self.plan_joining(network, me, member, survey),
@@ -363,6 +353,10 @@ fn plan_contact(network: &mut Network, me: &Card, member: &Card, survey: &Survey
     let mut contacts = learn(network, survey, |card| card.is_in_group_of(member));
     // The leader may not have replied in time.
     contacts.extend(member.members.iter().map(|(id, _)| *id));
+    // A player that has gone to another group is still listed.
+    for card in survey.cards().filter(|card| card.has_trunks() && card.is_foreign_to(member)) {
+        contacts.remove(&card.id);
+    }
 
     let problem = Some(diagnosis::of_applicant(me, member, survey));
     let joins = joining::is_established(member, survey);
@@ -418,7 +412,7 @@ mod tests {
             let network = &mut network(me);
             network.context.now = ms(now);
             let plan =
-                watch(most).plan_without_group(network, &card(me), false, &survey("ab", results));
+                watch(most).plan_without_group(network, &card(me), None, &survey("ab", results));
             assert_eq!(
                 (plan.contacts.len(), plan.may_found),
                 (contacts, may_found),
@@ -437,7 +431,7 @@ mod tests {
             let network = &mut network("a");
             for now in [2_000, 16_999, 17_000] {
                 network.context.now = ms(now);
-                let plan = watch.plan_without_group(network, &card("a"), false, &survey);
+                let plan = watch.plan_without_group(network, &card("a"), None, &survey);
                 assert_eq!([plan.joins, plan.contacts.contains(&id('b'))], [now >= joins_at; 2]);
                 assert_problems(plan.problem, "Waiting", "");
             }

@@ -6,9 +6,10 @@ use hamok::{
 };
 
 use super::group::Group;
-use super::recording::Recording;
+use super::recording::{RecordedEvent, RecordedStep, Recording};
 use crate::checkers::administration::Administration;
 use crate::checkers::reasons::Events;
+use crate::checkers::silent_members::SilentMembers;
 use crate::observation::Checker;
 
 impl Group {
@@ -145,4 +146,35 @@ fn a_node_may_drop_the_message_of_an_abandoned_founder() {
     let mut checker = Events::default();
     checker.on_foreign_sender(sender.expect("a step was changed"));
     assert_eq!(recording.replay(&mut checker), Ok(()));
+}
+
+#[test]
+fn only_a_lobby_may_switch_to_a_version_that_a_silent_member_supports() {
+    let mut recording = Recording::of_healthy(3);
+    let switches = |it: &RecordedStep| {
+        it.before.role == Role::Leader
+            && it.after.configuration.version() > it.before.configuration.version()
+    };
+    recording.find_step(switches).node_state().ticks += 100;
+    let last = recording
+        .events
+        .iter()
+        .position(|it| matches!(it, RecordedEvent::Step(step) if switches(step)));
+    recording.events.truncate(last.unwrap() + 1);
+
+    let objects = |recording: &Recording, is_lobby| {
+        let mut checker = SilentMembers::default();
+        if is_lobby {
+            checker.on_lobby();
+        }
+        recording.replay(&mut checker).is_err_and(|it| it.to_string().contains("silent or older"))
+    };
+    assert!(objects(&recording, false) && !objects(&recording, true));
+
+    for event in &mut recording.events {
+        if let RecordedEvent::Start(id, nodes) = event {
+            nodes.get_mut(id).unwrap().config.newest_version = 1;
+        }
+    }
+    assert!(objects(&recording, true));
 }

@@ -73,7 +73,7 @@ fn explore_from(first: World) -> Result<Findings, Race> {
 }
 
 #[expect(clippy::disallowed_types, reason = "the hashes only live for one search")]
-fn fingerprint(world: &World) -> u64 {
+pub(super) fn fingerprint(world: &impl Hash) -> u64 {
     let mut hasher = std::hash::DefaultHasher::new();
     world.hash(&mut hasher);
     hasher.finish()

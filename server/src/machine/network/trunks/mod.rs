@@ -210,6 +210,7 @@ impl Trunks {
             dialed: self.dialed().filter_map(|trunk| Some(trunk.neighbour()?.process)).collect(),
             dialed_by: accepted.filter_map(|trunk| Some(trunk.neighbour()?.id)).collect(),
             distant: distant.map(|other| other.id).take(MAX_TRUNKS).collect(),
+            newest_version: network.own.newest_version,
         }
     }
 
