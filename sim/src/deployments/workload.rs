@@ -23,6 +23,8 @@ const TURN: Lock<()> = Lock::new("turn");
 pub(super) struct Ledger {
     /// The keys whose writes were acknowledged.
     pub(super) keys: Vec<Acknowledged>,
+    /// The keys of all writes, in the order of their calls.
+    pub(super) begun: Vec<u64>,
     /// The guard that each process has.
     pub(super) guards: BTreeMap<Pid, HeldLock>,
 }
@@ -64,7 +66,9 @@ impl Load {
 }
 
 async fn write(node: Handle, pid: Pid, ledger: Rc<RefCell<Ledger>>, mut rng: Rng) {
-    let mut key = first_key(pid);
+    // A recovery gives a process another node.
+    let last = ledger.borrow().begun.iter().rfind(|key| writer_of(**key) == pid.0 as u64).copied();
+    let mut key = last.map_or(first_key(pid), |last| last + 1);
     while !node.is_replaced() {
         if rng.chance(20_000) {
             let value = "x".repeat(rng.magnitude(2_000, 100_000) as usize);
@@ -72,6 +76,7 @@ async fn write(node: Handle, pid: Pid, ledger: Rc<RefCell<Ledger>>, mut rng: Rng
             let _ = node.call(VALUES.set(key % 3, value)).await;
         }
 
+        ledger.borrow_mut().begun.push(key);
         if node.call(KEYS.set(key, ())).await.is_ok() {
             ledger.borrow_mut().keys.push(Acknowledged { key, group: node.status().group });
         }

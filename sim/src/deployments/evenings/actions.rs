@@ -5,7 +5,9 @@ use std::time::Duration;
 use hamok::transfer_leadership;
 
 use super::evening::{Call, Evening};
+use super::watch::LOOK;
 use crate::deployments::faults::Cut;
+use crate::deployments::workload::VALUES;
 use crate::setup::{Rng, Stream};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +31,12 @@ pub(super) enum Action {
     NewAddress,
     Ask,
     QuitNow,
+    /// Any button of its screen that leads to another group.
+    Press,
+    /// Long enough to lose the majority.
+    Offline,
+    /// A power cut during an append of several sectors.
+    TornAppend,
 }
 
 impl Evening<'_> {
@@ -61,6 +69,8 @@ impl Evening<'_> {
             Join => player.run.is_none(),
             Leave | Quit | QuitNow | Shutdown => idle.is_some(),
             Recover => idle.is_some_and(|idle| idle.status.leader.is_none()),
+            Press => idle.is_some_and(|idle| !idle.buttons().is_empty()),
+            TornAppend => is_ready && player.folder.is_some(),
             Remove => is_ready && idle.is_some_and(|idle| idle.seats().len() > 1),
             End | Ask => is_ready,
             // One change at a time, so that their order is known.
@@ -69,7 +79,7 @@ impl Evening<'_> {
                 is_ready && !calls.any(Call::changes_rules)
             }
             Lead => idle.is_some_and(|idle| idle.has_voter(idle) && !idle.leads()),
-            Kill | PowerCut | Stall | Pause | Reset | SlowLink => player.run.is_some(),
+            Kill | PowerCut | Stall | Pause | Reset | SlowLink | Offline => player.run.is_some(),
             NewAddress => player.run.is_some() && player.resident.addresses.is_empty(),
         }
     }
@@ -78,7 +88,12 @@ impl Evening<'_> {
         let Some(pid) = self.players[n].run.as_ref().map(|run| run.pid) else {
             return self.join(n);
         };
-        let time = Duration::from_millis(rng.magnitude(500, 8_000));
+        let milliseconds = if action == Action::Offline {
+            rng.between(7_000, 20_000)
+        } else {
+            rng.magnitude(500, 8_000)
+        };
+        let time = Duration::from_millis(milliseconds);
 
         match action {
             Action::Join => unreachable!("the player runs"),
@@ -87,6 +102,10 @@ impl Evening<'_> {
             Action::QuitNow => self.begin_call(n, Call::QuitNow),
             Action::Shutdown => self.begin_call(n, Call::Shutdown),
             Action::Recover => self.begin_call(n, Call::Recover),
+            Action::Press => {
+                let buttons = self.find(n).expect("it has a screen").buttons();
+                self.begin_call(n, *rng.pick(&buttons));
+            }
             Action::End => self.begin_call(n, Call::End),
             Action::Ask => self.begin_call(n, Call::Ask),
             Action::Remove => self.remove_another(n, rng),
@@ -106,25 +125,58 @@ impl Evening<'_> {
                 let cut = *rng.pick(&[Cut::Host, Cut::Host, Cut::Incoming, Cut::Outgoing]);
                 self.world.cut(pid, cut, time);
             }
+            Action::Offline => {
+                self.world.cut(pid, Cut::Host, time);
+                if rng.chance(300_000) {
+                    self.world.pause(pid, time);
+                }
+            }
+            Action::TornAppend => self.tear_append(n, time),
             Action::Pause => self.world.pause(pid, time),
             Action::Reset => self.world.reset(pid),
             Action::SlowLink => self.slow_down(n, time, rng),
             Action::NewAddress => self.world.change_address(pid),
         }
 
-        if matches!(action, Action::Kill | Action::PowerCut) {
+        self.record_fault(action, time);
+    }
+
+    fn record_fault(&mut self, action: Action, time: Duration) {
+        if matches!(action, Action::Kill | Action::PowerCut | Action::TornAppend) {
             let runs = self.players.iter_mut().filter_map(|player| player.run.as_mut());
             for pending in runs.filter_map(|run| run.call.as_mut()) {
                 pending.precedes_crash = true;
             }
         }
 
-        let lasts = matches!(action, Action::Stall | Action::Pause | Action::SlowLink);
+        let lasts =
+            matches!(action, Action::Stall | Action::Pause | Action::SlowLink | Action::Offline);
         if lasts || matches!(action, Action::Reset | Action::NewAddress) {
             self.has_stalled = true;
             let end = self.world.now() + if lasts { time } else { Duration::ZERO };
             self.calm_at = self.calm_at.max(end);
         }
+    }
+
+    fn tear_append(&mut self, n: usize, time: Duration) {
+        const BYTES: usize = 4_000;
+
+        let pid = self.run_of(n).pid;
+        let folder = self.players[n].folder.expect("it has a disk");
+        self.world.spawn(pid, async |node| drop(node.call(VALUES.set(0, "x".repeat(BYTES))).await));
+
+        let end = self.world.now() + 3 * LOOK;
+        while self.world.now() < end && self.world.folders[folder.0].unsynced_bytes() < BYTES {
+            self.pass(Duration::from_millis(1));
+        }
+        if self.world.processes[pid.0].has_ended() {
+            return;
+        }
+
+        if self.world.folders[folder.0].permit_gap() {
+            self.players[n].may_have_gap = true;
+        }
+        self.world.cut_power(pid, time);
     }
 
     fn remove_another(&mut self, n: usize, rng: &mut Rng) {
@@ -149,8 +201,9 @@ impl Action {
         use Action::*;
         match self {
             Join | Leave | Quit | Shutdown | Remove | Close | Limit | Recover | End | Lead
-            | Ask | QuitNow => Stream::Operator,
-            Kill | PowerCut | Stall | Pause | Reset | SlowLink | NewAddress => Stream::ServerFault,
+            | Ask | QuitNow | Press => Stream::Operator,
+            Kill | PowerCut | Stall | Pause | Reset | SlowLink | NewAddress | Offline
+            | TornAppend => Stream::ServerFault,
         }
     }
 }
@@ -162,7 +215,7 @@ pub(super) const ALL: &[Action] = {
         Join, Join, Join, Join, Join, Join, Join, Join, Join, Join, Leave, Leave, Leave, Quit,
         Quit, Shutdown, Remove, Remove, Close, Close, Limit, Limit, Recover, Recover, End, Lead,
         Lead, Lead, Kill, Kill, Kill, PowerCut, PowerCut, Stall, Stall, Pause, Reset, SlowLink,
-        NewAddress, NewAddress, Ask, Ask, QuitNow,
+        NewAddress, NewAddress, Ask, Ask, QuitNow, Press, Press, TornAppend,
     ]
 };
 /// Those that only affect their own player.

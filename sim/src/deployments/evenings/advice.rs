@@ -1,71 +1,65 @@
-//! Follows the advice in the status of a player, but only if the simulator finds its cause.
+//! Follows the advice on the screen of a player, but only if the simulator finds its cause.
 //!
 //! A player with false or useless advice therefore waits until the lobby fails to settle.
 
-use hamok::{Problem, ProblemKind};
+use hamok::ProblemKind;
+use hamok_server::{LobbyPhase, LobbyRefusal};
 
-use super::evening::{Call, Contents, Evening, Present};
+use super::evening::{Call, Evening, Present};
 use super::reach::Bound;
-
-#[derive(Clone, Copy, Debug)]
-enum Remedy {
-    Call(Call),
-    StartWithoutData,
-}
 
 impl Evening<'_> {
     pub(super) fn follow_advice(&mut self, n: usize) {
         let Some(player) = self.find(n).filter(|_| self.players[n].call().is_none()) else {
             return;
         };
-        let Some(problem) = &player.status.problem else { return };
-        let Some(remedy) = self.remedy(player, problem) else { return };
+        let Some(call) = self.remedy(player) else { return };
 
-        let kind = problem.kind();
-        self.note(n, format_args!("follows the advice of {kind:?}"));
-        match remedy {
-            Remedy::Call(call) => self.begin_call(n, call),
-            Remedy::StartWithoutData => self.restart_group_of(n),
-        }
+        let phase = player.lobby.phase;
+        self.note(n, format_args!("follows the advice of {phase:?}"));
+        self.begin_call(n, call);
     }
 
-    #[expect(clippy::wildcard_enum_match_arm, reason = "nothing in an evening causes the others")]
-    fn remedy(&self, player: &Present, problem: &Problem) -> Option<Remedy> {
-        let text = problem.to_string();
-        let group = player.status.group;
+    fn remedy(&self, player: &Present) -> Option<Call> {
         let reached = self.reached_by(player, Bound::Certain);
-        let is_led = reached.iter().any(|other| other.leads());
-        let possible = self.reached_by(player, Bound::Possible);
-        let has_rival = possible
-            .iter()
-            .any(|other| other.status.group.is_some() && other.status.group != group);
+        let is_led =
+            reached.iter().any(|other| other.leads() && other.status.group == player.status.group);
         let is_lost = !is_led && !self.reaches_usable_majority(player);
+        let is_refused_for = |kind| {
+            let possible = self.reached_by(player, Bound::Possible);
+            possible.iter().any(|other| other.leads() && self.refuses(other, player, kind))
+        };
 
-        let call = match problem.kind() {
-            ProblemKind::MajorityLost if text.contains("`recover`") => {
-                (group.is_some() && (is_lost || has_rival)).then_some(Call::Recover)
+        match player.lobby.phase {
+            LobbyPhase::Superseded => Some(Call::Recover),
+            LobbyPhase::Stranded { can_recover: true } => is_lost.then_some(Call::Recover),
+            LobbyPhase::Stranded { can_recover: false } => {
+                (is_lost && player.status.group.is_some()).then_some(Call::Quit)
             }
-            ProblemKind::MajorityLost if text.contains("`quit`") => is_lost.then_some(Call::Quit),
-            ProblemKind::Waiting if text.contains("host a new one") => {
+            LobbyPhase::Joining if player.lobby.has_no_reply => {
                 reached.iter().all(|other| other.status.group.is_none()).then_some(Call::Shutdown)
             }
-            ProblemKind::Removed => {
+            LobbyPhase::Refused(LobbyRefusal::Removed) => {
                 self.game.dismissed.contains(&player.peer().id).then_some(Call::Leave)
             }
-            kind @ (ProblemKind::LobbyClosed | ProblemKind::LobbyFull) => {
-                let mut leaders = possible.iter().filter(|other| other.leads());
-                let is_true = leaders.any(|leader| self.refuses(leader, player, kind));
-                is_true.then_some(Call::Quit)
+            LobbyPhase::Refused(LobbyRefusal::Closed) => {
+                is_refused_for(ProblemKind::LobbyClosed).then_some(Call::Quit)
             }
-            ProblemKind::LobbyEnded if group.is_none() => {
-                (self.game.may_end || !is_led).then_some(Call::Quit)
+            LobbyPhase::Refused(LobbyRefusal::Full) => {
+                is_refused_for(ProblemKind::LobbyFull).then_some(Call::Quit)
             }
-            ProblemKind::SecondGroup if text.contains("without their data") => {
-                return has_rival.then_some(Remedy::StartWithoutData);
+            LobbyPhase::Refused(LobbyRefusal::Ended) if player.status.group.is_none() => {
+                (self.game.may_end || !reached.iter().any(|other| other.leads()))
+                    .then_some(Call::Quit)
             }
-            _ => None,
-        };
-        call.map(Remedy::Call)
+            LobbyPhase::Joining
+            | LobbyPhase::Refused(_)
+            | LobbyPhase::Playing
+            | LobbyPhase::Reconnecting
+            | LobbyPhase::Replaced
+            | LobbyPhase::Leaving
+            | LobbyPhase::Over => None,
+        }
     }
 
     /// Returns whether a leader is right to refuse a player.
@@ -79,26 +73,6 @@ impl Evening<'_> {
             leader.rules.is_closed
         } else {
             leader.rules.max_players.is_some_and(|limit| seats.len() >= limit)
-        }
-    }
-
-    fn restart_group_of(&mut self, n: usize) {
-        let player = self.find(n).expect("it has a status");
-        let group = Vec::from_iter(self.group_of(player).iter().map(|other| other.n));
-        for &n in &group {
-            let pid = self.run_of(n).pid;
-            self.world.kill(pid);
-        }
-        self.acted_at = self.world.now();
-        self.look();
-
-        for n in group {
-            let player = &mut self.players[n];
-            if let Some(folder) = player.folder {
-                self.world.folders[folder.0].wipe();
-            }
-            player.contents = Contents::Free;
-            self.join(n);
         }
     }
 }

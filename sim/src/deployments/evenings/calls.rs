@@ -32,7 +32,6 @@ impl Evening<'_> {
         match call {
             Call::Leave | Call::Quit | Call::QuitNow => self.on_leaving(&player),
             Call::End => self.on_ending(),
-            Call::Recover => self.players[n].doubt_contents(),
             Call::Remove(id) => _ = self.game.dismissed.insert(id),
             Call::SetClosed(_) | Call::SetMaxPlayers(_) => {
                 self.game.may_be_closed |= call == Call::SetClosed(true);
@@ -41,7 +40,7 @@ impl Evening<'_> {
                     self.game.rules.take().filter(|rules| rules.group == player.status.group);
             }
             Call::Ask => self.game.has_asked = true,
-            Call::Shutdown => {}
+            Call::Shutdown | Call::Recover | Call::SwitchGroup => {}
         }
 
         let question = self.question();
@@ -147,7 +146,7 @@ impl Evening<'_> {
             Call::SetMaxPlayers(max_players) => {
                 self.game.rules = pending.rules.map(|rules| Rules { max_players, ..rules });
             }
-            Call::Shutdown | Call::Recover | Call::Remove(_) | Call::Ask => {}
+            Call::Shutdown | Call::Recover | Call::SwitchGroup | Call::Remove(_) | Call::Ask => {}
         }
     }
 
@@ -217,6 +216,7 @@ async fn execute(
         Call::Shutdown => node.shutdown().await?,
         Call::End => node.end().await?,
         Call::Recover => _ = node.recover().await?,
+        Call::SwitchGroup => _ = node.switch_group().await?,
         Call::Remove(id) => node.call(change_members([MemberChange::Remove(id)])).await?,
         Call::SetClosed(is_closed) => node.set_closed(is_closed).await?,
         Call::SetMaxPlayers(limit) => node.set_max_players(limit).await?,

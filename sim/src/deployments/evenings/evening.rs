@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::{GroupId, Identity, Lock, Map, NodeId, Peer, Role, Status};
-use hamok_server::{Invitation, Ticket};
+use hamok_server::{Handle, Invitation, LobbyStatus, Ticket};
 
 use crate::deployments::homes::{Advertised, Resident, Router};
 use crate::deployments::pid::Pid;
@@ -60,6 +60,14 @@ pub(super) struct Match {
     pub(super) has_asked: bool,
     /// The players that have tried to leave, or that another one has tried to remove.
     pub(super) dismissed: BTreeSet<NodeId>,
+    pub(super) origins: BTreeMap<Option<GroupId>, Origin>,
+}
+
+/// The recovery that has founded a group.
+pub(super) struct Origin {
+    pub(super) parent: Option<GroupId>,
+    /// How many writes had begun by then.
+    pub(super) writes: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +82,8 @@ pub(super) struct Player {
     pub(super) resident: Resident,
     pub(super) folder: Option<FolderId>,
     pub(super) contents: Contents,
+    /// Whether a power cut may have left a gap in a log without marks.
+    pub(super) may_have_gap: bool,
     /// What its game has stored.
     pub(super) ticket: Option<Ticket>,
     pub(super) invitation: Option<Invitation>,
@@ -109,9 +119,21 @@ pub(super) struct Run {
     /// Whether it was playing when the lobby was last settled.
     pub(super) is_steady: bool,
     pub(super) call: Option<PendingCall>,
+    pub(super) follows_recovery: bool,
+    pub(super) kept_data: Option<KeptData>,
+    /// The processes in its group when the lobby was last settled.
+    pub(super) companions: Vec<Pid>,
+    /// The players with which it was ever connected in a settled lobby.
+    pub(super) met: BTreeSet<Peer>,
 }
 
-#[derive(Clone, Debug)]
+/// What a player had before it began to join another group.
+pub(super) struct KeptData {
+    pub(super) former: Present,
+    pub(super) is_pressed: bool,
+}
+
+#[derive(Clone, Debug, Default)]
 pub(super) struct Start {
     /// `None` for a host.
     pub(super) invitation: Option<Invitation>,
@@ -119,6 +141,7 @@ pub(super) struct Start {
     pub(super) keeps_format_version: bool,
     pub(super) avoids_two_voters: bool,
     pub(super) replaces_other_lobby: bool,
+    pub(super) rejoins_if_damaged: bool,
 }
 
 /// A call that concerns the lobby. A player makes one at a time.
@@ -130,6 +153,7 @@ pub(super) enum Call {
     Shutdown,
     End,
     Recover,
+    SwitchGroup,
     Remove(NodeId),
     SetClosed(bool),
     SetMaxPlayers(Option<usize>),
@@ -163,8 +187,8 @@ pub(super) struct Present {
     pub(super) pid: Pid,
     pub(super) status: Status,
     pub(super) rules: Rules,
-    /// Whether it reports that the lobby has ended.
-    pub(super) has_ended: bool,
+    pub(super) lobby: LobbyStatus,
+    pub(super) node: Handle,
     /// Since when it has its group, its term and its role.
     pub(super) since: Duration,
 }
@@ -200,6 +224,7 @@ impl<'a> Evening<'a> {
                 resident,
                 folder: has_disk.then(|| world.folder()),
                 contents: Contents::Free,
+                may_have_gap: false,
                 ticket: None,
                 invitation: None,
                 seat: None,
@@ -224,6 +249,10 @@ impl<'a> Evening<'a> {
 
     pub(super) fn run_of(&mut self, n: usize) -> &mut Run {
         self.players[n].run.as_mut().expect("the player runs")
+    }
+
+    pub(super) fn everyone(&self) -> Vec<usize> {
+        Vec::from_iter(0..self.players.len())
     }
 
     pub(super) fn find(&self, n: usize) -> Option<&Present> {

@@ -9,6 +9,7 @@
 //! | `starts.rs`, `calls.rs`, `actions.rs` | what players do, and the checks of the results |
 //! | `advice.rs` | when the advice of a status is true, and how a player follows it |
 //! | `rules.rs`, `watch.rs`, `verdict.rs` | the rules: those that always hold, and those of a settled lobby |
+//! | `splits.rs` | presses during long outages, and when a player may lose its data |
 //! | `versions.rs` | when a lobby switches its format version |
 
 mod actions;
@@ -17,6 +18,7 @@ mod calls;
 mod evening;
 mod reach;
 mod rules;
+mod splits;
 mod starts;
 mod verdict;
 mod versions;
@@ -51,13 +53,14 @@ impl Evening<'_> {
 
         for _ in 0..rng.between(1, 3) {
             let choices = rng.fork();
-            match rng.below(10) {
+            match rng.below(12) {
                 0 => self.hand_over(choices),
                 1 => self.disturb_guests(choices),
                 2 => self.series(&[CRASHES, &[Action::Leave]], choices),
                 3 => self
                     .series(&[&[Action::Close, Action::Limit], CRASHES, &[Action::Join]], choices),
                 4 => self.ask_while_settled(choices),
+                5 | 6 => self.split(choices),
                 _ => self.series(&vec![ALL; 1 + rng.below(7)], choices),
             }
             self.settle(Conduct::FollowAdvice);
@@ -84,13 +87,8 @@ impl Evening<'_> {
         self.game.may_be_full = max_players.is_some();
         let keeps_format_version = rng.chance(300_000);
         let avoids_two_voters = rng.chance(400_000);
-        let start = Start {
-            invitation: None,
-            max_players,
-            keeps_format_version,
-            avoids_two_voters,
-            replaces_other_lobby: false,
-        };
+        let start =
+            Start { max_players, keeps_format_version, avoids_two_voters, ..Start::default() };
         self.launch(host, start);
         self.note(host, format_args!("hosts match {number} for {max_players:?} players"));
 
@@ -230,9 +228,5 @@ impl Evening<'_> {
 
     fn leader(&self) -> Option<Present> {
         self.present.iter().find(|player| player.leads()).cloned()
-    }
-
-    fn everyone(&self) -> Vec<usize> {
-        Vec::from_iter(0..self.players.len())
     }
 }

@@ -25,8 +25,12 @@ pub(super) const VERSIONS: Invariant = Invariant::new(
     "FV",
     "a lobby switches to the version that a call needs, if its host allows that",
 );
+pub(super) const DATA: Invariant = Invariant::new(
+    "KD",
+    "without a press, a player gives up its data only for a recovery that came after all of it",
+);
 
-pub(crate) const RULES_OF_EVENINGS: [Invariant; 10] = [
+pub(crate) const RULES_OF_EVENINGS: [Invariant; 11] = [
     WAY_OUT,
     VOTES,
     SUCCESSORS,
@@ -36,6 +40,7 @@ pub(crate) const RULES_OF_EVENINGS: [Invariant; 10] = [
     FOLDERS,
     INVITATIONS,
     VERSIONS,
+    DATA,
     GUARDS,
 ];
 

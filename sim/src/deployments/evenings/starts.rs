@@ -1,9 +1,11 @@
 //! Starts the processes of players, and checks why they end.
 
+use std::collections::BTreeSet;
+
 use hamok_server::Error;
 
 use super::evening::{Call, Contents, Evening, Run, Start};
-use super::rules::FOLDERS;
+use super::rules::{DATA, FOLDERS};
 use crate::deployments::checks::STOPS;
 use crate::deployments::deployment::configure;
 use crate::deployments::spec::Spec;
@@ -31,10 +33,8 @@ impl Evening<'_> {
 
         let start = Start {
             invitation: player.invitation.clone(),
-            max_players: None,
-            keeps_format_version: false,
-            avoids_two_voters: false,
             replaces_other_lobby: player.rng.chance(200_000),
+            ..Start::default()
         };
         self.launch(n, start);
         self.note(n, text);
@@ -51,16 +51,33 @@ impl Evening<'_> {
         let host = Some(player.resident.host);
         self.world.network.outages.retain(|outage| outage.from != host && outage.to != host);
 
+        let follows_recovery = spec.settings.follows_recovery;
         let pid = self.world.launch(spec);
-        player.run = Some(Run { pid, start, entered_as: None, is_steady: false, call: None });
+        player.run = Some(Run {
+            pid,
+            start,
+            entered_as: None,
+            is_steady: false,
+            call: None,
+            follows_recovery,
+            kept_data: None,
+            companions: Vec::new(),
+            met: BTreeSet::new(),
+        });
     }
 
     /// Checks that a player whose node has started was allowed to use its folder.
-    pub(super) fn on_started(&mut self, n: usize) {
+    pub(super) fn on_started(&mut self, n: usize, has_data: bool) {
         let player = &mut self.players[n];
+        player.may_have_gap = false;
         if let Contents::Certainly(number) = player.contents {
             let text = format!("player {n} has started with the data of match {number}");
             self.world.require(number == self.game.number, FOLDERS, text);
+            self.world.require(
+                has_data,
+                DATA,
+                format_args!("the folder of player {n} has lost the match"),
+            );
         } else if player.folder.is_some() {
             player.contents = Contents::Perhaps(self.game.number);
         }
@@ -86,6 +103,17 @@ impl Evening<'_> {
             }
             Some(Err(error @ Error::OtherLobby { .. })) => {
                 self.on_other_lobby(n, run.start, &error)
+            }
+            Some(Err(Error::Damaged { .. }))
+                if self.players[n].may_have_gap && !run.start.rejoins_if_damaged =>
+            {
+                self.players[n].doubt_contents();
+                let replaces_other_lobby = run.start.invitation.is_none();
+                self.launch(
+                    n,
+                    Start { rejoins_if_damaged: true, replaces_other_lobby, ..run.start },
+                );
+                self.note(n, "sets a log with a gap aside");
             }
             Some(result) => {
                 let text = format!("player {n} has stopped with {result:?}");
@@ -127,8 +155,8 @@ impl Evening<'_> {
         settings.keeps_format_version = start.keeps_format_version;
         settings.avoids_two_voters = start.avoids_two_voters;
         settings.replaces_other_lobby = start.replaces_other_lobby;
-        // The rule NM must know when a folder may change, so a player with one calls `recover`.
-        settings.follows_recovery = player.rng.chance(500_000) && player.folder.is_none();
+        settings.rejoins_if_damaged = start.rejoins_if_damaged;
+        settings.follows_recovery = player.rng.chance(500_000);
         settings.ticket.clone_from(&player.ticket);
         if player.rng.chance(200_000) && !player.resident.addresses.is_empty() {
             settings.address = "0.0.0.0:7401".to_owned();

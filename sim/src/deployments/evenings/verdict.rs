@@ -72,6 +72,15 @@ impl Evening<'_> {
     fn on_settled(&mut self, present: &Present) {
         self.enter(present);
         self.run_of(present.n).is_steady = true;
+        self.run_of(present.n).companions =
+            self.group_of(present).iter().map(|it| it.pid).collect();
+        let met = if present.leads() {
+            self.group_of(present)
+        } else {
+            self.reached_by(present, Bound::Certain)
+        };
+        let met = Vec::from_iter(met.iter().map(|other| other.peer()));
+        self.run_of(present.n).met.extend(met);
 
         let player = &mut self.players[present.n];
         player.seat = Some(Seat { group: present.status.group, id: present.peer().id });
@@ -95,6 +104,7 @@ impl Evening<'_> {
 
         for player in &self.present {
             for (rule, result) in [
+                (WAY_OUT, self.check_company(player)),
                 (VOTES, self.check_vote(player)),
                 (SUCCESSORS, self.check_successors(player)),
                 (ADMISSION, self.check_seats(player)),
@@ -119,9 +129,9 @@ impl Evening<'_> {
         }
 
         let reached = self.reached_by(player, Bound::Certain);
-        if let Some(other) = reached.iter().find(|other| {
-            other.status.group != status.group && other.leads() && other.status.problem.is_none()
-        }) {
+        if let Some(other) =
+            reached.iter().find(|other| other.status.group != status.group && other.leads())
+        {
             return Err(format!("does not report the group of player {}", other.n));
         }
 

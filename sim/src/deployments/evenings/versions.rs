@@ -42,12 +42,13 @@ impl Evening<'_> {
         Ok(())
     }
 
-    /// Any player asks. The lobby switches if all players with a seat play.
+    /// Any player asks. The lobby switches if its leader plays or has played with all that have a seat.
     pub(super) fn ask_while_settled(&mut self, rng: Rng) {
         let Some(leader) = self.leader() else { return };
         let group = Vec::from_iter(self.group_of(&leader).iter().map(|player| player.n));
         let members = &leader.status.configuration;
-        let is_complete = members.peers().chain(members.absent()).count() == group.len();
+        let met = &self.run_of(leader.n).met;
+        let is_complete = members.peers().chain(members.absent()).all(|peer| met.contains(&peer));
 
         // A recovered group has inherited the rule, unless its founder lacked that entry.
         let must_switch = is_complete && self.game.keeps_version.is_none() && !self.game.may_end;

@@ -85,12 +85,16 @@ impl Evening<'_> {
             max_players: lobby.max_players,
             avoids_two_voters: stored == Ok(true),
         };
-        let mut present = Present { n, pid, status, rules, has_ended: lobby.has_ended, since: now };
+        let mut present = Present { n, pid, status, rules, lobby, node: node.clone(), since: now };
         match before.iter().find(|former| former.pid == pid) {
+            Some(former) if former.node.is_replaced() && !present.node.is_replaced() => {
+                self.on_replaced(former, &present, call)
+            }
             Some(former) if has_same_role(former, &present) => present.since = former.since,
             Some(_) => {}
-            None => self.on_started(n),
+            None => self.on_started(n, present.status.last.index.get() > 0),
         }
+        self.check_arrival(&present);
 
         if present.status.ready && self.run_of(n).entered_as != Some(present.status.identity) {
             self.enter(&present);
@@ -129,7 +133,7 @@ impl Evening<'_> {
 
         let mut verdict = Ok(());
         for new in voters.iter().filter(|voter| !before.has_voter(voter)) {
-            if before.has_ended {
+            if before.lobby.has_ended {
                 let text = format!("player {} has got a vote after the end of the lobby", new.n);
                 verdict = Err(VOTES.violated(None, text));
             }

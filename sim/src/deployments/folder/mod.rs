@@ -20,6 +20,7 @@ use self::contents::Contents;
 use self::file_system::FileSystem;
 use self::usage::Usage;
 use crate::setup::{Draws, Rng, Stream};
+use crate::world::sectors::Order;
 
 /// A folder, and the part of a process that uses it.
 #[derive(Debug)]
@@ -135,6 +136,14 @@ impl Folder {
     pub(crate) fn power_cut(&mut self) {
         self.kill();
         self.files.power_cut(&mut self.rng);
+    }
+
+    /// Lets the next power cut lose any sectors of the last append. Returns whether the log lacks the marks to survive that.
+    pub(crate) fn permit_gap(&mut self) -> bool {
+        self.files.faults.ignores_order = true;
+        self.files
+            .contents_mut(File::Log)
+            .is_some_and(|log| log.unsynced_bytes() > 0 && log.order_of_log() == Order::Ascending)
     }
 
     /// Returns a durable copy of the files, which no process uses.

@@ -442,3 +442,49 @@ fn a_player_that_stops_sends_nothing_on_a_trunk_that_ends_in_the_same_step() {
     lobby.world.pass(last, Input::Command(Command::Stop));
     lobby.world.wait_until("it has stopped", |world| !world.has_node(last));
 }
+
+#[test]
+fn a_power_cut_while_a_player_changes_its_group_leaves_the_old_match_or_the_new_one() {
+    let mut found = std::collections::BTreeSet::new();
+    for moment in 0..24 {
+        let mut lobby = Lobby::new(u64::from(moment), 2);
+        lobby.kill(&[0]);
+        lobby.recover(&[1], 1);
+        lobby.world.write(lobby.players[1], 1);
+        lobby.restart(0);
+        let player = lobby.players[0];
+        lobby.world.report(player, ProblemKind::MajorityLost);
+        let old = lobby.world.status(player);
+        let new = lobby.world.status(lobby.players[1]);
+
+        lobby.begin_recovery(0);
+        lobby
+            .world
+            .wait_until("it has begun to join", |world| world.status(player).group != old.group);
+        lobby.world.run_for(moment * 50 * MS);
+        lobby.world.cut_power(player, MS);
+        lobby.kill(&[1]);
+        lobby.restart(0);
+
+        let stored = lobby.world.status(lobby.players[0]);
+        let expected = if stored.group == old.group { &old } else { &new };
+        assert!(
+            stored.group == expected.group && stored.last.index >= expected.last.index,
+            "{moment}"
+        );
+        found.insert(stored.group == old.group);
+    }
+    assert_eq!(found.len(), 2, "some cuts precede the new data, and some follow it");
+}
+
+#[test]
+fn a_damaged_log_does_not_keep_a_host_from_replacing_its_match() {
+    let Lobby { mut world, addresses, folders, players, .. } = Lobby::new(1, 1);
+    world.kill(players[0]);
+    world.damage_log(folders[0]);
+
+    let spec = || host(&addresses[0]).folder(folders[0]);
+    assert!(matches!(world.try_start(spec()), Err(Error::Damaged { .. })));
+    let next = world.start_ready(spec().with(|it| it.replaces_other_lobby = true));
+    assert_eq!(world.keys(next), 0);
+}

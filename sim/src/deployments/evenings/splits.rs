@@ -1,0 +1,137 @@
+//! Lobbies with several groups: what the screen of a player offers, and when a player may lose its data.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use hamok::GroupId;
+use hamok_server::LobbyPhase;
+
+use super::actions::{ALL, Action};
+use super::evening::{Call, Evening, KeptData, Origin, Present};
+use super::rules::DATA;
+use crate::deployments::workload::KEYS;
+use crate::setup::Rng;
+
+impl Present {
+    /// Returns the buttons that lead to another group.
+    pub(super) fn buttons(&self) -> Vec<Call> {
+        let mut buttons = Vec::new();
+        if matches!(
+            self.lobby.phase,
+            LobbyPhase::Stranded { can_recover: true } | LobbyPhase::Superseded
+        ) {
+            buttons.push(Call::Recover);
+        }
+        if self.lobby.split.is_some() {
+            buttons.push(Call::SwitchGroup);
+        }
+        buttons
+    }
+}
+
+impl Evening<'_> {
+    /// Players go offline for long. Any player presses what its screen offers, during that and after it.
+    pub(super) fn split(&mut self, mut rng: Rng) {
+        let eagerness = *rng.pick(&[150_000, 400_000, 800_000]);
+        for _ in 0..rng.between(1, 3) {
+            let voters = self.present.iter().filter(|it| it.has_voter(it)).map(|it| it.n);
+            self.act(&[Action::Offline], &Vec::from_iter(voters), rng.fork());
+
+            for _ in 0..rng.between(6, 24) {
+                self.pass(Duration::from_secs(1));
+                let choices = rng.fork();
+                if rng.chance(30_000) {
+                    self.act(ALL, &self.everyone(), choices);
+                } else if rng.chance(eagerness) {
+                    self.act(&[Action::Press], &self.everyone(), choices);
+                }
+            }
+        }
+    }
+
+    /// Judges a player whose node has been replaced since the last look.
+    pub(super) fn on_replaced(&mut self, before: &Present, after: &Present, call: Option<Call>) {
+        let n = after.n;
+        let is_pressed = matches!(call, Some(Call::Recover | Call::SwitchGroup));
+        self.run_of(n).is_steady = false;
+        self.acted_at = self.world.now();
+
+        if let Some(kept) = &self.run_of(n).kept_data {
+            if after.peer() == kept.former.peer() {
+                self.run_of(n).kept_data = None;
+                self.note(n, "returns to its data");
+            }
+        } else if after.peer() == before.peer() {
+            self.world.require(
+                is_pressed,
+                DATA,
+                format_args!("player {n} recovers without a press"),
+            );
+            let origin = Origin { parent: before.status.group, writes: self.begun_writes().len() };
+            self.game.origins.insert(after.status.group, origin);
+        } else {
+            let may_follow = self.run_of(n).follows_recovery && before.status.leader.is_none();
+            let text = format!("player {n} leaves its group without a press");
+            self.world.require(is_pressed || may_follow, DATA, text);
+            self.run_of(n).kept_data = Some(KeptData { former: before.clone(), is_pressed });
+        }
+    }
+
+    /// Judges what a player has given up, once it is a member of another group.
+    pub(super) fn check_arrival(&mut self, player: &Present) {
+        let has_arrived = player.status.configuration.contains(player.peer());
+        let Some(KeptData { former, is_pressed: false }) =
+            self.run_of(player.n).kept_data.take_if(|_| has_arrived)
+        else {
+            return;
+        };
+        self.note(player.n, "has followed a recovery");
+
+        let Some(writes) = self.writes_before_descent(player.status.group, former.status.group)
+        else {
+            let text =
+                format!("player {} follows a group that does not descend from its own", player.n);
+            return self.world.judge(Err(DATA.violated(None, text)));
+        };
+        // A node can still be read after it has ended.
+        let keys: BTreeSet<u64> =
+            former.node.read(|view| view.map(&KEYS).keys().flatten().collect());
+        let later = self.begun_writes()[writes..].iter().filter(|key| keys.contains(key)).count();
+        let text = format!("player {} discards {later} writes from after the recovery", player.n);
+        self.world.require(later == 0, DATA, text);
+    }
+
+    /// Players that have played together, and can still connect, have one group in the end.
+    pub(super) fn check_company(&self, player: &Present) -> Result<(), String> {
+        let Some(run) = &self.players[player.n].run else { return Ok(()) };
+        for other in &self.present {
+            if other.status.group != player.status.group
+                && run.companions.contains(&other.pid)
+                && self.can_dial(player.n, other.n)
+            {
+                return Err(format!("stays apart from player {}", other.n));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns how many writes had begun at the recovery through which a group descends from another one.
+    fn writes_before_descent(
+        &self,
+        mut group: Option<GroupId>,
+        ancestor: Option<GroupId>,
+    ) -> Option<usize> {
+        loop {
+            let origin = self.game.origins.get(&group)?;
+            if origin.parent == ancestor {
+                return Some(origin.writes);
+            }
+            group = origin.parent;
+        }
+    }
+
+    fn begun_writes(&self) -> Vec<u64> {
+        let workload = self.world.checks.workload.as_ref().expect("an evening has one");
+        workload.ledger.borrow().begun.clone()
+    }
+}
