@@ -3,7 +3,6 @@
 use alloc::vec::Vec;
 
 use super::Node;
-use crate::config::Priority;
 use crate::interface::{NodeRequest, Request, RequestKind};
 use crate::log::{RestoreError, Stored};
 use crate::types::{LobbyPolicy, NodeId, Peer, Ticks};
@@ -58,10 +57,11 @@ impl Node {
         self.engine().raft.set_replaceable(members.into_iter());
     }
 
-    /// Replaces [`Config::priority`](crate::Config::priority). Only for `hamok-server`.
+    /// Lets this node leave the leadership to others, as with a low priority, but without slower elections. Only for
+    /// `hamok-server`.
     #[doc(hidden)]
-    pub fn set_priority(&mut self, priority: Priority) {
-        self.engine().raft.set_priority(priority);
+    pub fn set_yielding(&mut self, yields: bool) {
+        self.engine().raft.set_yielding(yields);
     }
 
     /// Makes this node a player of a lobby, and sets its policy. Only for `hamok-server`.

@@ -186,7 +186,7 @@ impl Core {
 
     /// What this node supports, for the leader.
     pub(super) fn capabilities(&self) -> Capabilities {
-        let low_priority = self.config.priority == Priority::Low;
+        let low_priority = self.yields || self.config.priority == Priority::Low;
         Capabilities { versions: self.config.versions(), low_priority }
     }
 }

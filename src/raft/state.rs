@@ -45,6 +45,8 @@ pub(super) struct Core {
     pub(super) last_applied: Index,
     /// Whether the replicated state stopped at a command that needs a newer version of the library.
     pub(super) halted: bool,
+    /// Whether its steps are so late that another voter should lead.
+    pub(super) yields: bool,
     /// The log is equal to that of this term's leader up to here, durable or not.
     pub(super) matched: Index,
     /// The last leader that this node has had in this life.
@@ -123,6 +125,7 @@ impl Raft {
             commit_index: Index::ZERO,
             last_applied: Index::ZERO,
             halted: false,
+            yields: false,
             matched: Index::ZERO,
             last_leader: None,
             discovery: None,

@@ -42,8 +42,8 @@ impl Raft {
         }
     }
 
-    pub(crate) fn set_priority(&mut self, priority: Priority) {
-        self.core.config.priority = priority;
+    pub(crate) fn set_yielding(&mut self, yields: bool) {
+        self.core.yields = yields;
     }
 
     pub(crate) fn transferring_to(&self) -> Option<NodeId> {
@@ -86,7 +86,8 @@ impl Leader {
     /// removed its vote, it has stopped applying, or its disk hangs.
     pub(super) fn begin_automatic_transfer(&mut self, core: &mut Core) {
         let is_stuck = self.has_stuck_disk(core);
-        let is_unsuited = core.halted || core.config.priority == Priority::Low || is_stuck;
+        let is_unsuited =
+            core.halted || core.yields || core.config.priority == Priority::Low || is_stuck;
         let is_voter = core.configurations.configuration().is_voter(core.me.peer);
         let is_due = match is_voter {
             true => is_unsuited && self.next_automatic_transfer <= core.clock.now,

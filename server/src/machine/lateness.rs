@@ -1,7 +1,7 @@
 //! Notices that the steps of a server keep coming late, as in a game whose window is in the background.
 //!
 //! Each such step is a pause, of which a node gets only [a few ticks](hamok::Ticker). That keeps its locks safe, but the time
-//! of a group is that of its leader. So a late node takes a low priority, and a voter that is on time takes over.
+//! of a group is that of its leader. So a late node reports a low priority, and a voter that is on time takes over.
 
 use std::time::Duration;
 

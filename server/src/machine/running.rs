@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hamok::clients::GatewayInput;
 use hamok::{
-    Bootstrap, Config, Envelope, Event, Input, Node, NodeId, Priority, RemoteResult, Role, Status,
+    Bootstrap, Config, Envelope, Event, Input, Node, NodeId, RemoteResult, Role, Status,
     StoreError, Ticks,
 };
 
@@ -240,8 +240,7 @@ impl Running {
         let omits_ticks = self.stepper().omits_ticks();
         self.lateness.on_step(network, &slot.status(), omits_ticks);
         if self.lateness.yields != has_yielded {
-            let priority = if has_yielded { self.config.priority } else { Priority::Low };
-            slot.node_mut().set_priority(priority);
+            slot.node_mut().set_yielding(self.lateness.yields);
         }
 
         let problem = self.lateness.problem();

@@ -8,6 +8,7 @@ use hamok::{
 use hamok_server::machine::{NodeStart, NodeStep};
 
 use super::durability::{contains, last_required};
+use super::lateness::Lateness;
 use crate::checkers::{LINEARIZABLE, ServerGroup, for_servers};
 use crate::deployments::checks::DURABLE;
 use crate::history::History;
@@ -27,6 +28,7 @@ pub(super) struct Group {
     certain: BTreeMap<NodeId, Stored>,
     /// The last entry that each node must have at its next start.
     required: BTreeMap<NodeId, EntryId>,
+    lateness: BTreeMap<NodeId, Lateness>,
     checkers: Vec<Box<dyn Checker>>,
     selection: Selection,
     searches_linearization: bool,
@@ -57,6 +59,7 @@ impl Group {
             unconfirmed: BTreeMap::new(),
             certain: BTreeMap::new(),
             required: BTreeMap::new(),
+            lateness: BTreeMap::new(),
             selection: Selection::new(&checkers),
             checkers,
             searches_linearization: !unchecked.contains(LINEARIZABLE.code),
@@ -84,6 +87,7 @@ impl Group {
             certain = before.confirmed;
         }
 
+        self.lateness.insert(id, Lateness::new(&config));
         let state = NodeState {
             id,
             config,
@@ -141,6 +145,8 @@ impl Group {
             }
         }
         let before = state.status.replace(after).expect("a node that runs has a status");
+        let lateness = self.lateness.get_mut(&id).expect("a node starts before it steps");
+        state.config.priority = lateness.priority(&inputs, before.role);
 
         let cluster = Cluster { nodes: &self.nodes };
         let after = cluster.node(id).status.as_ref().expect("the status was just stored");

@@ -9,10 +9,11 @@
 //! it exchanges a message with the group do their checks end.
 //!
 //! `group.rs` has the nodes of one group, as the checkers see them. `durability.rs` finds the entries that a node must
-//! have after a restart.
+//! have after a restart. `lateness.rs` excuses the handover of a leader whose steps are late.
 
 mod durability;
 mod group;
+mod lateness;
 #[cfg(test)]
 mod tests;
 
