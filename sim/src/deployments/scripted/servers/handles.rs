@@ -44,6 +44,7 @@ struct Record {
     calls: Vec<&'static str>,
     /// Whether it panics before the next step of the node.
     panics: bool,
+    readings_before_panic: Option<u32>,
 }
 
 impl ServerStage {
@@ -125,13 +126,20 @@ impl ServerStage {
         }
     }
 
-    /// A panic within a step stops a running server. Before the start, it reaches the program.
+    /// A panic within a step stops a running server, unless it is that of a hook. Before the start, it reaches the program.
     fn panics(&mut self) {
         let mut solo = Solo::new(self);
         let handle = solo.start();
         handle.read(|node| node.map(&KEYS).keys().count());
         solo.platform.record().panics = true;
         solo.step(vec![Input::Slept]);
+        let node = handle.clone();
+        let write = solo.complete(async move { node.retry(KEYS.set(1, ())).await });
+        self.require(write.is_ok(), "the panic of a hook has stopped the server");
+
+        // The first reading precedes the step.
+        solo.platform.record().readings_before_panic = Some(1);
+        solo.step(Vec::new());
         let ending = solo.complete(async move { handle.stopped().await });
         self.contains(&ending.err().map(|error| error.to_string()).unwrap_or_default(), "panicked");
 
@@ -301,6 +309,11 @@ impl Recorder {
 
 impl Platform for Recorder {
     fn now(&self) -> Duration {
+        let left = self.record().readings_before_panic;
+        self.record().readings_before_panic = left.and_then(|left| left.checked_sub(1));
+        if left == Some(0) {
+            resume_unwind(Box::new(()));
+        }
         self.record().now
     }
 
