@@ -12,7 +12,8 @@ use crate::world::{FaultEffect, ScheduledFault, SimEvent, World};
 pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<NodeId> {
     let leader = world.leader()?;
     let mut followers = Vec::from_iter(leader.configuration.voters().map(|peer| peer.id));
-    followers.retain(|id| *id != leader.identity.peer.id);
+    // A forged entry can name a voter that has no machine.
+    followers.retain(|id| *id != leader.identity.peer.id && world.nodes.contains_key(id));
     if followers.len() < 2 || !world.has_own_clients {
         return None;
     }
@@ -32,4 +33,32 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
         world.queue.push(part.begins, SimEvent::FaultBegins(Box::new(part)));
     }
     Some(victim)
+}
+
+#[cfg(test)]
+mod tests {
+    use hamok::Role;
+
+    use super::*;
+    use crate::world::testing::voters;
+
+    #[test]
+    fn a_voter_without_a_machine_is_no_victim() {
+        let mut status = hamok::Cluster::new(7).unwrap().node(1).status();
+        status.role = Role::Leader;
+        assert_eq!(status.configuration.voters().count(), 7);
+
+        let mut world = voters(3);
+        world.has_own_clients = true;
+        for node in world.nodes.values_mut() {
+            node.up = true;
+            node.status = Some(status.clone());
+        }
+        for _ in 0..20 {
+            world.now = world.now.plus(1);
+            let mut fault =
+                ScheduledFault::part(world.now, world.now, FaultEffect::HangFollower(None));
+            assert!(stage(&mut world, &mut fault).is_some_and(|victim| victim.get() <= 3));
+        }
+    }
 }
