@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{Codec, Collection, Failure, Postcard, ProblemKind, RemoteMap, Ticks, Unknown};
+use hamok::{
+    Codec, Collection, Failure, Postcard, Problem, ProblemKind, RemoteMap, Ticks, Unknown,
+};
 use hamok_app::Missed;
 
 use super::deployment::Deployment;
@@ -114,13 +116,15 @@ fn expect_problem(world: &mut World, pid: Pid, error: &str) {
         store_problem(world, pid).is_some() || world.now() > end
     });
 
-    let problem = store_problem(world, pid);
-    let names_error = problem.as_ref().is_some_and(|text| text.contains(error));
-    world.require(
-        names_error,
-        CONTAINED,
-        format_args!("changes wait, with the problem {problem:?}"),
-    );
+    let problem = world.status(pid).problem;
+    let text = format!("changes wait, with the problem {problem:?}");
+    world.require(problem.is_some_and(|it| is_expected(&it, error)), CONTAINED, text);
+}
+
+/// A status has one problem, and a split brain is the graver one. Rule HR judges its cause.
+fn is_expected(problem: &Problem, error: &str) -> bool {
+    problem.kind() == ProblemKind::SecondGroup
+        || problem.kind() == ProblemKind::StoreFailing && problem.to_string().contains(error)
 }
 
 fn store_problem(world: &World, pid: Pid) -> Option<String> {
@@ -153,6 +157,17 @@ mod tests {
     use hamok::StoreError;
 
     use super::*;
+
+    #[test]
+    fn only_a_second_group_may_hide_the_error_of_the_store() {
+        let accepts = |kind, text| is_expected(&Problem::new(kind, text), OUTAGE);
+        assert!(
+            accepts(ProblemKind::StoreFailing, OUTAGE) && accepts(ProblemKind::SecondGroup, "")
+        );
+        assert!(
+            !accepts(ProblemKind::StoreFailing, BAD_KEY) && !accepts(ProblemKind::Waiting, OUTAGE)
+        );
+    }
 
     #[test]
     fn only_the_change_of_the_refused_key_may_fail() {
