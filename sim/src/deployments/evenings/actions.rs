@@ -173,7 +173,7 @@ impl Evening<'_> {
             return;
         }
 
-        if self.world.folders[folder.0].permit_gap() {
+        if self.world.folders[folder.0].leave_gap() {
             self.players[n].may_have_gap = true;
         }
         self.world.cut_power(pid, time);
@@ -223,4 +223,4 @@ pub(super) const PERSONAL: &[Action] = {
     use Action::*;
     &[Leave, Quit, Kill, PowerCut, Stall, NewAddress]
 };
-pub(super) const CRASHES: &[Action] = &[Action::Kill, Action::PowerCut];
+pub(super) const CRASHES: &[Action] = &[Action::Kill, Action::PowerCut, Action::TornAppend];

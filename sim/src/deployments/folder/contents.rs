@@ -123,6 +123,18 @@ impl Contents {
         *self = Self::durable(bytes);
     }
 
+    /// Returns false if too few sectors are unsynced.
+    pub(super) fn leave_gap(&mut self) -> bool {
+        if self.unsynced_bytes() < 6 * SECTOR {
+            return false;
+        }
+
+        let start = self.synced.midpoint(self.bytes.len()).next_multiple_of(SECTOR);
+        self.bytes[start..start + SECTOR].fill(0);
+        self.sync();
+        true
+    }
+
     /// Returns false if the file is empty.
     pub(super) fn flip_bit(&mut self, rng: &mut Rng) -> bool {
         let Some(last) = self.bytes.len().checked_sub(1) else { return false };

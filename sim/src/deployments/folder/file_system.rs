@@ -33,8 +33,6 @@ pub(super) struct Faults {
     pub(super) held: Option<File>,
     /// Whether the next sync of the log fails.
     pub(super) fails_sync: bool,
-    /// Whether the next power cut may leave a gap in a log without marks.
-    pub(super) ignores_order: bool,
 }
 
 /// The inode of each file.
@@ -113,10 +111,9 @@ impl FileSystem {
 
         self.is_durable |= !self.names.is_empty();
         self.sync_folder();
-        let ignores_order = std::mem::take(&mut self.faults.ignores_order);
         for (inode, contents) in &mut self.inodes {
             let is_log = self.names.get(&File::Log) == Some(inode);
-            let order = if is_log && !ignores_order { contents.order_of_log() } else { Order::Any };
+            let order = if is_log { contents.order_of_log() } else { Order::Any };
             contents.power_cut(order, rng);
         }
     }

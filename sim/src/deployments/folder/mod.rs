@@ -138,12 +138,12 @@ impl Folder {
         self.files.power_cut(&mut self.rng);
     }
 
-    /// Lets the next power cut lose any sectors of the last append. Returns whether the log lacks the marks to survive that.
-    pub(crate) fn permit_gap(&mut self) -> bool {
-        self.files.faults.ignores_order = true;
-        self.files
-            .contents_mut(File::Log)
-            .is_some_and(|log| log.unsynced_bytes() > 0 && log.order_of_log() == Order::Ascending)
+    /// Writes the unsynced end of the log, except for one sector in its middle. A power cut must follow. Returns whether
+    /// that leaves a gap in a log without marks.
+    pub(crate) fn leave_gap(&mut self) -> bool {
+        let Some(log) = self.files.contents_mut(File::Log) else { return false };
+        let lacks_marks = log.order_of_log() == Order::Ascending;
+        log.leave_gap() && lacks_marks
     }
 
     /// Returns a durable copy of the files, which no process uses.
