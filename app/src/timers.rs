@@ -34,7 +34,9 @@ impl Timers {
     pub(crate) fn fire(&self, now: Duration) {
         let due =
             || Some(locked(&self.wakers).first_entry().filter(|it| it.key().0 <= now)?.remove());
-        std::iter::from_fn(due).for_each(Contained::<Waker>::wake);
+        for waker in std::iter::from_fn(due) {
+            waker.wake();
+        }
     }
 }
 

@@ -288,9 +288,12 @@ fn letter(n: usize) -> char {
 
 /// Returns all worlds that this number of further moves leads to.
 fn explore(mut first: World, beginning: &[Move], depth: usize) -> Vec<World> {
-    beginning.iter().for_each(|next| first.make(*next).unwrap());
+    for next in beginning {
+        first.make(*next).unwrap();
+    }
 
-    let (mut seen, mut worlds) = (BTreeSet::new(), Vec::new());
+    let mut seen = BTreeSet::new();
+    let mut worlds = Vec::new();
     let mut queue = VecDeque::from([(first, Vec::new())]);
     while let Some((world, path)) = queue.pop_front() {
         for next in world.moves().into_iter().filter(|_| path.len() < depth) {
