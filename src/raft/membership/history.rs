@@ -91,6 +91,12 @@ impl ConfigurationHistory {
             .is_some_and(|(last, earlier)| earlier.iter().any(contains_me) && !contains_me(last))
     }
 
+    /// Returns the index of the last configuration in which this node votes.
+    pub(super) fn last_with_vote(&self) -> Option<Index> {
+        let (index, _) = self.history.iter().rfind(|(_, it)| it.is_voter(self.me))?;
+        Some(*index)
+    }
+
     /// Whether all configurations from `index` on are known, and contain this node.
     pub(super) fn contains_me_since(&self, index: Index) -> bool {
         self.at(index).0 <= index && self.possible(index).all(|it| it.contains(self.me))

@@ -106,7 +106,7 @@ impl Raft {
                         && !(is_joining && is_newly_admitted)
             }
             // A joining node is not a member yet, so the notification adds nothing.
-            None => !is_joining,
+            None => !is_joining && !self.core.has_vote_after(by),
         };
         if matches!(self.role, Role::Leader(_)) || is_outdated || !is_new {
             return self.core.drop_envelope(from, DropReason::Unexpected);
@@ -172,6 +172,13 @@ impl Core {
             // The configuration is in the snapshot and therefore committed.
             None => entry.index > index,
         }
+    }
+
+    /// Whether this node votes in a configuration after a removal. Only admitted learners are promoted, so that removal has ended.
+    fn has_vote_after(&self, removal: EntryId) -> bool {
+        let Some(index) = self.configurations.last_with_vote() else { return false };
+        // A configuration of an earlier term may be in another branch of the log.
+        index > removal.index && self.log.term_at(index).is_none_or(|term| term >= removal.term)
     }
 
     /// Whether the configuration in force admits this node after its removal, or after a committed
