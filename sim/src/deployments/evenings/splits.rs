@@ -56,12 +56,11 @@ impl Evening<'_> {
         self.run_of(n).is_steady = false;
         self.acted_at = self.world.now();
 
-        if let Some(kept) = &self.run_of(n).kept_data {
-            if after.peer() == kept.former.peer() {
-                self.run_of(n).kept_data = None;
-                self.note(n, "returns to its data");
-            }
-        } else if after.peer() == before.peer() {
+        if self.run_of(n).kept_data.is_some() {
+            return;
+        }
+
+        if after.peer() == before.peer() {
             self.world.require(
                 is_pressed,
                 DATA,
@@ -74,6 +73,16 @@ impl Evening<'_> {
             let text = format!("player {n} leaves its group without a press");
             self.world.require(is_pressed || may_follow, DATA, text);
             self.run_of(n).kept_data = Some(KeptData { former: before.clone(), is_pressed });
+        }
+    }
+
+    /// Ends the judgement of a departure if the player has its former identity again, and therefore its data.
+    pub(super) fn look_for_return(&mut self, player: &Present) {
+        let has_returned = |kept: &mut KeptData| kept.former.peer() == player.peer();
+        if self.run_of(player.n).kept_data.take_if(has_returned).is_some() {
+            // The next look then finds another node, and judges that departure.
+            let sequel = if player.node.is_replaced() { ", and leaves again at once" } else { "" };
+            self.note(player.n, &format!("returns to its data{sequel}"));
         }
     }
 

@@ -94,6 +94,7 @@ impl Evening<'_> {
             Some(_) => {}
             None => self.on_started(n, present.status.last.index.get() > 0),
         }
+        self.look_for_return(&present);
         self.check_arrival(&present);
 
         if present.status.ready && self.run_of(n).entered_as != Some(present.status.identity) {

@@ -24,6 +24,15 @@ fn each_kind_of_event_occurs() {
     panic!("no evening contains {missing:?}");
 }
 
+/// The player is in its own group for less time than lies between two looks, which is no arrival in another group.
+#[test]
+fn a_player_that_returns_to_its_data_and_leaves_again_at_once_has_discarded_nothing() {
+    let trace = evening(1_401_000_224);
+    let (_, later) =
+        trace.split_once("returns to its data, and leaves again at once").expect("it occurs");
+    assert!(later.contains("has followed a recovery"), "its second departure is judged");
+}
+
 /// Parts of lines in a trace.
 const EVENTS: &[&str] = &[
     "size: 2,",
