@@ -4,10 +4,11 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::fmt;
+use core::ops::ControlFlow;
 use core::pin::pin;
 use core::task::{Context, Poll, Waker};
 
-use crate::collections::{Call, Failure, leave};
+use crate::collections::{Call, EncodeAs, Failure, Transaction, Updatable, Update, leave};
 use crate::commands::{RemoteCall, RemoteResult};
 use crate::config::{Bootstrap, Config, ConfigError};
 use crate::interface::{Event, Input, Membership, Output, Reply, Request, Status};
@@ -182,6 +183,48 @@ impl Cluster {
         };
         self.wait_until_applied();
         reply
+    }
+
+    /// Changes a value with a function, through the first running node. Returns the result of the function.
+    ///
+    /// It has the results of `AppNode::update`. [Your own rules](crate::manual::rules) has an example.
+    ///
+    /// # Errors
+    /// See [`Failure`].
+    ///
+    /// # Panics
+    /// If no node is running, or if the function panics.
+    pub fn update<U: Updatable, R, E>(
+        &mut self,
+        collection: &U,
+        key: impl EncodeAs<U::Key, U::Codec>,
+        function: impl Fn(&mut Option<U::Value>) -> Result<R, E> + Send,
+    ) -> Result<Result<R, E>, Failure> {
+        self.update_with(collection, key, move |value, _| function(value))
+    }
+
+    /// Like [`update`](Cluster::update), but the function can add calls and conditions, which are committed with its change.
+    ///
+    /// # Errors
+    /// See [`Failure`].
+    ///
+    /// # Panics
+    /// If no node is running, or if the function panics.
+    pub fn update_with<U: Updatable, R, E>(
+        &mut self,
+        collection: &U,
+        key: impl EncodeAs<U::Key, U::Codec>,
+        function: impl Fn(&mut Option<U::Value>, &mut Transaction) -> Result<R, E> + Send,
+    ) -> Result<Result<R, E>, Failure> {
+        let id = self.running().next().expect("a node is running");
+        let (mut update, mut request) =
+            Update::begin_with(&self.member(id).config, collection, key, function)?;
+        loop {
+            match update.on_reply(self.request(id, request)) {
+                ControlFlow::Continue(next) => request = next,
+                ControlFlow::Break(result) => return result,
+            }
+        }
     }
 
     /// Lets time pass for all running nodes.

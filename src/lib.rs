@@ -36,10 +36,10 @@ pub use crate::collections::{
     Postcard, PrefixPage, Queue, QueueEvent, QueueView, RangePage, RangeView, Record, RecordEvent,
     RecordView, RemoteMap, RemoteMapEvent, RemoteMapView, RequestState, Results, Schedule,
     ScheduleEvent, ScheduleView, SentResult, Service, ServiceLimits, SortedCodec, SortedKey,
-    SortedNumber, StoredValue, Ticket, Transaction, TupleCodec, Unreadable, ValueError, ViewError,
-    cancel, change_members, clear_collection, drop_collection, end_process, join, leave,
-    open_session, ready, remove_owned_entries, set_state_limit, stop, submit, sync, take_snapshot,
-    transfer_leadership,
+    SortedNumber, StoredValue, Ticket, Transaction, TupleCodec, Unreadable, Updatable, Update,
+    ValueError, ViewError, cancel, change_members, clear_collection, drop_collection, end_process,
+    join, leave, open_session, ready, remove_owned_entries, set_state_limit, stop, submit, sync,
+    take_snapshot, transfer_leadership,
 };
 pub use crate::commands::{
     Answer, Change, CollectionKind, JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState,
@@ -85,6 +85,8 @@ pub use crate::interface::{
 #[doc(hidden)]
 pub use crate::log::{Entry, SnapshotHead};
 // For `hamok-app` and `hamok-server`.
+#[doc(hidden)]
+pub use crate::collections::update as update_parts;
 #[doc(hidden)]
 pub use crate::commands::{KeySpan, SpanSet};
 #[doc(hidden)]

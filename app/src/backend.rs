@@ -160,6 +160,7 @@ impl Backend {
         let new = mem::take(&mut locked(&self.shared.inbox).calls);
         self.shared.waits.interruptions.add(interruption);
         end_waits(&self.shared, &interruption.not_executed(), &interruption.unknown());
+        self.shared.updates.end_all(&interruption.not_executed(), &interruption.unknown());
         for holding in holdings {
             holding.interrupt(interruption);
         }
@@ -218,6 +219,7 @@ impl Backend {
         let inbox = mem::replace(&mut *locked(&self.shared.inbox), closed);
         let not_executed = Failure::NotExecuted(NotExecuted::Stopped);
         end_waits(&self.shared, &not_executed, &Failure::Unknown(Unknown::Stopped));
+        self.shared.updates.close();
         locked(&self.tasks).clear();
         self.calls.stop(inbox.calls);
         for holding in holdings.into_values() {

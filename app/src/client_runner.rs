@@ -154,6 +154,10 @@ impl Host for ClientHost {
         locked(&self.client).may_be_limited()
     }
 
+    fn max_entry_bytes(&self) -> Option<u64> {
+        locked(&self.client).max_entry_bytes()
+    }
+
     fn on_call(&self, failure: Option<&Failure>, duration: Duration) {
         contain(|| self.platform.on_call(failure, duration));
     }

@@ -53,6 +53,12 @@ pub trait Host: Send + Sync + RefUnwindSafe + 'static {
         false
     }
 
+    /// Returns the size of the largest command of a client. Only for this crate.
+    #[doc(hidden)]
+    fn max_entry_bytes(&self) -> Option<u64> {
+        None
+    }
+
     /// Receives the failure and the duration of each call of the application.
     fn on_call(&self, _failure: Option<&Failure>, _duration: Duration) {}
 

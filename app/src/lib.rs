@@ -56,6 +56,7 @@ mod tasks;
 mod tests;
 mod timers;
 mod topics;
+mod updates;
 mod waits;
 mod watch;
 mod workers;

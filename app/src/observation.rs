@@ -23,7 +23,7 @@ pub struct Observer {
 /// Something that takes time.
 #[derive(Debug)]
 pub enum Activity {
-    /// A call or a retry.
+    /// A call, a retry or an update.
     Call(UntypedCall),
     /// A local read of this view.
     Read(NodeView),
@@ -46,6 +46,8 @@ pub enum Activity {
 pub enum Progress {
     /// The call has a reply.
     Replied(Outcome),
+    /// The function of an update has returned an error or has panicked.
+    Declined,
     /// The call, the request for a lock or the worker returns an error.
     Failed(Failure),
     /// The request at this log index has got the lock.

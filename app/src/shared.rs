@@ -27,6 +27,7 @@ use crate::pops::{PopCount, PopPermit};
 use crate::retry::Persistence;
 use crate::subscribers::Subscribers;
 use crate::timers::Timers;
+use crate::updates::lines::Updates;
 use crate::waits::Waits;
 use crate::watch::{Watch, locked, yield_now};
 
@@ -41,6 +42,7 @@ pub(crate) struct Shared {
     pub(crate) polls: [SharedPoll; 5],
     pub(crate) pops: Arc<PopCount>,
     pub(crate) lines: Mutex<Lines>,
+    pub(crate) updates: Updates,
     pub(crate) subscribers: Mutex<Subscribers>,
     pub(crate) acquisitions: Watch<Acquisitions>,
     pub(crate) process: Watch<Process>,
@@ -125,6 +127,7 @@ impl Shared {
             polls: Default::default(),
             pops: Arc::default(),
             lines: Mutex::default(),
+            updates: Updates::default(),
             acquisitions: Watch::default(),
             process: Watch::default(),
             stopped_workers: Arc::default(),

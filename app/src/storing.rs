@@ -60,11 +60,26 @@ impl Answering {
             let origin = Origin { permit: None, is_result: true };
             shared.request_with(request.clone(), persistence, origin)
         };
-        let reply = send().await?;
-        if !lacks_room(&reply, result) {
-            return Ok(reply);
-        }
+        let lacks_room = |reply: &Result<Reply, Failure>| match reply.as_ref().map(Reply::outcome) {
+            Ok(Outcome::Refused { reason, .. }) => is_lack_of_room(*reason, result),
+            Ok(_) | Err(_) => false,
+        };
 
+        let reply = send().await;
+        if !lacks_room(&reply) {
+            return reply;
+        }
+        self.send_with_room(shared, result, send, lacks_room).await
+    }
+
+    /// Waits for room after a refusal, and sends the result again.
+    pub(crate) async fn send_with_room<F: Future>(
+        &self,
+        shared: &Shared,
+        result: SentResult,
+        send: impl Fn() -> F,
+        lacks_room: impl Fn(&F::Output) -> bool,
+    ) -> F::Output {
         let SentResult { receipt, bytes, .. } = result;
         let _unstored = Unstored::new(self, bytes);
         let _turn = shared
@@ -77,10 +92,10 @@ impl Answering {
         loop {
             let has_waited =
                 shared.await_room(&self.queue, RoomFor::Result { receipt, bytes }).await;
-            let reply = send().await?;
+            let reply = send().await;
             let has_other_cause = result.shares_refusal && !has_waited;
-            if !lacks_room(&reply, result) || has_other_cause {
-                return Ok(reply);
+            if !lacks_room(&reply) || has_other_cause {
+                return reply;
             }
 
             // Another result has taken the room, or the server cannot check for it.
@@ -90,8 +105,7 @@ impl Answering {
     }
 }
 
-fn lacks_room(reply: &Reply, result: SentResult) -> bool {
-    let Outcome::Refused { reason, .. } = reply.outcome() else { return false };
+pub(crate) fn is_lack_of_room(reason: Refusal, result: SentResult) -> bool {
     // Before format version 6, results count as part of the state. A transaction may be refused for its other calls.
     matches!(reason, Refusal::ResultsFull { .. })
         || (matches!(reason, Refusal::StateFull { .. }) && !result.is_in_transaction)

@@ -24,6 +24,12 @@ pub trait Runtime: Send + Sync + RefUnwindSafe {
     fn random(&self, end: u64) -> u64 {
         std::hash::RandomState::new().hash_one(()) % end
     }
+
+    /// Whether the functions of the next updates run twice, as after a conflict. Only for the simulator.
+    #[doc(hidden)]
+    fn repeats_updates(&self) -> bool {
+        false
+    }
 }
 
 /// The result of a [spawned](crate::AppNode::spawn) task. The task continues if this is dropped.

@@ -12,6 +12,7 @@ use core::marker::PhantomData;
 
 use super::codec::{EncodeError, ValueError};
 use super::record::instance::InstanceError;
+use super::transaction::failed::ConditionFailed;
 use super::view_error::ViewError;
 use crate::commands::{Answer, AnswerData, Refusal, RemoteOutcome, StoreError};
 use crate::interface::{ExpectedTypes, NotExecuted, Outcome, Problem, Reply, Request, Unknown};
@@ -95,8 +96,11 @@ pub enum Failure {
     /// The node cannot become ready until an administrator acts. Returned by `ready` of
     /// `hamok-tokio`, and by the retries of a player that a lobby refuses. The call has had no effect.
     Problem(Box<Problem>),
-    /// A local read has failed. No call returns this; it lets reads and calls share `?`.
+    /// A local read has failed. This lets reads and calls share `?`. An [update](crate::manual::rules) returns it for a stored
+    /// value that it cannot read, and leaves that value unchanged.
     View(Box<ViewError>),
+    /// A condition that the function of an [update](crate::manual::rules) has added does not hold. The update has had no effect.
+    Condition(ConditionFailed),
 }
 
 /// The result of a call that may have been executed in part.
@@ -390,6 +394,7 @@ impl fmt::Display for Failure {
                 write!(f, "executed for the first {next} items, then stopped: {reason}")
             }
             Self::View(error) => write!(f, "the local read has failed: {error}"),
+            Self::Condition(failed) => failed.fmt(f),
             Self::WrongReply => f.write_str("the reply belongs to another request"),
             Self::Problem(problem) => problem.fmt(f),
         }

@@ -37,6 +37,8 @@ pub enum EncodeError {
     },
     /// The call would close, reopen or drop a whole map, but its handle is a [prefix](crate::MapPrefix).
     NeedsWholeMap,
+    /// The function of an [update](crate::manual::rules) has added a call that may write the updated key.
+    UpdatedKey,
 }
 
 /// Why a value would not be read as it was written. See
@@ -100,6 +102,9 @@ pub enum ValueError {
 impl fmt::Display for EncodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::UpdatedKey => f.write_str(
+                "a further call of an update may write the updated key; change the value in the function instead",
+            ),
             Self::NeedsWholeMap => {
                 f.write_str("this call affects the whole map; make it on the map, not on a prefix")
             }

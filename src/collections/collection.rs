@@ -142,6 +142,10 @@ impl Handle {
         self.timeout = Some(timeout);
     }
 
+    pub(super) fn timeout(&self) -> Option<Ticks> {
+        self.timeout
+    }
+
     pub(super) fn as_str(&self) -> &str {
         self.name.as_str()
     }

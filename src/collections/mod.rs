@@ -11,6 +11,7 @@
 //!   `encode_as.rs` what they accept, and `results.rs` decodes the answers.
 //! - Calls on no single collection: `group_calls.rs` for the members and the process, `space_calls.rs` for the limit
 //!   of the state. `export.rs` copies a collection.
+//! - Several calls together: `transaction/`, and `update/` for a function of the application.
 //! - Codecs: `codec.rs` and `codec_errors.rs`. `default_codec/` refuses a value that could not be read back, and
 //!   `trace.rs` describes a type, so that two programs can compare theirs.
 //! - CBOR of other programs: `converted_cbor.rs` reads `1` as a float, `cbor_tags.rs` has the tags of JavaScript, and
@@ -46,6 +47,7 @@ mod space_calls;
 pub(crate) mod testing;
 mod trace;
 pub(crate) mod transaction;
+pub mod update;
 mod view_error;
 mod visible;
 
@@ -105,8 +107,10 @@ pub use self::remote_map::view::RemoteMapView;
 pub use self::schedule::handle::{Schedule, ScheduleEvent};
 pub use self::schedule::view::ScheduleView;
 pub use self::space_calls::{clear_collection, drop_collection, set_state_limit, take_snapshot};
-pub use self::transaction::builder::{ConditionFailed, Part, Results, Transaction};
+pub use self::transaction::builder::{Part, Results, Transaction};
 pub use self::transaction::conditions::Condition;
+pub use self::transaction::failed::ConditionFailed;
+pub use self::update::{Updatable, Update};
 pub use self::view_error::ViewError;
 pub use self::visible::ReadObserver;
 

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use super::catalog::{Catalog, Description, Printer};
 use super::decoding::Type;
+use crate::collections::update::Subject;
 use crate::collections::{Call, ShownTypes};
 use crate::commands::{
     Answer, AnswerData, Command, EmitterQuery, MapQuery, Operation, Query, QueueQuery, RangeQuery,
@@ -23,19 +24,33 @@ pub struct UntypedCall {
     /// `None` if a key or value could not be encoded.
     request: Option<Request>,
     shown: ShownTypes,
+    /// If so, the request is the read of the updated keys.
+    is_update: bool,
 }
 
 impl UntypedCall {
     /// Copies a call.
     #[must_use]
     pub fn of<R>(call: &Call<R>) -> Self {
-        Self { request: call.request.clone().ok(), shown: call.shown }
+        Self { request: call.request.clone().ok(), shown: call.shown, is_update: false }
+    }
+
+    /// Returns the call that stands for an update.
+    #[must_use]
+    pub fn of_update(subject: &Subject) -> Self {
+        Self { is_update: true, ..Self::of(&subject.read()) }
+    }
+
+    /// Returns whether it stands for an update.
+    #[must_use]
+    pub fn is_update(&self) -> bool {
+        self.is_update
     }
 
     /// Returns whether the call enters the log.
     #[must_use]
     pub fn is_command(&self) -> bool {
-        self.request.as_ref().is_some_and(Request::is_command)
+        self.is_update || self.request.as_ref().is_some_and(Request::is_command)
     }
 
     /// Returns the shapes that the call expects of its collections.
@@ -103,13 +118,16 @@ impl Catalog {
     #[must_use]
     pub fn call(&self, call: &UntypedCall, answer: Option<&Answer>) -> Description {
         let Some(request) = &call.request else { return plain("a call".into()) };
-        let answer = answer.map(|answer| &answer.0);
+        let answer = answer.filter(|_| !call.is_update).map(|answer| &answer.0);
         if let RequestKind::Command { operation, .. } = &*request.kind {
             return self.operation(operation, answer).unwrap_or_else(|| plain(request.to_string()));
         }
 
         let mut printer = self.printer(call.collection().unwrap_or_default());
-        let method = printer.request(request);
+        let mut method = printer.request(request);
+        if call.is_update {
+            method = method.replacen("read", "update", 1);
+        }
         let Some(name) = call.collection() else { return plain(method) };
 
         let result = match (&*request.kind, answer) {

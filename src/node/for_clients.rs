@@ -9,6 +9,7 @@ use super::serving::Serving;
 use super::source::{Captured, Followed, Source};
 use super::{Node, NodeView};
 use crate::collections::Collection;
+use crate::collections::update::{State, Subject};
 use crate::commands::{Change, KeySpan};
 use crate::delivery::unwrapped;
 use crate::interface::{Emission, Status};
@@ -77,6 +78,13 @@ impl Node {
     #[doc(hidden)]
     pub fn follows_keys(&self, collection: &str, keys: &KeySpan) -> bool {
         self.0.visible(collection).covers_span(keys)
+    }
+
+    /// Returns the state from which an update can begin on a member. Only for `hamok-app`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn state_to_update(&self, subject: &Subject) -> State {
+        subject.find(self.0.directory().get(subject.name()))
     }
 
     pub(crate) fn serving(&mut self) -> Serving<'_> {

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::future::ready;
 
-use hamok::{Call, Codec, EncodeAs, Failure, Jobs, Lock, Queue};
+use hamok::{Call, Codec, EncodeAs, Failure, Jobs, Lock, Queue, Transaction, Updatable};
 use hamok_app::{Job, LockGuard};
 use hamok_server::{LobbyError, Quit};
 use tokio::task::unconstrained;
@@ -53,6 +53,26 @@ impl Node {
     /// Like [`retry`](Self::retry), but blocks the thread.
     pub fn blocking_retry<R>(&self, call: Call<R>) -> Result<R, Failure> {
         block_on(self.retry(call))
+    }
+
+    /// Like [`update`](crate::AppNode::update), but blocks the thread.
+    pub fn blocking_update<U: Updatable, R: Send + 'static, E: Send + 'static>(
+        &self,
+        collection: &U,
+        key: impl EncodeAs<U::Key, U::Codec>,
+        function: impl Fn(&mut Option<U::Value>) -> Result<R, E> + Send + 'static,
+    ) -> Result<Result<R, E>, Failure> {
+        block_on(self.update(collection, key, function))
+    }
+
+    /// Like [`update_with`](crate::AppNode::update_with), but blocks the thread.
+    pub fn blocking_update_with<U: Updatable, R: Send + 'static, E: Send + 'static>(
+        &self,
+        collection: &U,
+        key: impl EncodeAs<U::Key, U::Codec>,
+        function: impl Fn(&mut Option<U::Value>, &mut Transaction) -> Result<R, E> + Send + 'static,
+    ) -> Result<Result<R, E>, Failure> {
+        block_on(self.update_with(collection, key, function))
     }
 
     /// Like [`next_value`](crate::AppNode::next_value), but blocks the thread.

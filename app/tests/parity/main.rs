@@ -16,4 +16,5 @@ mod services;
 #[path = "../../../tests/support/store.rs"]
 mod store;
 mod stores;
+mod updates;
 mod waiters;

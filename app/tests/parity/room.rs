@@ -27,6 +27,8 @@ const LARGE: usize = 50_000;
 enum Recipe {
     Plain,
     Once,
+    /// All users share the key.
+    Update,
 }
 
 /// The jobs whose function has begun.
@@ -50,6 +52,16 @@ impl Runs {
                 finish.add(DONE.set(number, ()));
                 finish.add(TEXTS.complete(job.receipt, &text));
                 assert!(node.retry(finish.commit()).await?.is_ok());
+            }
+            if recipe == Recipe::Update {
+                let answer = text.clone();
+                let update = node.update_with(&DONE, 0, move |done, also| {
+                    *done = Some(());
+                    also.require(TEXTS.jobs().is_valid(job.receipt));
+                    also.add(TEXTS.complete(job.receipt, &answer));
+                    Ok::<(), ()>(())
+                });
+                assert!(update.await?.is_ok());
             }
             Ok::<_, Failure>(text)
         });
@@ -101,9 +113,8 @@ fn jobs_left(group: &Group) -> usize {
 
 #[test]
 fn the_results_of_one_user_wait_cheaply_and_each_function_runs_once() {
-    for (recipe, is_client) in
-        [(Recipe::Plain, false), (Recipe::Once, false), (Recipe::Plain, true), (Recipe::Once, true)]
-    {
+    let recipes = [Recipe::Plain, Recipe::Once, Recipe::Update];
+    for (recipe, is_client) in recipes.into_iter().flat_map(|it| [(it, false), (it, true)]) {
         let mut group = with_small_budget();
         let [ada, bob] = ["ada", "bob"].map(|name| group.connect(user(name)));
         let node = if is_client { group.connect(trusted()) } else { group.member.clone() };

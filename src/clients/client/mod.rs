@@ -148,6 +148,12 @@ impl Client {
         self.terms.as_ref().is_none_or(|terms| terms.window <= USER_WINDOW)
     }
 
+    /// Returns the size of the largest command that the gateway accepts. Only for `hamok-app`.
+    #[doc(hidden)]
+    pub fn max_entry_bytes(&self) -> Option<u64> {
+        self.terms.as_ref().map(|terms| terms.max_entry_bytes)
+    }
+
     /// Like [`Node::guard_codecs`](crate::Node::guard_codecs). A client decodes the values that its calls compare.
     pub fn guard_codecs(&mut self, guard: fn(&mut dyn FnMut())) {
         self.calls.codec_guard = guard;

@@ -281,7 +281,7 @@ impl<T> Deref for Record<T> {
     }
 }
 
-fn struct_type<T: DeserializeOwned>() -> ShownTypes {
+pub(super) fn struct_type<T: DeserializeOwned>() -> ShownTypes {
     ShownTypes::Struct(|| Some(Shape::new(trace::<T>())))
 }
 

@@ -2,12 +2,13 @@
 //!
 //! Beside the usual three files, `field.rs` is one field, `writes.rs` has the calls that write fields, and
 //! `instance.rs` converts between a struct and its fields. `check.rs` checks that the struct reads a field as it is
-//! written.
+//! written. `update.rs` lets a function change the struct.
 
 mod check;
 pub(super) mod field;
 pub(super) mod handle;
 pub(super) mod instance;
 pub(crate) mod state;
+mod update;
 pub(super) mod view;
 pub(super) mod writes;

@@ -174,7 +174,10 @@ impl<'a> Writes<'a> {
     }
 
     /// Encodes the fields of an instance, if the struct reads the same values.
-    fn fields<P: Serialize>(&mut self, instance: &P) -> Result<Vec<KeyValue>, EncodeError> {
+    pub(super) fn fields<P: Serialize>(
+        &mut self,
+        instance: &P,
+    ) -> Result<Vec<KeyValue>, EncodeError> {
         let checked = |EncodedField { name, entry, written }| {
             if let Some(reason) = written.omission() {
                 return Err(EncodeError::UnreadableField {

@@ -1,8 +1,7 @@
 //! Builds a transaction, and returns the results of its parts.
 
-use core::fmt;
-
 use super::conditions::Condition;
+use super::failed::ConditionFailed;
 use crate::collections::call::{Call, Failure, Ticket};
 use crate::collections::codec::EncodeError;
 use crate::commands::{
@@ -46,10 +45,10 @@ use crate::types::{Bytes, List};
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Transaction {
-    command: TransactionCommand,
-    types: UsedTypes,
+    pub(in crate::collections) command: TransactionCommand,
+    pub(in crate::collections) types: UsedTypes,
     /// Why the first part that was rejected cannot be used.
-    error: Option<EncodeError>,
+    pub(in crate::collections) error: Option<EncodeError>,
 }
 
 /// A call in a transaction, whose result is of type `R`.
@@ -62,14 +61,6 @@ pub struct Part<R> {
 /// The results of a transaction that was executed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Results(List<Bytes>);
-
-/// A condition of a transaction did not hold, so nothing was changed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ConditionFailed {
-    /// The position of the first such condition, counted from 0.
-    pub position: usize,
-}
 
 impl Transaction {
     /// Returns a transaction without conditions and calls.
@@ -143,11 +134,23 @@ impl Transaction {
             }
         }
         if let ExpectedTypes::OfCollections(types) = request.types {
-            self.types.handles.extend(types.handles);
-            self.types.outside.extend(types.outside);
-            self.types.compared.extend(types.compared);
+            self.add_types(*types);
         }
         Ok(())
+    }
+
+    /// Adds the conditions and calls of a transaction that has no error.
+    pub(in crate::collections) fn append(&mut self, other: Self) {
+        debug_assert!(other.error.is_none());
+        self.command.conditions.extend(other.command.conditions);
+        self.command.commands.extend(other.command.commands);
+        self.add_types(other.types);
+    }
+
+    fn add_types(&mut self, types: UsedTypes) {
+        self.types.handles.extend(types.handles);
+        self.types.outside.extend(types.outside);
+        self.types.compared.extend(types.compared);
     }
 
     /// Encodes the transaction for a schedule. Also returns the types that it expects.
@@ -202,11 +205,3 @@ impl Results {
         part.ticket.decode(Answer(answer))
     }
 }
-
-impl fmt::Display for ConditionFailed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "condition {} of the transaction does not hold", self.position)
-    }
-}
-
-impl core::error::Error for ConditionFailed {}

@@ -1,0 +1,260 @@
+//! The part of an update that runs in the task of its caller: it waits in the line, and runs functions when they are due.
+
+use std::marker::PhantomData;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::{Arc, Mutex};
+use std::thread;
+
+use futures_util::future::{Either, select};
+use hamok::describe::UntypedCall;
+use hamok::update_parts::{Batch, Subject};
+use hamok::{EncodeAs, Failure, NotExecuted, Transaction, Unknown, Updatable};
+use hamok_future::future;
+
+use super::committer::Committer;
+use super::lines::{Ending, Function, Line, Proposal, Run};
+use crate::node::AppNode;
+use crate::observation::{Activity, Observed, Progress};
+use crate::panics::shielded;
+use crate::shared::Shared;
+use crate::tasks::Runtime;
+use crate::watch::{locked, yield_now};
+
+/// A function with its types.
+struct Typed<U, F, R, E> {
+    /// The mutex only makes it `Sync`.
+    function: Mutex<F>,
+    /// An error is a panic of the function or of a codec.
+    result: Mutex<Option<thread::Result<Updated<R, E>>>>,
+    handle: PhantomData<fn() -> U>,
+}
+
+type Updated<R, E> = Result<Result<R, E>, Failure>;
+
+impl AppNode {
+    /// Changes an entry of a map, or a record, with a function. Returns the result of that function.
+    ///
+    /// The function gets the current value, or `None` if there is none. It can change, create or remove it. If it returns
+    /// `Ok`, the group stores the value, but only if no other call has changed it meanwhile. Otherwise the function **runs
+    /// again, so it must have no side effects**. The key of a [record](Updatable) is `()`.
+    ///
+    /// ```
+    /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
+    /// use hamok::Map;
+    ///
+    /// const BIDS: Map<String, u64> = Map::new("highest bids");
+    ///
+    /// let bid = 120;
+    /// let outcome = node.update(&BIDS, "vase", move |highest| match *highest {
+    ///     Some(other) if other >= bid => Err(other),
+    ///     _ => Ok(highest.replace(bid)),
+    /// });
+    /// if let Err(other) = outcome.await? {
+    ///     println!("somebody has bid {other}");
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Results
+    /// - Each result is linearizable, also an error of the function. After an error, nothing is stored, emitted or renewed.
+    /// - A change takes effect at most once. Like [`retry`](AppNode::retry), the call has no limit of time.
+    /// - The deadline and the owner of an entry are those that [`update_if`](hamok::Map::update_if) would give it.
+    /// - The updates of one key in one process take effect in the order in which their futures are first polled. Until an update
+    ///   returns, it has no order with other calls.
+    /// - If the future is dropped before its change is sent, the update has no effect. Later it may still take effect.
+    ///
+    /// # Many callers
+    /// The process applies its waiting functions for one key in turn, and commits them together if their handles are equal. Such
+    /// a *batch* emits one event. Each function decodes and encodes the whole value, and each commit contains it twice.
+    ///
+    /// The functions of a batch run while one of its futures is polled, and never on the thread of the node. So a slow function
+    /// delays that task, and the later updates of its key.
+    ///
+    /// After a conflict, members and trusted clients take turns. They wait for a silent process for one election timeout per
+    /// batch, until the group has noticed its end. Limited clients only try again, so one on a slow link may never succeed while
+    /// others update the key. Let those [make requests](AppNode::request) instead.
+    ///
+    /// # Errors
+    /// Like [`retry`](AppNode::retry). [`Failure::Unknown`] ends the whole batch. These failures have no effect:
+    ///
+    /// | failure | cause |
+    /// |---|---|
+    /// | [`Failure::View`] | The stored value cannot be decoded. |
+    /// | [`Failure::Encode`] | The new value cannot be encoded. |
+    /// | [`TooLarge`](NotExecuted::TooLarge) | The new value takes more than about half of a command, so it could not be updated again. |
+    /// | [`Busy`](NotExecuted::Busy) | 16,384 updates wait for this key, or 65,536 in the process. |
+    ///
+    /// # Panics
+    /// If the function panics. That panic continues in the task of this future, and the other updates are not affected.
+    #[doc(alias = "compute", alias = "modify", alias = "fetch_update")]
+    pub fn update<'a, U: Updatable, R: Send + 'static, E: Send + 'static>(
+        &'a self,
+        collection: &U,
+        key: impl EncodeAs<U::Key, U::Codec>,
+        function: impl Fn(&mut Option<U::Value>) -> Result<R, E> + Send + 'static,
+    ) -> future!('a, Result<Result<R, E>, Failure>) {
+        self.update_with(collection, key, move |value, _| function(value))
+    }
+
+    /// Like [`update`](AppNode::update), but the function can add calls and conditions, which are committed with its change.
+    ///
+    /// Each run of the function gets an empty [`Transaction`]. Only add to it, since the update commits it. If the function
+    /// returns an error, none of its calls is made. Their results are not available, so they cannot include a `pop`.
+    ///
+    /// ```
+    /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
+    /// use hamok::{Jobs, Map};
+    ///
+    /// const STOCK: Map<String, u64> = Map::new("stock");
+    /// const PARCELS: Jobs<String> = Jobs::new("parcels");
+    ///
+    /// let sold = node.update_with(&STOCK, "tea", |stock, also| {
+    ///     *stock = Some(stock.unwrap_or(0).checked_sub(1).ok_or("sold out")?);
+    ///     also.add(PARCELS.push("tea for Ada"));
+    ///     Ok::<(), &str>(())
+    /// });
+    /// println!("{:?}", sold.await?);
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// An update with the result of a worker's job [waits for room](hamok::Service#results). Later updates of its key may overtake it.
+    ///
+    /// # Errors
+    /// Like `update`. [`Failure::Condition`] if a condition does not hold. [`UpdatedKey`](hamok::EncodeError::UpdatedKey) if a call
+    /// may write the updated key. A call that the group refuses only fails its own update.
+    ///
+    /// # Panics
+    /// Like `update`.
+    pub fn update_with<'a, U: Updatable, R: Send + 'static, E: Send + 'static>(
+        &'a self,
+        collection: &U,
+        key: impl EncodeAs<U::Key, U::Codec>,
+        function: impl Fn(&mut Option<U::Value>, &mut Transaction) -> Result<R, E> + Send + 'static,
+    ) -> future!('a, Result<Result<R, E>, Failure>) {
+        let subject = collection.subject(key);
+        let typed = Arc::new(Typed {
+            function: Mutex::new(function),
+            result: Mutex::new(None),
+            handle: PhantomData::<fn() -> U>,
+        });
+
+        async move {
+            let shared = self.shared();
+            let subject = Arc::new(subject?);
+            let begun = shared.host.now();
+            let observed = Observed::begin(|| Activity::Call(UntypedCall::of_update(&subject)));
+            shared.keep_alive();
+
+            let result = match end_of(shared, &subject, typed.clone()).await {
+                Ending::Confirmed(outcome) => {
+                    let result = locked(&typed.result).take().expect("the function has run");
+                    let is_stored = matches!(result, Ok(Ok(Ok(_))));
+                    observed.report(|| {
+                        if is_stored { Progress::Replied(outcome) } else { Progress::Declined }
+                    });
+                    result.unwrap_or_else(|panic| resume_unwind(panic))
+                }
+                Ending::Failed(failure) | Ending::NoRoom(failure, _) => Err(failure),
+            };
+
+            if let Err(failure) = &result {
+                observed.fail(failure);
+            }
+            shared.host.on_call(result.as_ref().err(), shared.host.now().saturating_sub(begun));
+            result
+        }
+    }
+}
+
+/// While the result of a job waits for room, its update is outside the line. So it delays no other user.
+async fn end_of(
+    shared: &Arc<Shared>,
+    subject: &Arc<Subject>,
+    function: Arc<dyn Function>,
+) -> Ending {
+    let send = || wait_in_line(shared, subject, &function);
+    let ending = send().await;
+
+    if let Ending::NoRoom(_, result) = ending
+        && let Some(attempt) = shared.answering(result.receipt)
+    {
+        let lacks_room = |ending: &Ending| matches!(ending, Ending::NoRoom(..));
+        return Box::pin(attempt.send_with_room(shared, result, send, lacks_room)).await;
+    }
+    ending
+}
+
+async fn wait_in_line(
+    shared: &Arc<Shared>,
+    subject: &Arc<Subject>,
+    function: &Arc<dyn Function>,
+) -> Ending {
+    let mut place = match shared.updates.join(subject, Arc::downgrade(function)) {
+        Ok(place) => place,
+        Err(reason) => return refused(reason).await,
+    };
+    if place.is_first {
+        shared.spawn(Committer::new(shared, &place.line, subject).run());
+    }
+
+    loop {
+        let is_due = shielded(place.line.is_due.listen());
+        if let Ok(Some(ending)) = place.ending.try_recv() {
+            return ending;
+        }
+
+        let run = place.line.queue.get().run.take();
+        if let Some(run) = run {
+            run_functions(shared, &place.line, run);
+        }
+        if let Either::Left((ending, _)) = select(&mut place.ending, is_due).await {
+            return ending.unwrap_or(Ending::Failed(Failure::Unknown(Unknown::Stopped)));
+        }
+    }
+}
+
+async fn refused(reason: NotExecuted) -> Ending {
+    yield_now().await;
+    Ending::Failed(Failure::NotExecuted(reason))
+}
+
+fn run_functions(shared: &Shared, line: &Line, Run { batch, most_updates, done }: Run) {
+    let mut functions = Vec::new();
+    for (number, update) in line.queue.get().first_with(batch.subject()).take(most_updates) {
+        functions.extend(update.function.upgrade().map(|function| (*number, function)));
+    }
+
+    if shared.host.runtime().is_some_and(Runtime::repeats_updates) {
+        propose(batch.clone(), &functions);
+    }
+    // The committer no longer waits if the line has ended.
+    drop(done.send(propose(batch, &functions)));
+}
+
+fn propose(mut batch: Batch, functions: &[(u64, Arc<dyn Function>)]) -> Proposal {
+    let mut numbers = Vec::new();
+    for (number, function) in functions {
+        if !function.apply(&mut batch) {
+            break;
+        }
+        numbers.push(*number);
+    }
+    Proposal { batch, numbers }
+}
+
+impl<U: Updatable, F, R: Send, E: Send> Function for Typed<U, F, R, E>
+where
+    F: Fn(&mut Option<U::Value>, &mut Transaction) -> Result<R, E> + Send,
+{
+    fn apply(&self, batch: &mut Batch) -> bool {
+        let function = locked(&self.function);
+        let result = catch_unwind(AssertUnwindSafe(|| batch.apply::<U, R, E>(&*function)));
+
+        let result = result.transpose();
+        let is_added = result.is_some();
+        *locked(&self.result) = result;
+        is_added
+    }
+}

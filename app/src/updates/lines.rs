@@ -1,0 +1,206 @@
+//! The updates that wait for each key.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, Weak};
+
+use event_listener::Event;
+use futures_channel::oneshot;
+use hamok::update_parts::{Batch, Subject};
+use hamok::{Failure, NotExecuted, Outcome, SentResult, Unknown};
+
+use crate::panics::{Sender, contained};
+use crate::watch::{Watch, locked};
+
+/// The lines of a process. A line is listed for as long as its committer runs.
+#[derive(Default)]
+pub(crate) struct Updates(Mutex<Listed>);
+
+#[derive(Default)]
+struct Listed {
+    lines: BTreeMap<Key, Arc<Line>>,
+    /// The updates whose callers wait, in all lines.
+    waiting: usize,
+    is_closed: bool,
+}
+
+/// The name of a collection, and an encoded key.
+type Key = (String, Vec<u8>);
+
+pub(super) struct Line {
+    key: Key,
+    /// It reports a change when a caller has removed the last update.
+    pub(super) queue: Watch<Queue>,
+    /// Asks callers to take the [run](Queue::run).
+    pub(super) is_due: Event,
+}
+
+#[derive(Default)]
+pub(super) struct Queue {
+    /// The updates without an ending, by their numbers.
+    pub(super) updates: BTreeMap<u64, Waiting>,
+    pub(super) last_number: u64,
+    /// The updates up to this number may have an effect.
+    pub(super) sent_through: u64,
+    pub(super) run: Option<Run>,
+}
+
+pub(super) struct Waiting {
+    pub(super) subject: Arc<Subject>,
+    /// Its caller owns it, so the backend never drops a value of the application.
+    pub(super) function: Weak<dyn Function>,
+    ending: Sender<Ending>,
+}
+
+/// The function of an update, and its latest result.
+pub(super) trait Function: Send + Sync {
+    /// Returns false if it belongs to a later batch.
+    fn apply(&self, batch: &mut Batch) -> bool;
+}
+
+/// A request of the committer to run the first functions of the line.
+pub(super) struct Run {
+    pub(super) batch: Batch,
+    pub(super) most_updates: usize,
+    pub(super) done: oneshot::Sender<Proposal>,
+}
+
+/// A batch, with the numbers of its updates.
+pub(super) struct Proposal {
+    pub(super) batch: Batch,
+    pub(super) numbers: Vec<u64>,
+}
+
+#[derive(Clone)]
+pub(super) enum Ending {
+    /// The latest result of the function holds, as of this commit or read.
+    Confirmed(Outcome),
+    Failed(Failure),
+    /// The result of a job within the update has no room.
+    NoRoom(Failure, SentResult),
+}
+
+/// The place of an update in its line. The update is withdrawn when this is dropped.
+pub(super) struct Place<'a> {
+    updates: &'a Updates,
+    pub(super) line: Arc<Line>,
+    number: u64,
+    pub(super) ending: oneshot::Receiver<Ending>,
+    /// Whether the line is new, so that it needs a committer.
+    pub(super) is_first: bool,
+}
+
+impl Updates {
+    pub(super) fn join(
+        &self,
+        subject: &Arc<Subject>,
+        function: Weak<dyn Function>,
+    ) -> Result<Place<'_>, NotExecuted> {
+        let mut listed = locked(&self.0);
+        if listed.is_closed {
+            return Err(NotExecuted::Stopped);
+        }
+        if listed.waiting >= MAX_WAITING {
+            return Err(NotExecuted::Busy);
+        }
+
+        let key = (subject.name().to_owned(), subject.key().to_vec());
+        let is_first = !listed.lines.contains_key(&key);
+        let new_line = || Line { key: key.clone(), queue: Watch::default(), is_due: Event::new() };
+        let line = listed.lines.entry(key.clone()).or_insert_with(|| Arc::new(new_line())).clone();
+
+        let mut queue = line.queue.get();
+        if queue.updates.len() >= MAX_WAITING_FOR_KEY {
+            return Err(NotExecuted::Busy);
+        }
+        queue.last_number += 1;
+        let number = queue.last_number;
+        let (sender, ending) = oneshot::channel();
+        let waiting = Waiting { subject: Arc::clone(subject), function, ending: contained(sender) };
+        queue.updates.insert(number, waiting);
+        drop(queue);
+
+        listed.waiting += 1;
+        Ok(Place { updates: self, line, number, ending, is_first })
+    }
+
+    /// Returns the subject of the first update. Removes the line if it has none.
+    pub(super) fn first_or_remove(&self, line: &Line) -> Option<Arc<Subject>> {
+        let mut listed = locked(&self.0);
+        let first = line.queue.get().updates.values().next().map(|it| Arc::clone(&it.subject));
+        if first.is_none() {
+            listed.lines.remove(&line.key);
+        }
+        first
+    }
+
+    /// Fails all updates. Those that have been sent get `unknown`.
+    pub(crate) fn end_all(&self, not_executed: &Failure, unknown: &Failure) {
+        let lines: Vec<Arc<Line>> = locked(&self.0).lines.values().cloned().collect();
+        let mut ended = Vec::new();
+        for line in &lines {
+            let mut queue = line.queue.get();
+            for (number, update) in std::mem::take(&mut queue.updates) {
+                let failure = if number <= queue.sent_through { unknown } else { not_executed };
+                ended.push((update, failure));
+            }
+        }
+
+        for (update, failure) in ended {
+            drop(update.ending.send(Ending::Failed(failure.clone())));
+        }
+        for line in lines {
+            line.queue.wake();
+        }
+    }
+
+    /// Fails all updates, and all later ones.
+    pub(crate) fn close(&self) {
+        locked(&self.0).is_closed = true;
+        let not_executed = Failure::NotExecuted(NotExecuted::Stopped);
+        self.end_all(&not_executed, &Failure::Unknown(Unknown::Stopped));
+        locked(&self.0).lines.clear();
+    }
+}
+
+impl Line {
+    /// Ends the updates with these numbers. A waker may drop its task, so nothing is locked meanwhile.
+    pub(super) fn end(&self, numbers: &[u64], ending: &Ending) {
+        let mut queue = self.queue.get();
+        let ended: Vec<Waiting> =
+            numbers.iter().filter_map(|number| queue.updates.remove(number)).collect();
+        drop(queue);
+
+        for update in ended {
+            drop(update.ending.send(ending.clone()));
+        }
+    }
+}
+
+impl Queue {
+    /// Returns the first updates, for as long as they have this handle.
+    pub(super) fn first_with<'a>(
+        &'a self,
+        subject: &'a Subject,
+    ) -> impl Iterator<Item = (&'a u64, &'a Waiting)> {
+        self.updates.iter().take_while(|(_, update)| update.subject.has_equal_handle(subject))
+    }
+}
+
+impl Drop for Place<'_> {
+    fn drop(&mut self) {
+        locked(&self.updates.0).waiting -= 1;
+
+        let mut queue = self.line.queue.get();
+        let withdrawn = queue.updates.remove(&self.number);
+        let is_deserted = withdrawn.is_some() && queue.updates.is_empty();
+        drop(queue);
+
+        if is_deserted {
+            self.line.queue.wake();
+        }
+    }
+}
+
+const MAX_WAITING: usize = 65_536;
+/// It leaves room for the updates of other keys.
+const MAX_WAITING_FOR_KEY: usize = 16_384;

@@ -1,0 +1,367 @@
+//! `update` on a member and on a client: a batch has the results of its calls one by one, and no caller can stop the others.
+
+use std::panic::AssertUnwindSafe;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use futures_util::future::{join, join_all};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use hamok::clients::{AtMost, Rights};
+use hamok::{
+    Cbor, EncodeError, Failure, Field, Jobs, Map, NotExecuted, Queue, Record, Refusal, Ticks,
+    Transaction, Unknown,
+};
+use hamok_app::AppNode;
+use serde::{Deserialize, Serialize};
+
+use crate::group::{Group, trusted};
+
+const COUNTS: Map<u8, u64> = Map::new("counts");
+const TEXTS: Map<u8, String> = Map::new("texts");
+const LOG: Queue<u64> = Queue::new("log");
+
+type Updated<R> = Result<Result<R, &'static str>, Failure>;
+
+fn on_both(test: impl Fn(&mut Group, AppNode)) {
+    for is_client in [false, true] {
+        let mut group = Group::new(1 << 20);
+        let node = if is_client { group.connect(trusted()) } else { group.member.clone() };
+        // This opens the session.
+        group.call(&node, Map::<(), ()>::new("first").clear());
+        test(&mut group, node);
+    }
+}
+
+fn increment(count: &mut Option<u64>) -> Result<u64, &'static str> {
+    let count = count.get_or_insert(0);
+    *count += 1;
+    Ok(*count)
+}
+
+fn entries(group: &Group) -> u64 {
+    group.member.status().applied.get()
+}
+
+fn count(group: &Group, key: u8) -> Option<u64> {
+    group.member.read(|view| view.map(&COUNTS).get(key)).unwrap()
+}
+
+#[test]
+fn one_update_costs_one_entry_and_five_thousand_cost_a_few() {
+    on_both(|group, node| {
+        let before = entries(group);
+        assert_eq!(group.wait(node.update(&COUNTS, 0, increment)), Ok(Ok(1)));
+        assert_eq!(entries(group), before + 1);
+
+        let mut updates: Vec<_> =
+            (0..5_000).map(|_| Box::pin(node.update(&COUNTS, 0, increment))).collect();
+        for update in &mut updates {
+            assert_eq!(update.now_or_never(), None);
+        }
+        let results = group.wait(join_all(updates));
+        assert_eq!(results, Vec::from_iter((2..=5_001).map(|count| Ok(Ok(count)))));
+        assert!(entries(group) <= before + 7, "{} entries", entries(group) - before);
+    });
+}
+
+#[test]
+fn an_error_or_a_panic_halfway_leaves_nothing_and_harms_no_other_call() {
+    on_both(|group, node| {
+        let update = |number: u64| {
+            let update = node.update_with(&COUNTS, 0, move |count, also| {
+                let result = increment(count);
+                also.add(LOG.push(number));
+                assert!(number != 1, "this is part of the test");
+                if number == 2 { Err("refused") } else { result }
+            });
+            AssertUnwindSafe(update).catch_unwind().map(Result::ok)
+        };
+
+        let results = group.wait(join_all((0..4).map(update)));
+        assert_eq!(results, [Some(Ok(Ok(1))), None, Some(Ok(Err("refused"))), Some(Ok(Ok(2)))]);
+        assert_eq!(group.on_member(LOG.pop_many(9)), [0, 3]);
+    });
+}
+
+#[test]
+fn deadlines_behave_as_if_each_call_had_its_own_commit() {
+    on_both(|group, node| {
+        let expiring = COUNTS.expires_after(Ticks::new(100));
+        for key in 0..4 {
+            assert_eq!(group.wait(node.update(&expiring, key, increment)), Ok(Ok(1)));
+        }
+        group.pass(60);
+
+        let refused: Updated<()> = group.wait(node.update(&expiring, 0, |_| Err("refused")));
+        assert_eq!(refused, Ok(Err("refused")));
+        assert_eq!(group.wait(node.update(&COUNTS, 1, increment)), Ok(Ok(2)));
+
+        // The first handle of these two would keep the deadline.
+        let renewed =
+            join(node.update(&COUNTS, 2, increment), node.update(&expiring, 2, increment));
+        assert_eq!(group.wait(renewed), (Ok(Ok(2)), Ok(Ok(3))));
+
+        let remove = node.update(&COUNTS, 3, |count| count.take().ok_or("missing"));
+        let replaced = join(remove, node.update(&COUNTS, 3, increment));
+        assert_eq!(group.wait(replaced), (Ok(Ok(1)), Ok(Ok(1))));
+
+        group.pass(60);
+        assert_eq!([0, 1, 2, 3].map(|key| count(group, key)), [None, None, Some(3), Some(1)]);
+    });
+}
+
+#[test]
+fn a_condition_sees_the_earlier_calls_of_its_batch() {
+    on_both(|group, node| {
+        let redeem = |voucher: u8| {
+            node.update_with(&COUNTS, 0, move |count, also| {
+                also.require(TEXTS.lacks(9));
+                also.require(TEXTS.lacks(voucher));
+                also.add(TEXTS.set(voucher, ""));
+                increment(count)
+            })
+        };
+
+        let before = entries(group);
+        assert_eq!(group.wait(join_all([1, 2, 3].map(redeem))), [Ok(Ok(1)), Ok(Ok(2)), Ok(Ok(3))]);
+        assert_eq!(entries(group), before + 1, "different keys share a batch");
+
+        let results = group.wait(join_all([4, 4, 5, 1, 6].map(redeem)));
+        let results = results.into_iter().map(|result| match result {
+            Err(Failure::Condition(failed)) => Err(failed.position),
+            result => Ok(result.unwrap().unwrap()),
+        });
+        assert_eq!(Vec::from_iter(results), [Ok(4), Err(1), Ok(5), Err(1), Ok(6)]);
+
+        let if_six = || {
+            node.update_with(&COUNTS, 0, |count, also| {
+                also.require(COUNTS.has(0, 6));
+                increment(count)
+            })
+        };
+        let (first, second) = group.wait(join(if_six(), if_six()));
+        assert!(matches!((first, second), (Ok(Ok(7)), Err(Failure::Condition(_)))));
+    });
+}
+
+#[test]
+fn a_further_call_that_is_refused_only_fails_its_own_update() {
+    const WRONG_KIND: Jobs<u8> = Jobs::new("log");
+
+    on_both(|group, node| {
+        group.on_member(LOG.push(0));
+        let update = |add: fn(&mut Transaction)| {
+            node.update_with(&COUNTS, 0, move |count, also| {
+                add(also);
+                increment(count)
+            })
+        };
+
+        let results = group.wait(join_all([
+            update(|also| _ = also.add(COUNTS.set(1, 7))),
+            update(|also| _ = also.add(WRONG_KIND.push(1))),
+            update(|also| _ = also.add(COUNTS.delete(0))),
+            update(|also| _ = also.add(COUNTS.clear())),
+            update(|also| _ = also.add(LOG.pop())),
+            update(|also| _ = also.add(LOG.push_all(0..600))),
+            update(|also| _ = also.add(LOG.push_all(0..600))),
+        ]));
+        assert_eq!(results[0], Ok(Ok(1)));
+        assert!(matches!(results[1], Err(Failure::Refused(Refusal::WrongKind { .. }))));
+        assert_eq!(results[2], Err(EncodeError::UpdatedKey.into()));
+        assert_eq!(results[3], Err(EncodeError::UpdatedKey.into()));
+        assert_eq!(results[4], Err(EncodeError::NotTransactional.into()));
+        assert_eq!(results[5..], [Ok(Ok(2)), Ok(Ok(3))], "together they have too many steps");
+    });
+}
+
+#[test]
+fn an_unreadable_value_is_never_overwritten() {
+    const NUMBERS: Map<u8, u64, Cbor> = Map::new("mixed");
+    const WORDS: Map<u8, String, Cbor> = Map::new("mixed");
+
+    on_both(|group, node| {
+        group.on_member(WORDS.set(0, "seven"));
+        assert!(matches!(group.wait(node.update(&NUMBERS, 0, increment)), Err(Failure::View(_))));
+        assert_eq!(group.on_member(WORDS.read(0)).as_deref(), Some("seven"));
+
+        // Postcard would read this text as a number.
+        group.on_member(TEXTS.set(0, ""));
+        let other_types: Map<u8, u64> = Map::new("texts");
+        let result = group.wait(node.update(&other_types, 0, increment));
+        assert_eq!(result, Err(Failure::Refused(Refusal::OtherShape)));
+    });
+}
+
+#[test]
+fn the_largest_value_that_an_update_stores_can_be_updated_again() {
+    let limited = Rights::user("ada").read(&TEXTS).write(&TEXTS, AtMost(1));
+    let mut group = Group::with_config(0, |config| config.max_entry_bytes = 50_000);
+    let nodes = [
+        (group.member.clone(), 25_000),
+        (group.connect(trusted()), 25_000),
+        (group.connect(limited), 8_192),
+    ];
+
+    for (node, half) in nodes {
+        group.on_member(TEXTS.clear());
+        let mut write = |letter: &'static str, len: usize| -> Updated<()> {
+            group.wait(node.update(&TEXTS, 0, move |text| {
+                *text = Some(letter.repeat(len));
+                Ok(())
+            }))
+        };
+
+        let largest = (0..half).rev().find(|len| match write("a", *len) {
+            Err(Failure::NotExecuted(NotExecuted::TooLarge { .. })) => false,
+            result => result == Ok(Ok(())),
+        });
+        let largest = largest.unwrap();
+        assert!(largest > half - 200, "{largest}");
+        assert_eq!(write("b", largest), Ok(Ok(())));
+    }
+}
+
+#[test]
+fn a_record_keeps_the_fields_that_its_struct_lacks() {
+    #[derive(Default, Serialize, Deserialize)]
+    struct Game {
+        level: u64,
+        name: String,
+    }
+    const GAME: Record<Game> = Record::new("game");
+    const NEWER: Field<u8> = Field::new("newer");
+
+    on_both(|group, node| {
+        group.on_member(GAME.set(&NEWER, 7));
+        let next_level = || {
+            node.update(&GAME, (), |game| {
+                let game = game.get_or_insert_default();
+                game.level += 1;
+                Ok::<_, ()>(game.level)
+            })
+        };
+        assert_eq!(group.wait(next_level()), Ok(Ok(1)));
+
+        let mut changes = group.member.changes(&GAME);
+        assert_eq!(group.wait(next_level()), Ok(Ok(2)));
+        assert_eq!(std::iter::from_fn(|| changes.try_take()).count(), 1, "the name is unchanged");
+
+        let removed = node.update(&GAME, (), |game| game.take().map(|game| game.level).ok_or(()));
+        assert_eq!(group.wait(removed), Ok(Ok(2)));
+        assert!(group.on_member(GAME.read_instance()).is_empty());
+        assert_eq!(group.on_member(GAME.read(&NEWER)), Some(7));
+    });
+}
+
+#[test]
+fn a_caller_that_is_not_polled_delays_no_other_and_a_dropped_one_is_withdrawn() {
+    on_both(|group, node| {
+        let mut unpolled = pin!(node.update(&COUNTS, 0, increment));
+        assert_eq!(unpolled.as_mut().now_or_never(), None);
+        assert_eq!(node.update(&COUNTS, 0, increment).now_or_never(), None);
+        group.pass(40);
+        group.call(&node, COUNTS.set(1, 1));
+
+        // The set only polls a future that was woken.
+        let mut other = FuturesUnordered::from_iter([node.update(&COUNTS, 0, increment)]);
+        assert_eq!(group.wait(other.next()), Some(Ok(Ok(2))));
+        assert_eq!(unpolled.now_or_never(), Some(Ok(Ok(1))));
+    });
+}
+
+#[test]
+fn an_update_that_is_dropped_after_its_function_but_before_its_commit_is_withdrawn() {
+    let mut group = Group::new(0);
+    let node = group.member.clone();
+    let runs = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&runs);
+    let mut dropped = Box::pin(node.update(&COUNTS, 0, move |count| {
+        counted.fetch_add(1, Ordering::Relaxed);
+        increment(count)
+    }));
+    let mut kept = pin!(node.update(&COUNTS, 0, increment));
+
+    assert_eq!(join(&mut dropped, &mut kept).now_or_never(), None);
+    group.pass(1);
+    assert_eq!(dropped.as_mut().now_or_never(), None);
+    assert_eq!(runs.load(Ordering::Relaxed), 1);
+
+    drop(dropped);
+    assert_eq!(group.wait(kept), Ok(Ok(1)));
+}
+
+#[test]
+fn waiting_updates_have_a_bound_and_cost_no_time() {
+    let mut group = Group::new(0);
+    let node = group.member.clone();
+    let mut waiting = Vec::new();
+    for key in 0..4 {
+        for _ in 0..16_384 {
+            let mut update = Box::pin(node.update(&COUNTS, key, increment));
+            assert_eq!(update.as_mut().now_or_never(), None);
+            waiting.push(update);
+        }
+        let busy = Err(Failure::NotExecuted(NotExecuted::Busy));
+        assert_eq!(group.wait(node.update(&COUNTS, key, increment)), busy);
+        assert_eq!(group.wait(node.update(&COUNTS, 9, increment)) == busy, key == 3);
+    }
+
+    group.pass(20);
+    let before = group.clock_readings();
+    group.pass(100);
+    assert!(group.clock_readings() - before < 5_000);
+
+    drop(waiting);
+    assert_eq!(group.wait(node.update(&COUNTS, 0, increment)), Ok(Ok(1)));
+}
+
+#[test]
+fn a_limited_client_needs_only_the_rights_to_read_and_write_and_never_takes_a_turn() {
+    let mut group = Group::new(0);
+    let rights = |name| Rights::user(name).read(&COUNTS).write(&COUNTS, AtMost(1));
+    let nodes = [group.connect(rights("ada")), group.connect(rights("bob"))];
+    let compete = |node| async move {
+        for _ in 0..300 {
+            AppNode::update(node, &COUNTS, 0, increment).await.unwrap().unwrap();
+        }
+    };
+    group.wait(join_all(nodes.iter().map(compete)));
+    assert_eq!(count(&group, 0), Some(600));
+
+    let reader = group.connect(Rights::user("cyd").read(&COUNTS));
+    let refused: Updated<()> = group.wait(reader.update(&COUNTS, 0, |_| Err("refused")));
+    assert_eq!(refused, Ok(Err("refused")));
+    let denied = group.wait(reader.update(&COUNTS, 0, increment));
+    assert!(matches!(denied, Err(Failure::NotExecuted(NotExecuted::Denied(_)))));
+}
+
+#[test]
+fn it_works_at_the_format_version_of_a_lobby() {
+    let mut group = Group::with_config(0, |config| config.newest_version = 4);
+    let nodes = [group.connect(trusted()), group.member.clone()];
+    let results = group.wait(join_all(nodes.iter().map(|node| node.update(&COUNTS, 0, increment))));
+    assert!(results.contains(&Ok(Ok(1))) && results.contains(&Ok(Ok(2))), "{results:?}");
+    assert_eq!(group.member.status().version, 4);
+}
+
+#[test]
+fn a_stop_ends_the_batch_as_unknown_and_the_later_updates_as_not_executed() {
+    let mut group = Group::new(0);
+    let node = group.connect(trusted());
+    let mut sent = pin!(node.update(&COUNTS, 0, increment));
+    assert_eq!(sent.as_mut().now_or_never(), None);
+    group.pass(1);
+
+    group.clients[0].is_mute = true;
+    assert_eq!(sent.as_mut().now_or_never(), None);
+    group.pass(1);
+    let mut later = pin!(node.update(&COUNTS, 0, increment));
+    assert_eq!(later.as_mut().now_or_never(), None);
+
+    drop(group);
+    assert_eq!(sent.now_or_never(), Some(Err(Failure::Unknown(Unknown::Stopped))));
+    assert_eq!(later.now_or_never(), Some(Err(Failure::NotExecuted(NotExecuted::Stopped))));
+}

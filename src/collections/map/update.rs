@@ -1,0 +1,40 @@
+//! Lets a function update an entry of a map.
+
+use core::any::TypeId;
+
+use super::handle::Map;
+use crate::collections::call::ShownTypes;
+use crate::collections::codec::{Codec, EncodeError, types_of_map};
+use crate::collections::collection::sealed::Sealed;
+use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::update::subject::{State, Subject, Updatable};
+use crate::collections::view_error::ViewError;
+use crate::commands::CollectionKind;
+use crate::types::KeyValue;
+
+impl<K: 'static, V: 'static, C: Codec<K> + Codec<V> + 'static> Updatable for Map<K, V, C> {
+    type Key = K;
+    type Value = V;
+    type Codec = C;
+
+    fn subject(&self, key: impl EncodeAs<K, C>) -> Result<Subject, EncodeError> {
+        Ok(Subject {
+            handle: self.handle().clone(),
+            handle_type: TypeId::of::<Self>(),
+            kind: CollectionKind::Map,
+            keys: [encode::<K, C>(key)?].into(),
+            expiry: self.expiry,
+            types: Some(types_of_map::<K, V, C>()),
+            shown: ShownTypes::None,
+        })
+    }
+
+    fn decode_state(state: &State) -> Result<V, ViewError> {
+        Ok(C::decode(state.0[0].value())?)
+    }
+
+    fn encode_state(subject: &Subject, value: &V) -> Result<State, EncodeError> {
+        let value = encode::<V, C>(value)?;
+        Ok(State([KeyValue::new(subject.key(), &value)].into()))
+    }
+}

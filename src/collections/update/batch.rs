@@ -1,0 +1,291 @@
+//! Applies functions to one value in turn, and commits their changes with one compare-and-swap.
+//!
+//! Each call gets the result that it would have had alone, after the calls before it:
+//!
+//! - Each function gets a value that was just decoded, and its result is encoded at once. So a function that fails halfway
+//!   leaves nothing, and a value that cannot be stored only fails its own call.
+//! - The group checks all conditions before the first command. So a batch ends before a condition that it could change.
+//! - A removal also ends the deadline and the owner of the entry, and the end of a lease may remove any entry. So a batch ends
+//!   after both.
+//! - Only a batch of one call shows which call the group has [rejected](Verdict::Rejected).
+//!
+//! `js/src/collections/updates/batch.ts` is its twin.
+
+use alloc::vec::Vec;
+
+use super::overlap::{checked_key, may_change, may_write};
+use super::subject::{State, Subject, Updatable};
+use crate::collections::call::{Call, Failure};
+use crate::collections::codec::EncodeError;
+use crate::collections::collection::sealed::Sealed;
+use crate::collections::transaction::builder::{Results, Transaction};
+use crate::collections::transaction::failed::ConditionFailed;
+use crate::commands::{
+    CollectionCommand, CollectionKind, ConditionKind, Expiry, LeaseCommand, MapCommand,
+    NamedCondition, QueueCommand, RecordCommand,
+};
+use crate::interface::NotExecuted;
+
+/// The changes of the functions that have run so far.
+#[derive(Clone, Debug)]
+pub struct Batch {
+    subject: Subject,
+    /// What the group must still have.
+    base: State,
+    current: State,
+    /// A map writes also an equal value, which renews its deadline.
+    is_written: bool,
+    /// The calls and conditions that the functions have added.
+    further: Transaction,
+    max_entry_bytes: u64,
+    /// The bytes that the functions have read and added.
+    work: u64,
+    has_ended: bool,
+    yields: bool,
+}
+
+/// What the reply to a commit means for its batch.
+#[derive(Debug)]
+pub enum Verdict {
+    /// The results of the functions hold.
+    Committed,
+    /// It had no effect, because the value has changed or another process has its turn.
+    Conflict,
+    /// It had no effect, and one of its calls may be the cause.
+    Rejected(Failure),
+    /// All of its calls fail.
+    Failed(Failure),
+}
+
+impl Batch {
+    /// Returns a batch without calls.
+    #[must_use]
+    pub fn new(subject: Subject, base: State, max_entry_bytes: u64) -> Self {
+        Self {
+            subject,
+            current: base.clone(),
+            base,
+            is_written: false,
+            further: Transaction::new(),
+            max_entry_bytes,
+            work: 0,
+            has_ended: false,
+            yields: false,
+        }
+    }
+
+    /// Returns what the batch updates.
+    #[must_use]
+    pub fn subject(&self) -> &Subject {
+        &self.subject
+    }
+
+    /// Runs a function of the subject's handle. Returns `None` if the call belongs to a later batch.
+    ///
+    /// The result only holds once the batch is committed, or a read has confirmed its base. A panic adds nothing to the batch.
+    pub fn apply<U: Updatable, R, E>(
+        &mut self,
+        function: impl FnOnce(&mut Option<U::Value>, &mut Transaction) -> Result<R, E>,
+    ) -> Option<Result<Result<R, E>, Failure>> {
+        if self.has_ended || self.work > MAX_WORK {
+            return None;
+        }
+        self.work += self.current.bytes();
+
+        let decoded = (!self.current.0.is_empty()).then(|| U::decode_state(&self.current));
+        let mut value = match decoded.transpose() {
+            Ok(value) => value,
+            Err(error) => return Some(Err(error.into())),
+        };
+
+        let mut further = Transaction::new();
+        let result = function(&mut value, &mut further);
+        if result.is_err() {
+            return Some(Ok(result));
+        }
+
+        let encoded = value.map(|value| U::encode_state(&self.subject, &value)).transpose();
+        let added = match encoded {
+            Ok(state) => self.add(state.unwrap_or_default(), further),
+            Err(error) => Err(error.into()),
+        };
+        match added {
+            Ok(true) => Some(Ok(result)),
+            Ok(false) => None,
+            Err(failure) => Some(Err(failure)),
+        }
+    }
+
+    /// Returns false if the change belongs to a later batch.
+    fn add(&mut self, state: State, further: Transaction) -> Result<bool, Failure> {
+        self.check_size(&state)?;
+        self.check_further(&further)?;
+        if further.command.conditions.iter().any(|condition| self.may_change(condition)) {
+            self.has_ended = true;
+            return Ok(false);
+        }
+
+        let is_removed = state.0.is_empty() && !self.current.0.is_empty();
+        let ends_lease =
+            further.command.commands.iter().any(|(_, command)| {
+                matches!(command, CollectionCommand::Lease(LeaseCommand::End(_)))
+            });
+        self.has_ended = is_removed || ends_lease;
+
+        let has_entry = self.subject.kind == CollectionKind::Map && !state.0.is_empty();
+        self.is_written |= has_entry || state != self.current;
+        self.current = state;
+        self.work += further.command.size();
+        self.further.append(further);
+        Ok(true)
+    }
+
+    /// The next commit contains this value as the expected one, and another one of about its size.
+    fn check_size(&self, state: &State) -> Result<(), Failure> {
+        let keys = &self.subject.keys;
+        let missing: u64 =
+            keys.iter().filter(|key| state.get(key).is_none()).map(|key| key.len_u64()).sum();
+        let per_key = self.subject.name().len() as u64 + KEY_OVERHEAD;
+        let once = state.bytes() + missing + per_key * keys.len() as u64;
+
+        let bytes = 2 * once + COMMAND_OVERHEAD;
+        let limit = self.max_entry_bytes;
+        if bytes > limit && !state.0.is_empty() {
+            return Err(Failure::NotExecuted(NotExecuted::TooLarge { bytes, limit }));
+        }
+        Ok(())
+    }
+
+    fn check_further(&self, further: &Transaction) -> Result<(), EncodeError> {
+        if let Some(error) = further.error {
+            return Err(error);
+        }
+
+        for (name, command) in &further.command.commands {
+            // The caller does not get the results of further calls, so the values would be lost.
+            if matches!(command, CollectionCommand::Queue(QueueCommand::Pop(_))) {
+                return Err(EncodeError::NotTransactional);
+            }
+            if name.as_str() == self.subject.name()
+                && self.subject.keys.iter().any(|key| may_write(command, key))
+            {
+                return Err(EncodeError::UpdatedKey);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the calls so far may change the result of a condition.
+    fn may_change(&self, NamedCondition { name, condition, .. }: &NamedCondition) -> bool {
+        if self.is_written && name.as_str() == self.subject.name() {
+            let is_own = |checked: &[u8]| self.subject.keys.iter().any(|key| **key == *checked);
+            if checked_key(condition).is_none_or(is_own) {
+                return true;
+            }
+        }
+
+        let mut commands = self.further.command.commands.iter();
+        commands.any(|(used, command)| used == name && may_change(command, condition))
+    }
+
+    /// Lets the commit fail while any process has or awaits its [turn](Subject::turns).
+    pub fn yield_to_turns(&mut self) {
+        self.yields = true;
+    }
+
+    /// Returns the compare-and-swap, or `None` if there is nothing to commit. The results then hold if a linearizable read that
+    /// began after the calls returns the base.
+    pub fn commit(&self) -> Option<Call<Result<Results, ConditionFailed>>> {
+        if !self.is_written && self.further.command.steps() == 0 {
+            return None;
+        }
+
+        let name = self.subject.handle.to_name();
+        let mut transaction = Transaction::new();
+        transaction.command.conditions = self.own_conditions();
+        if self.is_written {
+            for command in self.own_commands() {
+                transaction.command.commands.push((name.clone(), command));
+            }
+        }
+        transaction.types.handles.extend(self.subject.types.map(|types| (name, types)));
+
+        transaction.append(self.further.clone());
+        Some(transaction.commit())
+    }
+
+    fn own_conditions(&self) -> Vec<NamedCondition> {
+        let Subject { handle, kind, keys, .. } = &self.subject;
+        let mut conditions = Vec::new();
+        for key in keys {
+            let condition = match self.base.get(key) {
+                Some(entry) => ConditionKind::Contains(entry.clone()),
+                None => ConditionKind::Lacks(key.clone()),
+            };
+            conditions.push(NamedCondition { name: handle.to_name(), kind: *kind, condition });
+        }
+
+        if self.yields {
+            conditions.push(NamedCondition {
+                name: self.subject.turns().handle().to_name(),
+                kind: CollectionKind::Lock,
+                condition: ConditionKind::Exists(false),
+            });
+        }
+        conditions
+    }
+
+    fn own_commands(&self) -> Vec<CollectionCommand> {
+        let is_map = self.subject.kind == CollectionKind::Map;
+        let mut commands = Vec::new();
+        for key in &self.subject.keys {
+            commands.push(match self.current.get(key) {
+                Some(entry) if is_map => CollectionCommand::ExpiringMap {
+                    expiry: self.subject.expiry.unwrap_or(Expiry::Unchanged),
+                    command: MapCommand::Set([entry.clone()].into()),
+                },
+                None if is_map => CollectionCommand::Map(MapCommand::Delete([key.clone()].into())),
+                field if field == self.base.get(key) => continue,
+                Some(field) => CollectionCommand::Record(RecordCommand::Set(field.clone())),
+                None => CollectionCommand::Record(RecordCommand::Delete { field: key.clone() }),
+            });
+        }
+        commands
+    }
+
+    /// Returns what the result of the commit means.
+    #[must_use]
+    pub fn verdict(&self, result: Result<Result<Results, ConditionFailed>, Failure>) -> Verdict {
+        use NotExecuted::{Closed, CodecPanicked, Denied, GroupTooOld, TooLarge, TooManyItems};
+
+        let own = self.subject.keys.len() + usize::from(self.yields);
+        match result {
+            Ok(Ok(_)) => Verdict::Committed,
+            Ok(Err(failed)) if failed.position < own => Verdict::Conflict,
+            Ok(Err(failed)) => {
+                let position = failed.position - own;
+                Verdict::Rejected(Failure::Condition(ConditionFailed { position }))
+            }
+            Err(
+                failure @ (Failure::Encode(_)
+                | Failure::Refused(_)
+                | Failure::NotExecuted(
+                    Closed
+                    | CodecPanicked
+                    | Denied(_)
+                    | GroupTooOld { .. }
+                    | TooLarge { .. }
+                    | TooManyItems { .. },
+                )),
+            ) => Verdict::Rejected(failure),
+            Err(failure) => Verdict::Failed(failure),
+        }
+    }
+}
+
+/// The bytes after which a batch ends. They limit how long its functions block a thread.
+const MAX_WORK: u64 = 8 << 20;
+/// The most bytes of lengths and tags for each condition or command.
+const KEY_OVERHEAD: u64 = 16;
+/// The most bytes for the session of a command, its owner, and the condition on turns.
+const COMMAND_OVERHEAD: u64 = 256;

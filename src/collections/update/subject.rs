@@ -1,0 +1,131 @@
+//! What an update reads and writes: one entry of a map, or the fields of a record's struct.
+
+use alloc::format;
+use alloc::vec::Vec;
+use core::any::TypeId;
+
+use crate::collections::call::{Call, Failure, ShownTypes};
+use crate::collections::codec::EncodeError;
+use crate::collections::collection::{Collection, Handle};
+use crate::collections::encode_as::EncodeAs;
+use crate::collections::lock::handle::Lock;
+use crate::collections::results::entries;
+use crate::collections::view_error::ViewError;
+use crate::commands::{Answer, CollectionKind, Expiry, MapQuery, Query, RecordQuery};
+use crate::interface::{ExpectedTypes, RequestKind};
+use crate::tables::CollectionRef;
+use crate::types::{Bytes, HandleTypes, KeyValue};
+
+/// A collection whose values a function can [update](crate::manual::rules): a [`Map`](crate::Map) or a [`Record`](crate::Record).
+///
+/// | collection | key | the function gets `None` if | `None` removes |
+/// |---|---|---|---|
+/// | `Map<K, V>` | a `K` | the key has no value | the entry |
+/// | `Record<T>` | `()` | no field of `T` has a value | the fields of `T` |
+///
+/// A record keeps the fields that `T` lacks, and only its changed fields emit events. `T` can have up to 511 fields.
+pub trait Updatable: Collection + 'static {
+    /// What selects a value.
+    type Key;
+    /// What the function changes.
+    type Value;
+    /// The codec of the key.
+    type Codec;
+
+    #[doc(hidden)]
+    fn subject(&self, key: impl EncodeAs<Self::Key, Self::Codec>) -> Result<Subject, EncodeError>;
+
+    /// `state` is not empty.
+    #[doc(hidden)]
+    fn decode_state(state: &State) -> Result<Self::Value, ViewError>;
+
+    #[doc(hidden)]
+    fn encode_state(subject: &Subject, value: &Self::Value) -> Result<State, EncodeError>;
+}
+
+/// The keys of an update, and the handle through which it is made.
+#[derive(Clone, Debug)]
+pub struct Subject {
+    pub(in crate::collections) handle: Handle,
+    pub(in crate::collections) handle_type: TypeId,
+    pub(in crate::collections) kind: CollectionKind,
+    pub(in crate::collections) keys: Vec<Bytes>,
+    pub(in crate::collections) expiry: Option<Expiry>,
+    /// The types that the group compares.
+    pub(in crate::collections) types: Option<HandleTypes>,
+    pub(in crate::collections) shown: ShownTypes,
+}
+
+/// The entries of a [`Subject`] that have a value.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct State(pub(in crate::collections) Vec<KeyValue>);
+
+impl Subject {
+    /// Returns the name of the collection.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.handle.as_str()
+    }
+
+    /// Returns the encoded key. That of a record is empty.
+    #[must_use]
+    pub fn key(&self) -> &[u8] {
+        if self.kind == CollectionKind::Map { &self.keys[0] } else { &[] }
+    }
+
+    /// Returns whether updates of the same key have equal handles, so that they may share a batch.
+    #[must_use]
+    pub fn has_equal_handle(&self, other: &Self) -> bool {
+        self.handle_type == other.handle_type && self.expiry == other.expiry
+    }
+
+    /// Returns the linearizable read of the state.
+    pub fn read(&self) -> Call<State> {
+        let name = self.handle.to_name();
+        let keys = self.keys.clone();
+        let query = if self.kind == CollectionKind::Map {
+            Query::Map { name, query: MapQuery::Get(keys) }
+        } else {
+            Query::Record { name, query: RecordQuery::Get(keys) }
+        };
+
+        let mut request = self.handle.request(RequestKind::Read(query));
+        request.types = ExpectedTypes::OfHandle(self.types);
+        Call::new(request, State::of_answer).shown_as(self.shown)
+    }
+
+    /// Returns the state in a local copy. It is only a guess: the commit or a read also checks the kind and the types.
+    pub(crate) fn find(&self, collection: Option<CollectionRef<'_>>) -> State {
+        let Some(collection) = collection.filter(|found| found.kind() == self.kind) else {
+            return State::default();
+        };
+        State(self.keys.iter().filter_map(|key| collection.entry(key)).cloned().collect())
+    }
+
+    /// Returns the lock with which processes take turns. `js/src/collections/updates/turns.ts` computes the same name.
+    ///
+    /// Keys with the same hash only share their turns.
+    #[must_use]
+    pub fn turns(&self) -> Lock<()> {
+        // FNV-1a, which needs no library in TypeScript.
+        let mut hash: u32 = 0x811c_9dc5;
+        for byte in self.name().as_bytes().iter().chain(self.key()) {
+            hash = (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+        }
+        Lock::named(format!("\0turn {hash}")).expect("the name is short")
+    }
+}
+
+impl State {
+    fn of_answer(answer: Answer) -> Result<Self, Failure> {
+        entries(answer).map(Self)
+    }
+
+    pub(in crate::collections) fn get(&self, key: &[u8]) -> Option<&KeyValue> {
+        self.0.iter().find(|entry| entry.key() == key)
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.0.iter().map(KeyValue::len_u64).sum()
+    }
+}
