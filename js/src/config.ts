@@ -99,6 +99,7 @@ export interface DriverSettings {
   storage: HamokStorage | undefined;
   tickInMs: number;
   requestTimeoutInMs: number;
+  electionTimeoutInMs: number;
   maxEntryBytes: number;
 }
 
@@ -212,8 +213,8 @@ export function settingsOf(given: HamokConfig<unknown>, server?: Value): DriverS
     throw invalid('the result of storage.load', 'a Uint8Array or undefined', content);
   }
   const engine = [fields, tickInMs * 1000, !!storage, content, peerId !== undefined, server];
-  const { maxEntryBytes = 1 << 20 } = config;
-  return { engine, storage, tickInMs, requestTimeoutInMs, maxEntryBytes };
+  const { electionTimeoutInMs = 500, maxEntryBytes = 1 << 20 } = config;
+  return { engine, storage, tickInMs, requestTimeoutInMs, electionTimeoutInMs, maxEntryBytes };
 }
 
 /** @internal Puts the names of the options into an error of the engine. */

@@ -16,6 +16,7 @@ export type ErrorCode =
   | 'ClientRefused'
   | 'Closed'
   | 'CodecPanicked'
+  | 'ConditionFailed'
   | 'CopiedData'
   | 'Crashed'
   | 'Damaged'
@@ -107,6 +108,7 @@ export type ErrorCode =
   | 'Unreadable'
   | 'UnreadableField'
   | 'Unsupported'
+  | 'UpdatedKey'
   | 'UserChanged'
   | 'Version'
   | 'Waiting'
@@ -133,7 +135,8 @@ export class HamokError extends Error {
   /**
    * What would otherwise be lost. For `Undecodable`, the encoded result, such as the bytes that
    * `pop` has removed. For `Partial`, the results of the parts that were executed. For
-   * `OwnershipLost`, the keys. For `JobFailed`, the reason. If the wait for an asked job fails, its ticket.
+   * `OwnershipLost`, the keys. For `JobFailed`, the reason. For `ConditionFailed`, its position.
+   * If the wait for an asked job fails, its ticket.
    */
   readonly result: unknown;
   /** The id of the collection whose method has failed. */

@@ -138,6 +138,7 @@ pub(crate) fn made<R: Into<Value> + 'static>(call: Call<R>) -> Made {
 fn on_any(collection: &impl Collection, method: &str) -> Made {
     match method {
         "drop" => made(collection.drop_collection()),
+        "dropIfEmpty" => made(collection.drop_if_empty()),
         _ => Err(Error::unknown(method)),
     }
 }
@@ -388,6 +389,7 @@ fn condition(from: &mut Arguments) -> Result<Condition, Error> {
         ("record", "equals") => Record::named(name)?.has(&from.field()?, from.data()?),
         ("record", "has") => Record::named(name)?.has_field(&from.field()?),
         ("record", "lacks") => Record::named(name)?.lacks(&from.field()?),
+        ("lock", "missing") => Lock::named(name)?.is_missing(),
         ("lock", "held") => {
             let index = Index::try_from(from.number()?).map_err(|it| Error::invalid(&it))?;
             Lock::named(name)?.is_held_by(LockRequest::at(index))

@@ -29,25 +29,22 @@ export function publishMessages(
     if (!ROOMS.includes(room)) return 'This room does not exist.';
     if (text === '') return 'The message is empty.';
 
-    for (;;) {
-      const number = numbers.get(room) ?? 0;
-      const score = scores.get([room, author]) ?? 0;
-      const isNext =
-        number === 0 ? numbers.conditions.lacks(room) : numbers.conditions.equals(room, number);
+    // The requests of a guest run one after the other, so no other one changes this score.
+    const score = scores.get([room, author]) ?? 0;
 
-      const result = await hamok.transaction({
-        conditions: [job.condition, isNext],
-        calls: [
-          job.completionWith(undefined),
-          numbers.calls.set(room, number + 1),
-          chat.calls.set([room, number], { ...message, author, text }),
-          scores.calls.set([room, author], score + 1),
-          ranking.calls.delete([room, score, author]),
-          ranking.calls.set([room, score + 1, author], null),
-        ],
-      });
-      // Otherwise another request has changed this room since the read.
-      if (result.committed || result.failedCondition === 0) return undefined;
-    }
+    await numbers.update(room, (next, also) => {
+      const number = next.value ?? 0;
+      next.value = number + 1;
+
+      also.conditions.push(job.condition);
+      also.calls.push(
+        job.completionWith(undefined),
+        chat.calls.set([room, number], { ...message, author, text }),
+        scores.calls.set([room, author], score + 1),
+        ranking.calls.delete([room, score, author]),
+        ranking.calls.set([room, score + 1, author], null),
+      );
+    });
+    return undefined;
   });
 }

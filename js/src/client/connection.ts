@@ -83,6 +83,11 @@ export class Connection {
     return this.machine.terms.window <= LIMITED_WINDOW;
   }
 
+  /** The size of the largest command. Only known once the client has connected. */
+  get maxEntryBytes(): number {
+    return this.machine.terms.maxEntryBytes;
+  }
+
   /** Why the last attempt has failed, if the outage is longer than a change to another server. */
   get lastingFailure(): HamokError | undefined {
     const outage = this.#outage;

@@ -42,6 +42,8 @@ type Start = () => Promise<Value | void>;
 
 export class ClientDriver implements Host, Recipients {
   readonly tickInMs = 1;
+  /** The default, since a client does not get that of its group. */
+  readonly electionTimeoutInMs = 500;
   /** The server checks the size of a call. */
   readonly maxEntryBytes = Infinity;
   readonly resultReads = { long: new Places(MAX_LONG_READS), polls: new Places(MAX_POLLS) };
@@ -338,7 +340,7 @@ export class ClientDriver implements Host, Recipients {
 
     // A reload of the page repeats the writes of a presence and of initial contents, so it cannot lose them.
     // A request that is not forgotten expires.
-    const isAutomatic = isOfPresence || call.method === 'create' || call.method === 'forget';
+    const isAutomatic = isOfPresence || AUTOMATIC_METHODS.includes(call.method);
     return { start, isChange: classOf(request) === 'Command' && !isAutomatic };
   }
 
@@ -368,6 +370,7 @@ const DEFAULT_TIMEOUT = -1;
 const MAX_LONG_READS = 256;
 const MAX_POLLS = 16;
 
+const AUTOMATIC_METHODS = ['create', 'forget', 'dropIfEmpty'];
 const SUBSCRIPTION_METHODS = ['subscribe', 'unsubscribe', 'clear'];
 
 /** How long `close` waits for calls, and for jobs and locks that are in use. */

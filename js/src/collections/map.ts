@@ -10,6 +10,8 @@ import { type Amount, type Limits, additionOf, sumOf } from './counters.js';
 import { MapKey } from './key.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
 import { type Bounds, MapPrefix, type MapRange, type RangeSource, rangeOf } from './range.js';
+import type { Change, FurtherCalls, Subject } from './updates/subject.js';
+import { encodeUpdated, synchronous, update } from './updates/update.js';
 
 /** The options of {@link Hamok.createMap}. */
 export interface HamokMapConfig<K, V> extends KeyedConfig<K, V>, ReadConfig {
@@ -36,6 +38,18 @@ export interface WriteOptions {
 }
 
 const WRITE_OPTIONS = ['expiresInMs', 'owned', 'lease', 'keepExpiry'];
+
+/** The options of {@link HamokMap.update}. Without any, an entry keeps its deadline and its owner. */
+export interface UpdateOptions extends WriteOptions {
+  /** Ends the wait, with the code `Aborted`. An update that has not been sent then has no effect. */
+  signal?: AbortSignal | undefined;
+}
+
+/** What the function of an update gets. */
+export interface UpdatedEntry<V> {
+  /** A private copy of the value, or `undefined` if the key has none. Change it, replace it, or set `undefined` to remove the entry. */
+  value: V | undefined;
+}
 
 /** The events of a {@link HamokMap}. */
 export interface HamokMapEvents<K, V> extends KeyedEvents<K, V> {
@@ -94,6 +108,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       'addWithin',
       'addInWindow',
       'setLatest',
+      'update',
       'only',
       'prefix',
       'range',
@@ -221,6 +236,62 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       if (isHamokError(error, 'Replaced')) return false;
       throw error;
     }
+  }
+
+  /**
+   * Changes an entry with a function, and returns the result of that function. The group only stores the new value if no other
+   * call has changed the entry meanwhile. Otherwise the function **runs again, so it must have no side effects**. It must not be async.
+   *
+   * ```ts
+   * await bids.update('vase', (highest) => {
+   *   if (bid <= (highest.value ?? 0)) throw new RangeError('too low');
+   *   highest.value = bid;
+   * });
+   * ```
+   *
+   * If the function throws, nothing is stored, and the update rejects with that error. Each result is linearizable, also such an
+   * error. A change takes effect at most once. The updates of one key keep their order, but an update has no order with other
+   * calls until it returns.
+   *
+   * The waiting updates of one key share a commit and an event if their options are equal. An unknown outcome ends all of them.
+   * `requestTimeoutInMs` limits each read and each commit, and `signal` the whole update.
+   *
+   * It fails with `Undecodable` for a stored value that it cannot read, and with `TooLarge` if the new one takes more than about
+   * half of a command. It fails with `Busy` if 16,384 updates wait for the key, or 65,536 in all.
+   */
+  async update<R>(
+    key: K,
+    change: (entry: UpdatedEntry<V>, also: FurtherCalls) => R,
+    options?: UpdateOptions,
+  ): Promise<R> {
+    const checked = synchronous(change);
+    const { signal, ...write } = optionsOf('options', options, [...WRITE_OPTIONS, 'signal']);
+    const chosen = this.modifiers(write);
+    const modifiers = chosen[0] === undefined ? ['unchanged'] : chosen;
+    this.requireOpen();
+
+    const subject: Subject = {
+      kind: 'map',
+      id: this.id,
+      keys: [this.key.encode(key)],
+      options: modifiers.join(),
+      collection: this,
+      timeout: this.timeout,
+      local: (key) => this.local('get', key),
+      read: (key) => this.call('read', [undefined, key], same<Value>),
+      expect: (key, value) => this.condition(value ? 'equals' : 'lacks', key, value),
+      write: (key, value) =>
+        value
+          ? this.call('set', [...modifiers, key, value], nothing)
+          : this.call('delete', [undefined, key], nothing),
+    };
+    const encoded: Change<R> = ([stored], also) => {
+      const before = this.value.decodeOptional(stored);
+      const entry = { value: before };
+      const result = checked(entry, also);
+      return { state: [encodeUpdated(this.value, stored, before, entry.value)], result };
+    };
+    return update(this.driver, subject, encoded, signal);
   }
 
   /** @internal */

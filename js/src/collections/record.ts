@@ -2,12 +2,14 @@ import { Coder, type HamokCodec, type SomeCodec } from '../codec.js';
 import { define } from '../cbor/format.js';
 import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { requireText } from '../error.js';
+import { invalid, requireText } from '../error.js';
 import { traceAll, traceMethods } from '../traces.js';
 import { Call, type Condition, callOf } from '../transaction.js';
-import { codecsOf, entriesOf, fieldsOf, importOf } from './arguments.js';
+import { codecsOf, entriesOf, fieldsOf, importOf, itemsOf, optionsOf } from './arguments.js';
 import { type BulkConfig, Collection, type CollectionConfig } from './collection.js';
 import { type ReadConfig, changeIf, nothing, same } from './collection.js';
+import type { Change, FurtherCalls, Subject } from './updates/subject.js';
+import { encodeUpdated, synchronous, update } from './updates/update.js';
 
 /** What the type of a record must be. */
 export type HamokRecordObject = object;
@@ -76,6 +78,7 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
       'set',
       'insert',
       'insertInstance',
+      'update',
       'updateIf',
       'updateInstanceIf',
       'delete',
@@ -162,6 +165,50 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
       };
       return new Call(request, decode, prepare);
     });
+  }
+
+  /**
+   * Changes these fields with a function, as [a map]{@link HamokMap.update} changes an entry. The function gets a private object
+   * with those that have a value. It can set or delete each of them. The other fields of the record remain.
+   */
+  async update<K extends Key<T>, R>(
+    keys: readonly K[],
+    change: (fields: Partial<Pick<T, K>>, also: FurtherCalls) => R,
+    options?: { signal?: AbortSignal | undefined },
+  ): Promise<R> {
+    const checked = synchronous(change);
+    const { signal } = optionsOf('options', options, ['signal']);
+    const names = [...new Set(itemsOf('keys', keys))];
+    const coders = names.map((name) => this.#coder(name));
+    this.requireOpen();
+
+    const subject: Subject = {
+      kind: 'record',
+      id: this.id,
+      keys: names,
+      options: JSON.stringify(names),
+      collection: this,
+      timeout: this.timeout,
+      local: (key) => this.local('get', key),
+      read: (key) => this.call('read', [key], same<Value>),
+      expect: (key, value) => this.condition(value ? 'equals' : 'lacks', key, value),
+      write: (key, value) => this.call(value ? 'set' : 'delete', [key, value], nothing),
+    };
+    const encoded: Change<R> = (stored, also) => {
+      const before = coders.map((coder, at) => coder.decodeOptional(stored[at]));
+      const found = names.map((name, at): [K, unknown] => [name, before[at]]);
+      const fields = this.#instance(found.filter(([, value]) => value !== undefined));
+      const result = checked(fields, also);
+
+      const after = new Map(fieldsOf('the fields', fields));
+      const state = names.map((name, at) =>
+        encodeUpdated(coders[at]!, stored[at], before[at], after.get(name) as T[K] | undefined),
+      );
+      const other = [...after.keys()].find((name) => !names.includes(name as K));
+      if (other !== undefined) throw invalid('each changed field', 'one of the keys', other);
+      return { state, result };
+    };
+    return update(this.driver, subject, encoded, signal);
   }
 
   /** Sets the value of a field if it equals `oldValue`. Returns whether it did. */

@@ -38,12 +38,15 @@ export function runTransaction<Calls extends readonly Call<unknown>[]>(
 
   // `callOf` reports invalid arguments.
   const calls: Call<unknown>[] = Array.isArray(transaction?.calls) ? transaction.calls : [];
-  const result = calls.map((part) => sentResults.get(part)).find(Boolean);
-  if (!result) return send();
-
-  const sharesRefusal = calls.filter(needsRoom).length > 1;
+  const result = sentResultOf(calls);
   // With `StateFull`, it may be refused for its other calls.
-  return result.storing.store({ ...result, sharesRefusal }, send, ['ResultsFull']);
+  return result ? result.storing.store(result, send, ['ResultsFull']) : send();
+}
+
+/** Returns the result of a job among the calls of a transaction. */
+export function sentResultOf(calls: readonly Call<unknown>[]): SentResult | undefined {
+  const result = calls.map((part) => sentResults.get(part)).find(Boolean);
+  return result && { ...result, sharesRefusal: calls.filter(needsRoom).length > 1 };
 }
 
 function needsRoom(call: Call<unknown> | undefined): boolean {

@@ -52,7 +52,11 @@ export interface Host extends Readonly<Pick<Driver, HostFields | HostMethods>> {
   /** Are called when the calls of a client fail because the servers refuse it. */
   readonly refusalListeners?: Set<() => void>;
   /** Only a client can be offline, or have limited rights. */
-  readonly connection?: { readonly isReady: boolean; readonly mayBeLimited: boolean };
+  readonly connection?: {
+    readonly isReady: boolean;
+    readonly mayBeLimited: boolean;
+    readonly maxEntryBytes: number;
+  };
   /** Counts a change of a client as unsaved, until the returned task ends. */
   readonly unsaved?: { track(task: Task): Task };
   /** Returns a function that throws if the user of a client has changed since this call. */
@@ -87,6 +91,7 @@ export interface ExpectedValue {
 
 type HostFields =
   | 'tickInMs'
+  | 'electionTimeoutInMs'
   | 'maxEntryBytes'
   | 'receivers'
   | 'consumers'
@@ -109,6 +114,7 @@ type HostMethods =
 export class Driver {
   readonly tickInMs: number;
   readonly requestTimeoutInMs: number;
+  readonly electionTimeoutInMs: number;
   readonly maxEntryBytes: number;
   /** By the name of the collection. */
   readonly receivers = new Map<string, Receiver>();
@@ -139,6 +145,7 @@ export class Driver {
   constructor(settings: DriverSettings, module = engineModule()) {
     this.tickInMs = settings.tickInMs;
     this.requestTimeoutInMs = settings.requestTimeoutInMs;
+    this.electionTimeoutInMs = settings.electionTimeoutInMs;
     this.maxEntryBytes = settings.maxEntryBytes;
     this.#settings = { ...settings, engine: undefined };
     this.#instance = new Instance(module, (...args) => this.adapter?.accepts(...args) ?? false);

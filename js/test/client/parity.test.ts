@@ -45,6 +45,10 @@ const PROGRAMS: Record<string, Program> = {
         ['d', 8],
       ]),
     );
+    await note(
+      map.update('new', (entry) => (entry.value = 1)),
+      map.update('new', (entry) => (entry.value = undefined)),
+    );
     await note(map.updateIf('b', 9, 5), map.updateIf('b', 10, 5), map.removeIf('c', 6));
     await note([...map], [...map.keys()], map.size, map.get('a'), map.has('c'), map.getAll(['b']));
     await note(map.setLatest('b', 9), map.only('b').value, map.only('z').value);
@@ -117,6 +121,7 @@ const PROGRAMS: Record<string, Program> = {
     await record.ready;
     listen(record, 'insert', 'update', 'remove', 'clear');
     await note(record.set('größe', 2), record.insert('größe', 3), record.insert('__proto__', 4));
+    await note(record.update(['größe'], (fields) => fields.größe));
     await note(record.updateIf('größe', 5, 2), record.insertInstance({ größe: 6, b: 7 }));
     await note(record.updateInstanceIf({ b: 8 }, { größe: 5 }), record.read('b'));
     await note(record.instance, record.get('größe'), record.delete('b'), record.clear());

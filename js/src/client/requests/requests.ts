@@ -33,6 +33,9 @@ function convertByKind(call: CollectionCall, toTicks: ToTicks): TypedRequest {
   if (call.method === 'sync') return SYNC;
   if (call.method === 'transaction') return transactionRequest(call.args, convert);
   if (call.method === 'drop') return command(call.name, ['Drop', kindOf(call.kind)], asFlag);
+  if (call.method === 'dropIfEmpty') {
+    return command(call.name, ['DropIfEmpty', kindOf(call.kind)], asFlag);
+  }
 
   switch (call.kind) {
     case 'map':

@@ -91,6 +91,8 @@ function conditionOf({ method, args }: CollectionCall): WireVariant {
       return ['HasKey', keyBytes(args.next())];
     case 'lacks':
       return ['Lacks', keyBytes(args.next())];
+    case 'missing':
+      return ['Exists', false];
     case 'held':
       return ['Held', args.number()];
     case 'valid':

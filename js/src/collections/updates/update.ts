@@ -1,0 +1,135 @@
+// Changes a value with a function of the application. `app/src/updates/` is the twin of this folder.
+
+import type { Coder } from '../../codec.js';
+import { currentContext } from '../../context.js';
+import type { Host } from '../../engine/driver.js';
+import { HamokError } from '../../error.js';
+import { optionalSignal, requireFunction } from '../arguments.js';
+import { nothing } from '../collection.js';
+import type { SentResult } from '../storing.js';
+import { aborted } from '../waiting.js';
+import { type Ending, bytesOfKey } from './batch.js';
+import { Line, type Waiting } from './line.js';
+import type { Change, FurtherCalls, Subject } from './subject.js';
+
+/** The lines of a node or a client, by collection and key. A line is listed while its loop runs. */
+interface Lines {
+  readonly byKey: Map<string, Line>;
+  waiting: number;
+}
+
+interface Outcome {
+  readonly ending: Ending;
+  readonly lacksRoom?: SentResult | undefined;
+}
+
+const linesOf = new WeakMap<Host, Lines>();
+
+export async function update<R>(
+  driver: Host,
+  subject: Subject,
+  change: Change<R>,
+  signal: AbortSignal | undefined,
+): Promise<R> {
+  optionalSignal(signal);
+  const context = currentContext();
+  const requireSameUser = driver.bindToUser?.();
+  const bound: Change = (state, also) => {
+    requireSameUser?.();
+    return context(() => change(state, also));
+  };
+
+  const send = (): Promise<Outcome> => waitInLine(driver, subject, bound, signal);
+  const unsaved = driver.unsaved?.track({ done: nothing, failed: nothing });
+  try {
+    return (await withRoom(send)) as R;
+  } finally {
+    unsaved?.done(undefined);
+  }
+}
+
+/** While the result of a job waits for room, its update is outside the line. So it delays no other user. */
+async function withRoom(send: () => Promise<Outcome>): Promise<unknown> {
+  const first = await send();
+  if (!first.lacksRoom) return resultOf(first);
+
+  // `store` begins with a call, whose outcome is already known.
+  const known = [first];
+  const again = async (): Promise<unknown> => resultOf(known.pop() ?? (await send()));
+  return first.lacksRoom.storing.store(first.lacksRoom, again, ['ResultsFull']);
+}
+
+/** Returns a function that refuses a promise as the result. */
+export function synchronous<T, R>(
+  change: (value: T, also: FurtherCalls) => R,
+): (value: T, also: FurtherCalls) => R {
+  requireFunction('change', change);
+
+  return (value, also) => {
+    const result = change(value, also);
+    const promise = result as PromiseLike<unknown> | undefined;
+    if (typeof promise?.then !== 'function') return result;
+
+    promise.then(undefined, nothing);
+    throw new HamokError('InvalidArgument', 'the function must not be async, or return a promise');
+  };
+}
+
+/** Encodes the value that a function has left. A codec may store `undefined`, and the function has not removed such a value. */
+export function encodeUpdated<V>(
+  coder: Coder<V>,
+  stored: Uint8Array | undefined,
+  before: V | undefined,
+  after: V | undefined,
+): Uint8Array | undefined {
+  if (after !== undefined) return coder.encode(after);
+  return before === undefined ? stored : undefined;
+}
+
+function resultOf({ ending }: Outcome): unknown {
+  if ('error' in ending) throw ending.error;
+  return ending.result;
+}
+
+function waitInLine(
+  driver: Host,
+  subject: Subject,
+  change: Change,
+  signal: AbortSignal | undefined,
+): Promise<Outcome> {
+  if (signal?.aborted) throw aborted(signal, 'not-executed');
+
+  const lines = linesOf.get(driver) ?? { byKey: new Map<string, Line>(), waiting: 0 };
+  linesOf.set(driver, lines);
+
+  const key = bytesOfKey(subject.kind === 'map' ? subject.keys[0]! : '');
+  const name = `${key.join()} ${subject.id}`;
+  const listed = lines.byKey.get(name);
+  const line = listed ?? new Line(driver, subject.id, key);
+  if (lines.waiting >= MAX_WAITING || line.updates.size >= MAX_WAITING_FOR_KEY) {
+    throw new HamokError('Busy', 'too many updates are waiting');
+  }
+
+  return new Promise((resolve) => {
+    const onAbort = (): void => line.abort(waiting, signal!);
+    const end: Waiting['end'] = (ending, lacksRoom) => {
+      if (!line.updates.delete(waiting)) return;
+      lines.waiting -= 1;
+      signal?.removeEventListener('abort', onAbort);
+      resolve({ ending, lacksRoom });
+    };
+
+    const waiting: Waiting = { subject, change, end, origin: driver.nextTask, isSent: false };
+    line.updates.add(waiting);
+    lines.waiting += 1;
+    signal?.addEventListener('abort', onAbort);
+
+    if (listed) return;
+    lines.byKey.set(name, line);
+    void line.run(() => lines.byKey.delete(name));
+  });
+}
+
+const MAX_WAITING = 65_536;
+/** It leaves room for the updates of other keys. */
+const MAX_WAITING_FOR_KEY = 16_384;

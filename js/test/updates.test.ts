@@ -1,0 +1,224 @@
+// Changes values with a function, on members and on clients.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type FurtherCalls, type Hamok, type HamokError, type UpdatedEntry, cbor } from 'hamok';
+import { greetingsOf, notesOf, startLimited } from './client/limited.js';
+import { HamokClient } from 'hamok/client';
+import { Rights } from 'hamok/node';
+import WebSocket from 'ws';
+import { PATIENCE, scenario, until } from './servers/support.js';
+import { Group, record } from './support/group.js';
+
+const countsOn = (node: Hamok | HamokClient) => node.createMap<string, number>({ mapId: 'counts' });
+const numbers = (length: number) => Array.from({ length }, (_, at) => at + 1);
+const increment = (count: UpdatedEntry<number>) => (count.value = (count.value ?? 0) + 1);
+const endOf = (call: Promise<unknown>) =>
+  call.catch(({ code, message }: HamokError) => code ?? message);
+
+test('five thousand updates keep their order, and share a few commits', async (t) => {
+  const group = await Group.of(t, 3);
+  const [, counts] = group.each(countsOn);
+  await group.run(counts.set('other', 0));
+
+  const before = group.leader.status.lastIndex;
+  assert.equal(await group.run(counts.update('first', increment)), 1);
+  assert.equal(group.leader.status.lastIndex - before, 1);
+
+  const updates = numbers(5000).map(() => counts.update('key', increment));
+  assert.deepEqual(await group.run(Promise.all(updates)), numbers(5000));
+  assert(group.leader.status.lastIndex - before <= 7);
+});
+
+test('a function that fails halfway leaves nothing, and harms no other update', async (t) => {
+  const group = await Group.of(t, 1);
+  const lists = group.leader.createMap<string, unknown[]>({ mapId: 'lists' });
+  const log = group.leader.createQueue<number>({ queueId: 'log' });
+  const kept: unknown[][] = [];
+  const append = (item: number, then = (_: unknown[], __: FurtherCalls): unknown => 'done') =>
+    lists.update('key', (list, also) => {
+      list.value = list.value ?? [];
+      list.value.push(item);
+      kept.push(list.value);
+      also.calls.push(log.calls.push(item));
+      return then(list.value, also);
+    });
+
+  const ends = [
+    append(1),
+    append(2, () => assert.fail('refused')),
+    append(3, async () => assert.fail('its rejection is handled')),
+    append(4, (list) => list.push(() => {})),
+    append(5, (list) => list.push('x'.repeat(600_000))),
+    append(6, (_, also) => also.calls.push(lists.calls.delete('key'))),
+    append(7, (_, also) => also.calls.push(log.calls.pop())),
+    append(8, () => kept.map((list, at) => at < kept.length - 1 && list.push('late')).length),
+    append(9),
+  ];
+  assert.deepEqual(await group.run(Promise.all(ends.map(endOf))), [
+    'done',
+    'ERR_ASSERTION',
+    'InvalidArgument',
+    'Unencodable',
+    'TooLarge',
+    'UpdatedKey',
+    'NotTransactional',
+    8,
+    'done',
+  ]);
+  assert.deepEqual(lists.get('key'), [1, 8, 9]);
+  assert.deepEqual([...log], [1, 8, 9]);
+});
+
+test('a condition sees the earlier calls of its batch, and a refusal has one victim', async (t) => {
+  const group = await Group.of(t, 1);
+  const counts = countsOn(group.leader);
+  const vouchers = group.leader.createMap<number, null>({ mapId: 'vouchers' });
+  const wrong = group.leader.createMap({ mapId: 'wrong' });
+  await group.run(wrong.set(1, 1));
+  wrong.close();
+  const queue = group.leader.createQueue({ queueId: 'wrong' });
+
+  const redeem = (voucher: number) =>
+    counts.update('key', (count, also) => {
+      also.conditions.push(vouchers.conditions.lacks(voucher));
+      also.calls.push(voucher === 0 ? queue.calls.push(1) : vouchers.calls.set(voucher, null));
+      return increment(count);
+    });
+  const ends = await group.run(Promise.all([1, 2, 2, 3, 0, 1, 4].map(redeem).map(endOf)));
+  assert.deepEqual(ends, [1, 2, 'ConditionFailed', 3, 'WrongKind', 'ConditionFailed', 4]);
+});
+
+test('deadlines behave as if each update had its own commit', async (t) => {
+  const group = await Group.of(t, 1);
+  const counts = countsOn(group.leader);
+  const options = { expiresInMs: 10_000 };
+  const keys = ['refused', 'kept', 'renewed', 'replaced'];
+  await group.run(Promise.all(keys.map((key) => counts.update(key, increment, options))));
+  await group.pass(6000);
+
+  const ends = [
+    counts.update('refused', () => assert.fail(), options),
+    counts.update('kept', increment),
+    counts.update('renewed', increment),
+    counts.update('renewed', increment),
+    counts.update('renewed', increment, options),
+    counts.update('replaced', increment),
+    counts.update('replaced', (count) => (count.value = undefined)),
+    counts.update('replaced', increment),
+  ];
+  await group.run(Promise.allSettled(ends));
+  await group.pass(6000);
+  assert.deepEqual(Object.fromEntries(counts), { renewed: 4, replaced: 1 });
+});
+
+test('an unreadable value remains, and a record keeps its other fields', async (t) => {
+  const group = await Group.of(t, 3);
+  const narrow = group.followers[0].createMap({ mapId: 'counts', valueCodec: cbor.u8 });
+  await group.run(countsOn(group.leader).set('key', 1000));
+  assert.equal(await group.run(endOf(narrow.update('key', increment))), 'Undecodable');
+
+  type Game = { level: number; name: string; newer: number };
+  const game = group.leader.createRecord<Game>({ recordId: 'game' });
+  await group.run(game.insertInstance({ level: 1, name: 'oak', newer: 7 }));
+  const events = record(game, 'insert', 'update', 'remove');
+  await group.run(game.update(['level', 'name'], (fields) => delete fields.level));
+  assert.deepEqual(game.instance, { name: 'oak', newer: 7 });
+  assert.equal(events.length, 1);
+
+  const outside = game.update(['level'], (fields) => Object.assign(fields, { newer: 8 }));
+  assert.equal(await group.run(endOf(outside)), 'InvalidArgument');
+});
+
+test('a refusal on an outdated member is not returned', async (t) => {
+  const group = await Group.of(t, 3);
+  const [counts, outdated] = [group.leader, group.followers[0]].map(countsOn);
+  group.isolated.add(group.followers[0]);
+  await group.run(counts!.set('key', 1));
+
+  const update = outdated!.update('key', (count) => count.value ?? assert.fail('no value'));
+  group.isolated.clear();
+  assert.equal(await group.run(update), 1);
+});
+
+test('an aborted update that was not sent has no effect, and waiting has a bound', async (t) => {
+  const group = await Group.of(t, 1);
+  const counts = countsOn(group.leader);
+  const patience = new AbortController();
+  const outcomes = numbers(2).map(() =>
+    counts.update('key', increment, { signal: patience.signal }).catch((it) => it.outcome),
+  );
+  patience.abort();
+  assert.deepEqual(await group.run(Promise.all(outcomes)), ['unknown', 'not-executed']);
+  await group.pass(1000);
+  assert.equal(counts.get('key'), 1);
+
+  const ends = numbers(16_385).map(() => endOf(counts.update('key', increment)));
+  assert.equal(await group.run(counts.update('other', increment)), 1);
+  assert.deepEqual((await group.run(Promise.all(ends))).slice(-2), [16_385, 'Busy']);
+});
+
+scenario('members and trusted clients take turns, and leave no lock', [], async (world) => {
+  const [address, listen] = await world.addresses();
+  const clients = { listen, authorize: () => Rights.trusted('program') };
+  const { hamok } = await world.local({ address, clients, requestTimeoutInMs: PATIENCE });
+  await hamok.waitUntilReady();
+  const open = () => {
+    const client = new HamokClient({ urls: [`ws://${listen}`], token: 'token', WebSocket });
+    world.defer(() => client.close());
+    return client;
+  };
+
+  // The member needs no read, so without turns it would always win.
+  const all = [hamok, open(), open()].map(countsOn);
+  const wins = [0, 0, 0];
+
+  // A test in Rust has the same name for this key. A read of a map fails while a lock has its name.
+  const turns = hamok.createMap({ mapId: '\0turn 2645347705' });
+  let hasSeenLock = false;
+  await Promise.all(
+    all.map(async (counts, at) => {
+      while (Math.min(...wins) < 20) {
+        await counts.update('key', increment);
+        wins[at]! += 1;
+        if (at > 0) hasSeenLock ||= (await endOf(turns.readSize())) === 'WrongKind';
+        assert(wins[0]! < 20_000, `${wins}`);
+      }
+    }),
+  );
+  assert.equal(await all[0]!.read('key'), wins[0]! + wins[1]! + wins[2]!);
+
+  assert(hasSeenLock);
+  await until('the lock is gone', async () => (await endOf(turns.readSize())) === 0);
+});
+
+scenario('a limited client updates, and a server answers once', [], async (world) => {
+  const { notes, greetings, open } = await startLimited(world, PATIENCE, 7);
+  const pages = [open(), open()];
+  const append = (note: UpdatedEntry<string>) => void (note.value = `${note.value ?? ''}x`);
+
+  const own = pages.map(notesOf);
+  const updates = own.flatMap((it) => numbers(30).map(() => it.update(['ada', 'x'], append)));
+  assert(pages[0]!.unsaved.getSnapshot());
+  await Promise.all(updates);
+  assert.equal(await notes.read(['ada', 'x']), 'x'.repeat(60));
+  assert.equal(await endOf(own[0]!.update(['bob', 'x'], append)), 'Denied');
+  const large = own[0]!.update(['ada', 'y'], (note) => (note.value = 'x'.repeat(8100)));
+  assert.equal(await endOf(large), 'TooLarge');
+
+  const served = greetings.serve((request) =>
+    notes.update(['all', 'greeted'], (note, also) => {
+      note.value = `${note.value ?? ''}${request.value}`;
+      also.conditions.push(request.condition);
+      also.calls.push(request.completionWith(note.value));
+      return note.value;
+    }),
+  );
+  served.catch(() => {});
+  const page = greetingsOf(pages[0]!);
+  const answers = await Promise.all(numbers(10).map(() => page.request('a')));
+  assert.deepEqual(
+    answers.map((it) => it.length).sort((a, b) => a - b),
+    numbers(10),
+  );
+});
