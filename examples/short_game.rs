@@ -18,56 +18,52 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 use std::{env, io, thread};
 
-use hamok_tokio::{Builder, LobbyPhase, LobbyRefusal, Map, Node, Pending};
+use hamok_tokio::{Builder, LobbyLoop, LobbyPhase, LobbyRefusal, Map, Node};
 
 /// The owner of each coin.
 const COINS: Map<String, String> = Map::new("coins");
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// What has happened after a control.
-enum Outcome {
-    Message(String),
-    Recovered(Node),
-    Stopped,
-}
+/// A message for the player, or `None` if the node has stopped.
+type Outcome = std::result::Result<Option<String>, Box<dyn Error + Send + Sync>>;
 
 fn main() -> Result<()> {
-    let mut node = start().map_err(|error| error.to_string())?;
+    let mut lobby = LobbyLoop::new(start().map_err(|error| error.to_string())?);
 
     let (lines, controls) = channel();
     let typed = || io::stdin().lines().map_while(io::Result::ok).chain(["quit".into()]);
     thread::spawn(move || typed().try_for_each(|line| lines.send(line)));
 
-    let mut actions = Vec::new();
     let mut screen = String::new();
     loop {
         for line in controls.try_iter() {
-            actions.push(Pending::new(act(node.clone(), line)));
-        }
-
-        for mut action in std::mem::take(&mut actions) {
-            match action.try_take() {
-                None => actions.push(action),
-                Some(Ok(Outcome::Message(text))) => println!("{text}"),
-                Some(Ok(Outcome::Recovered(recovered))) => node = recovered,
-                Some(Ok(Outcome::Stopped)) => return Ok(node.blocking_stopped()?),
-                Some(Err(error)) => println!("failed: {error}"),
+            match line.as_str() {
+                "recover" => lobby.begin_recovery(),
+                _ => lobby.begin(|node| act(node, line)),
             }
         }
 
-        let phase = node.lobby_status().expect("the node is in a lobby").phase;
-        let next = draw(&node, phase);
+        while let Some(outcome) = lobby.try_take() {
+            match outcome {
+                Ok(Some(text)) => println!("{text}"),
+                Ok(None) => return Ok(lobby.blocking_stopped()?),
+                Err(error) => println!("failed: {error}"),
+            }
+        }
+
+        let phase = lobby.lobby().phase;
+        let mut next = draw(&lobby, phase);
+        if let Some(error) = lobby.recovery_failure() {
+            next += &format!("; no recovery: {error}");
+        }
         if next != screen {
             println!("{next}");
             screen = next;
         }
 
         if phase == LobbyPhase::Over {
-            return Ok(node.blocking_stopped()?);
-        } else if phase == LobbyPhase::Replaced && actions.is_empty() {
-            // Otherwise a pending `recover` returns the next node.
-            actions.push(Pending::new(act(node.clone(), "recover".into())));
+            return Ok(lobby.blocking_stopped()?);
         }
         thread::sleep(Duration::from_secs(1) / 60);
     }
@@ -92,22 +88,19 @@ fn player_at(addresses: &str) -> Builder {
     }
 }
 
-async fn act(node: Node, line: String) -> Result<Outcome> {
+async fn act(node: Node, line: String) -> Outcome {
     match line.split_once(' ').unwrap_or((&line, "")) {
         ("pick", coin) => {
             let owner = node.retry(COINS.insert(coin, name_of(&node))).await?;
-            return Ok(Outcome::Message(
-                owner.map_or("won".into(), |owner| format!("lost to {owner}")),
-            ));
+            return Ok(Some(owner.map_or("won".into(), |owner| format!("lost to {owner}"))));
         }
-        ("recover", _) => return Ok(Outcome::Recovered(node.recover().await?)),
         ("leave", _) => node.leave().await?,
         // The node stops in any case, and `main` returns its failure.
         ("quit", _) => _ = node.quit_now().await,
         ("end", _) => node.end().await?,
         _ => return Err("expected `pick COIN`, `recover`, `leave`, `quit` or `end`".into()),
     }
-    Ok(Outcome::Stopped)
+    Ok(None)
 }
 
 /// Returns the address of this player, or the id of a guest.

@@ -149,8 +149,8 @@ pub use crate::hosted::server::Server;
 #[doc(hidden)]
 pub use crate::limits::Limits;
 pub use crate::lobby::{
-    Invitation, InvitationError, LobbyError, LobbyKey, LobbyPhase, LobbyRefusal, LobbySplit,
-    LobbyStatus, Quit, RecoverError, Ticket, TicketError,
+    Invitation, InvitationError, LobbyError, LobbyKey, LobbyPhase, LobbyPlayer, LobbyRefusal,
+    LobbySplit, LobbyStatus, Quit, RecoverError, Ticket, TicketError,
 };
 pub use crate::machine::io::{Access, Cause, Command, Connection, Level, Lookup};
 pub use crate::machine::members::MemberReport;

@@ -128,6 +128,7 @@ mod health;
 pub mod identity;
 mod inbox;
 mod listen;
+mod lobby_loop;
 mod measure;
 mod node;
 mod platform;
@@ -148,7 +149,8 @@ pub use hamok::{
     JobsEvent, Lease, LeaseEvent, Leases, Lock, LockEvent, LockRequest, Map, MapEvent, MapPrefix,
     MapRange, MemberChange, MemberRole, NodeId, NotExecuted, Problem, ProblemKind, Pusher, Queue,
     QueueEvent, Record, RecordEvent, Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule,
-    ScheduleEvent, Service, Severity, Status, Ticks, Transaction, Unknown, ValueError, ViewError,
+    ScheduleEvent, Service, Severity, Status, Ticks, Transaction, Unknown, Updatable, ValueError,
+    ViewError,
 };
 pub use hamok_app::{
     AppNode, AskError, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe, Pending,
@@ -156,8 +158,8 @@ pub use hamok_app::{
 };
 pub use hamok_server::os::folder_name;
 pub use hamok_server::{
-    Invitation, InvitationError, LobbyError, LobbyKey, LobbyPhase, LobbyRefusal, LobbySplit,
-    LobbyStatus, Quit, RecoverError, TicketError,
+    Invitation, InvitationError, LobbyError, LobbyKey, LobbyPhase, LobbyPlayer, LobbyRefusal,
+    LobbySplit, LobbyStatus, Quit, RecoverError, TicketError,
 };
 // `hamok::Ticket` is another type, and a program may import all names of both crates.
 pub use hamok_server::Ticket as LobbyTicket;
@@ -166,6 +168,7 @@ pub use crate::builder::{Builder, OnDamage};
 #[cfg(feature = "clients")]
 pub use crate::clients::{Client, ClientPort, Connect, ConnectError};
 pub use crate::error::{StartError, StopError};
+pub use crate::lobby_loop::LobbyLoop;
 pub use crate::node::{Member, Node};
 pub use crate::stderr_log::{LogWriter, StderrLog};
 #[cfg(feature = "postgres")]

@@ -14,7 +14,7 @@ use hamok::{Config, Incarnation, Stored, Ticks};
 
 pub use self::error::{LobbyError, RecoverError};
 pub use self::invitation::{Invitation, InvitationError, LobbyKey};
-pub use self::status::{LobbyPhase, LobbyRefusal, LobbySplit, LobbyStatus, Quit};
+pub use self::status::{LobbyPhase, LobbyPlayer, LobbyRefusal, LobbySplit, LobbyStatus, Quit};
 pub use self::ticket::{Ticket, TicketError};
 
 /// The lobby of a server.

@@ -1,5 +1,7 @@
 //! What a player can read about its lobby.
 
+use std::fmt;
+
 use hamok::NodeId;
 use serde::Serialize;
 
@@ -27,6 +29,19 @@ pub struct LobbyStatus {
     /// Whether this player has no leader, and no member of the lobby has replied to its last attempt. While it is
     /// [`Joining`](LobbyPhase::Joining), the match has probably ended, or its host cannot be reached. It keeps trying.
     pub has_no_reply: bool,
+    /// The players that have a [seat](hamok::manual::lobbies#seats), ordered by id. It is empty until this player has joined.
+    pub players: Vec<LobbyPlayer>,
+}
+
+/// A player in [`LobbyStatus::players`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
+#[non_exhaustive]
+pub struct LobbyPlayer {
+    /// It stays the same while the player keeps its seat, so a game can store it with the player's name.
+    pub id: NodeId,
+    /// Whether the player that reads the status reaches this one, directly or through another player. That is always true for
+    /// itself. Players may disagree about it, so show it, but do not base a rule on it.
+    pub is_connected: bool,
 }
 
 /// The two sides of a [split lobby](hamok::manual::lobbies#two-groups). Only the players that have replied to this one
@@ -75,6 +90,27 @@ pub enum LobbyPhase {
     /// It has left, the lobby [has ended](LobbyStatus::has_ended), or the server has stopped. Wait for
     /// [`stopped`](crate::Handle::stopped).
     Over,
+}
+
+/// A short English text for the screen of a player.
+impl fmt::Display for LobbyPhase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Joining | Self::Replaced => "joining",
+            Self::Refused(LobbyRefusal::Full) => "the game is full",
+            Self::Refused(LobbyRefusal::Closed) => "the match has begun",
+            Self::Refused(LobbyRefusal::WrongVersion) => "update the game to join",
+            Self::Refused(LobbyRefusal::WrongInvitation) => "ask for a new invitation",
+            Self::Refused(LobbyRefusal::Removed) => "you were removed",
+            Self::Playing => "playing",
+            Self::Reconnecting => "reconnecting",
+            Self::Stranded { can_recover: true } => "players are missing; wait, recover or quit",
+            Self::Stranded { can_recover: false } => "players are missing; wait or quit",
+            Self::Superseded => "the game continues without you; recover to join it, or quit",
+            Self::Leaving => "leaving",
+            Self::Refused(LobbyRefusal::Ended) | Self::Over => "the game is over",
+        })
+    }
 }
 
 /// Why a lobby does not admit a player.

@@ -4,7 +4,10 @@ use std::time::{Duration, Instant};
 
 use hamok::{Jobs, NotExecuted, Service};
 use hamok_tokio::admin::Client;
-use hamok_tokio::{AskError, Failure, Map, Node, ProblemKind, Quit, RecoverError, StartError};
+use hamok_tokio::{
+    AskError, Failure, LobbyLoop, LobbyPhase, Map, Node, ProblemKind, Quit, RecoverError,
+    StartError,
+};
 use tempfile::TempDir;
 use tokio::time::sleep;
 
@@ -127,5 +130,69 @@ async fn a_guest_asks_unless_the_host_keeps_the_format_version()
             ended = host.answer(&DOUBLE, async |job| Ok::<_, String>(2 * job.value)) => panic!("{ended:?}"),
         }
     }
+    Ok(())
+}
+
+#[test]
+fn a_game_loop_sees_who_is_connected_and_continues_on_the_next_node()
+-> Result<(), Box<dyn std::error::Error>> {
+    let host = Node::builder("127.0.0.1:0").host().in_memory().blocking_start()?;
+    let invitation = host.invitation().ok_or("no lobby")?;
+    let friend =
+        Node::builder("127.0.0.1:0").join(invitation.clone()).in_memory().blocking_start()?;
+    friend.blocking_ready()?;
+    let guest = Node::guest(invitation).follows_recovery().in_memory().blocking_start()?;
+    let mut players = [LobbyLoop::new(friend), LobbyLoop::new(guest)];
+
+    type Players = [LobbyLoop<Result<Option<()>, Failure>>; 2];
+    let play_until = |players: &mut Players, what: &str, holds: &dyn Fn(&Players) -> bool| {
+        let begun = Instant::now();
+        let mut results = Vec::new();
+        while !holds(players) {
+            assert!(begun.elapsed() < Duration::from_secs(60), "no frame has: {what}");
+            std::thread::sleep(Duration::from_millis(16));
+            for player in players.iter_mut() {
+                results.extend(std::iter::from_fn(|| player.try_take()));
+            }
+        }
+        results
+    };
+    let sees = |players: &Players, seats: usize, connected: usize| {
+        players.iter().map(LobbyLoop::lobby).all(|lobby| {
+            lobby.players.len() == seats
+                && lobby.players.iter().filter(|it| it.is_connected).count() == connected
+        })
+    };
+    let are_playing =
+        |players: &Players| players.iter().all(|it| it.lobby().phase == LobbyPhase::Playing);
+
+    play_until(&mut players, "three players", &|players| {
+        sees(players, 3, 3) && are_playing(players)
+    });
+    let ids = players.each_ref().map(LobbyLoop::id);
+    players[0].begin_recovery();
+    play_until(&mut players, "a failure", &|players| players[0].recovery_failure().is_some());
+    assert_eq!(players[0].recovery_failure(), Some(&RecoverError::HasMajority));
+
+    drop(host);
+    play_until(&mut players, "a missing host", &|players| sees(players, 3, 2));
+    let stranded = LobbyPhase::Stranded { can_recover: true };
+    play_until(&mut players, "no majority", &|players| players[0].lobby().phase == stranded);
+
+    // The guest follows without a press.
+    let (started, starts) = std::sync::mpsc::channel();
+    players[1].keep_running("report", move |_| std::future::ready(started.send(())));
+    players[0].begin_recovery();
+    play_until(&mut players, "a recovered lobby", &are_playing);
+    assert_eq!(players.each_ref().map(LobbyLoop::id), ids);
+    assert_eq!(starts.try_iter().count(), 2);
+
+    for _ in 0..2 {
+        players[1].begin(async |node| node.retry(COINS.set(7, ())).await);
+    }
+    let begun = Instant::now();
+    let results =
+        play_until(&mut players, "results", &|_| begun.elapsed() > Duration::from_secs(3));
+    assert_eq!(results, [Ok(None), Ok(Some(()))]);
     Ok(())
 }

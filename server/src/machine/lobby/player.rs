@@ -307,6 +307,7 @@ impl Player {
             has_ended: self.phase.has_lobby_ended(view),
             founder: self.observer.founder,
             split: self.observer.split,
+            players: view.players(),
             ..LobbyStatus::default()
         };
         let had_dial_time = self.connectivity.observe_dial_time(view, now);

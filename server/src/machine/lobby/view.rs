@@ -1,10 +1,11 @@
 //! What a player knows about its lobby.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::{Index, Membership, NodeId, Peer, Ticks};
 
 use super::rules::Rules;
+use crate::lobby::LobbyPlayer;
 
 /// The state of the node and of the network, as far as a player reads it.
 #[derive(Clone, Debug)]
@@ -96,6 +97,15 @@ impl View {
             may_lack_rules: false,
             has_clients: false,
         }
+    }
+
+    /// A player that has returned without its data is two members for a while.
+    pub(super) fn players(&self) -> Vec<LobbyPlayer> {
+        let mut seats = BTreeMap::from_iter(self.absent.iter().map(|absent| (absent.id, false)));
+        for member in &self.members {
+            *seats.entry(member.peer.id).or_default() |= member.responds;
+        }
+        seats.into_iter().map(|(id, is_connected)| LobbyPlayer { id, is_connected }).collect()
     }
 
     pub(super) fn own_row(&self) -> Option<&Member> {

@@ -1,0 +1,175 @@
+//! A player of a lobby, for a program with frames.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::ops::Deref;
+
+use hamok::NodeId;
+use hamok_app::{AppNode, Pending};
+use hamok_server::{LobbyPhase, LobbyStatus, RecoverError};
+
+use crate::node::Node;
+
+/// The node of a player, with the calls that its game has begun. `T` is what those calls return.
+///
+/// It dereferences to the current [`Node`], and replaces that after a [recovery](Node::recover). Streams and clones of the former
+/// node end then. No method blocks, and the calls only run on the thread of the game.
+///
+/// ```
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use hamok_tokio::{LobbyLoop, Map, Node};
+///
+/// const COINS: Map<u32, String> = Map::new("coins");
+///
+/// let node = Node::builder("127.0.0.1:0").host_encrypted().in_memory().blocking_start()?;
+/// let mut lobby = LobbyLoop::new(node);
+/// lobby.begin(async |node| node.retry(COINS.insert(7, "ada")).await);
+/// loop {
+///     if let Some(owner) = lobby.try_take() {
+///         assert_eq!(owner?, None);
+///         return Ok(());
+///     }
+///     println!("{}", lobby.lobby().phase);
+/// #   std::thread::sleep(std::time::Duration::from_millis(16));
+/// }
+/// # }
+/// ```
+pub struct LobbyLoop<T> {
+    node: Node,
+    calls: Vec<Pending<T>>,
+    results: VecDeque<T>,
+    tasks: Vec<StartTask>,
+    recovery: Option<Pending<Result<Node, RecoverError>>>,
+    recovery_failure: Option<RecoverError>,
+}
+
+type StartTask = Box<dyn Fn(&Node) + Send + Sync>;
+
+impl<T> LobbyLoop<T> {
+    /// Wraps the node of a host or a guest.
+    ///
+    /// # Panics
+    /// If the node is not in a lobby.
+    #[must_use]
+    #[track_caller]
+    pub fn new(node: Node) -> Self {
+        assert!(node.lobby_status().is_some(), "the node is not in a lobby; use `host` or `join`");
+        Self {
+            node,
+            calls: Vec::new(),
+            results: VecDeque::new(),
+            tasks: Vec::new(),
+            recovery: None,
+            recovery_failure: None,
+        }
+    }
+
+    /// Returns the id of this player, as in [`LobbyStatus::players`].
+    #[must_use]
+    pub fn id(&self) -> NodeId {
+        self.node.status().identity.peer.id
+    }
+
+    /// Returns the phase and the players.
+    #[must_use]
+    pub fn lobby(&self) -> LobbyStatus {
+        self.node.lobby_status().expect("`new` has checked it")
+    }
+
+    /// Begins a call on the current node. Calls keep the order in which they begin.
+    pub fn begin<F>(&mut self, call: impl FnOnce(Node) -> F)
+    where
+        F: Future<Output = T> + Send + 'static,
+    {
+        self.calls.push(Pending::new(call(self.node.clone())));
+    }
+
+    /// Returns the next result of a call, if there is one. Call it in each frame until it returns `None`, even without calls.
+    pub fn try_take(&mut self) -> Option<T> {
+        if self.results.is_empty() {
+            self.follow_recovery();
+            for mut call in std::mem::take(&mut self.calls) {
+                match call.try_take() {
+                    Some(result) => self.results.push_back(result),
+                    None => self.calls.push(call),
+                }
+            }
+        }
+        self.results.pop_front()
+    }
+
+    /// [Spawns](AppNode::spawn) a task, and again on the next node after each recovery. It also runs while the frames stop.
+    pub fn keep_running<F>(
+        &mut self,
+        name: &str,
+        task: impl Fn(AppNode) -> F + Send + Sync + 'static,
+    ) where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let name = name.to_owned();
+        let start = move |node: &Node| drop(node.spawn(&name, &task));
+        start(&self.node);
+        self.tasks.push(Box::new(start));
+    }
+
+    /// Begins to [recover](Node::recover), unless a recovery or a switch is under way. Let the player decide that.
+    pub fn begin_recovery(&mut self) {
+        let node = self.node.clone();
+        self.begin_replacement(async move { node.recover().await });
+    }
+
+    /// Begins to [join the other group](Node::switch_group) of a split lobby, unless a recovery or a switch is under way.
+    pub fn begin_switch(&mut self) {
+        let node = self.node.clone();
+        self.begin_replacement(async move { node.switch_group().await });
+    }
+
+    /// Returns why the last recovery or switch has failed.
+    #[must_use]
+    pub fn recovery_failure(&self) -> Option<&RecoverError> {
+        self.recovery_failure.as_ref()
+    }
+
+    fn begin_replacement(
+        &mut self,
+        next: impl Future<Output = Result<Node, RecoverError>> + Send + 'static,
+    ) {
+        if self.recovery.is_none() {
+            self.recovery = Some(Pending::new(next));
+            self.recovery_failure = None;
+        }
+    }
+
+    fn follow_recovery(&mut self) {
+        // In this phase, `recover` only returns the next node.
+        if self.lobby().phase == LobbyPhase::Replaced {
+            self.begin_recovery();
+        }
+
+        let Some(result) = self.recovery.as_mut().and_then(Pending::try_take) else { return };
+        self.recovery = None;
+        match result {
+            Ok(node) => {
+                self.node = node;
+                for start in &self.tasks {
+                    start(&self.node);
+                }
+            }
+            Err(error) => self.recovery_failure = Some(error),
+        }
+    }
+}
+
+impl<T> Deref for LobbyLoop<T> {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.node
+    }
+}
+
+impl<T> fmt::Debug for LobbyLoop<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LobbyLoop").field("node", &self.node).finish_non_exhaustive()
+    }
+}
