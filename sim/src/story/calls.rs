@@ -22,6 +22,7 @@ impl Narrator<'_> {
 
             match (self.lines[position].index, failure_of(act)) {
                 _ if !call.is_command() => {}
+                (index, _) if call.is_update() => self.attribute_update(position, index),
                 (Some(index), _) => self.attribute(position, index),
                 (None, None | Some(Failure::Unknown(_))) => open.push(position),
                 (None, Some(_)) => {}
@@ -87,6 +88,8 @@ impl Narrator<'_> {
             let separator = if line.result.is_empty() { "" } else { ": " };
             line.result += &format!("{separator}{failure}");
             line.suspect(suspicion_of(failure, call.is_command()));
+        } else if matches!(act.steps.last(), Some((_, Progress::Declined))) {
+            line.result = "its function declines".to_owned();
         } else if act.steps.is_empty() {
             let (result, suspicion) = match (act.ended, self.trail.task_of(act).killed) {
                 (Some(_), _) => ("unknown: the future is dropped", Some(Suspicion::Unknown)),
@@ -140,6 +143,17 @@ impl Narrator<'_> {
         let changes = clipped(&changes.join("; "), RESULT_WIDTH);
         line.remarks.push(format!("in fact executed at {}: {changes}", seconds(effect.commit.at)));
         self.attribute(position, effect.commit.index);
+    }
+
+    /// Shows what the batch of an update has stored. An update never overwrites a value that it has not seen.
+    fn attribute_update(&mut self, position: usize, index: Option<Index>) {
+        let Some(effect) = index.and_then(|index| self.effects.get(&index)) else { return };
+        let changes = Vec::from_iter(effect.changes.iter().map(|change| change.text.as_str()));
+        let remark = format!("stored: {}", clipped(&changes.join("; "), RESULT_WIDTH));
+
+        self.attribute(position, effect.commit.index);
+        self.lines[position].remarks.push(remark);
+        self.lines[position].assigned.clear();
     }
 
     /// Records that the call in a line has made the changes of a log entry.

@@ -156,6 +156,13 @@ impl<T, C> Lock<T, C> {
     pub fn is_held_by(&self, request: LockRequest) -> Condition {
         Condition::new(self, Ok(ConditionKind::Held(request.0)))
     }
+
+    /// The lock does not exist. Only for the turns of `update`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_missing(&self) -> Condition {
+        Condition::new(self, Ok(ConditionKind::Exists(false)))
+    }
 }
 
 impl<T, C> Jobs<T, C> {

@@ -17,7 +17,6 @@ use super::overlap::{checked_key, may_change, may_write};
 use super::subject::{State, Subject, Updatable};
 use crate::collections::call::{Call, Failure};
 use crate::collections::codec::EncodeError;
-use crate::collections::collection::sealed::Sealed;
 use crate::collections::transaction::builder::{Results, Transaction};
 use crate::collections::transaction::failed::ConditionFailed;
 use crate::commands::{
@@ -203,6 +202,9 @@ impl Batch {
         let name = self.subject.handle.to_name();
         let mut transaction = Transaction::new();
         transaction.command.conditions = self.own_conditions();
+        if self.yields {
+            transaction.require(self.subject.turns().is_missing());
+        }
         if self.is_written {
             for command in self.own_commands() {
                 transaction.command.commands.push((name.clone(), command));
@@ -225,13 +227,6 @@ impl Batch {
             conditions.push(NamedCondition { name: handle.to_name(), kind: *kind, condition });
         }
 
-        if self.yields {
-            conditions.push(NamedCondition {
-                name: self.subject.turns().handle().to_name(),
-                kind: CollectionKind::Lock,
-                condition: ConditionKind::Exists(false),
-            });
-        }
         conditions
     }
 

@@ -129,3 +129,17 @@ impl State {
         self.0.iter().map(KeyValue::len_u64).sum()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::String;
+
+    use super::*;
+    use crate::collections::{Cbor, Map};
+
+    #[test]
+    fn the_lock_of_a_key_has_the_name_that_typescript_uses() {
+        let counts: Map<String, u64, Cbor> = Map::new("counts");
+        assert_eq!(counts.subject("key").unwrap().turns().name(), "\0turn 2645347705");
+    }
+}

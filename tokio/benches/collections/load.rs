@@ -9,7 +9,7 @@ pub(crate) type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>
 pub(crate) type Rates = [f64; 3];
 
 pub(crate) const VALUE_BYTES: usize = 256;
-const CALLERS: [u64; 3] = [1, 50, 500];
+pub(crate) const CALLERS: [u64; 3] = [1, 50, 500];
 const TURN: Duration = Duration::from_millis(700);
 /// The table has the median of this many turns.
 const TURNS: usize = 3;

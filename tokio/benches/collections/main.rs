@@ -4,7 +4,8 @@
 //! cargo bench --profile release -p hamok-tokio --features redis,postgres --bench collections -- --hiqlite
 //! ```
 //!
-//! With `--hiqlite`, it builds `benches/hiqlite`, and compares the map with the cache of hiqlite.
+//! With `--hiqlite`, it builds `benches/hiqlite`, and compares the map with the cache of hiqlite. With `--updates`, it only
+//! compares `update` with a loop of compare-and-swaps.
 //!
 //! The members use TCP, and sync their folders. The callers are spread over them. Redis has `appendfsync always`.
 
@@ -19,6 +20,7 @@ mod programs;
 mod servers;
 #[path = "../../tests/processes/stores/sql.rs"]
 mod sql;
+mod updates;
 
 use std::sync::Arc;
 
@@ -54,6 +56,10 @@ struct Group {
 }
 
 fn main() -> Result<()> {
+    if std::env::args().any(|argument| argument == "--updates") {
+        return tokio::runtime::Runtime::new()?.block_on(updates::compare());
+    }
+
     let has_hiqlite = std::env::args().any(|argument| argument == "--hiqlite");
     let hiqlite = has_hiqlite.then(Hiqlite::measure).transpose()?;
 

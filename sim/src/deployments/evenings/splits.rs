@@ -82,7 +82,7 @@ impl Evening<'_> {
         if self.run_of(player.n).kept_data.take_if(has_returned).is_some() {
             // The next look then finds another node, and judges that departure.
             let sequel = if player.node.is_replaced() { ", and leaves again at once" } else { "" };
-            self.note(player.n, &format!("returns to its data{sequel}"));
+            self.note(player.n, format_args!("returns to its data{sequel}"));
         }
     }
 

@@ -117,6 +117,11 @@ impl Runtime for SimulatedRuntime {
     fn random(&self, end: u64) -> u64 {
         locked(&self.dice).below(end)
     }
+
+    /// Rounds seldom overlap, so real conflicts alone would rarely show the side effect of a function.
+    fn repeats_updates(&self) -> bool {
+        locked(&self.dice).below(4) == 0
+    }
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

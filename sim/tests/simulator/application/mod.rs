@@ -1,5 +1,7 @@
 //! Tests of an [`Application`].
 
+mod auction;
+mod cards;
 mod faults;
 mod scripts;
 mod services;
@@ -7,4 +9,5 @@ mod setups;
 mod shop;
 mod stores;
 mod support;
+mod updates;
 mod verdicts;

@@ -1,0 +1,53 @@
+//! `update` under faults: `workload.rs` makes random updates, and `model.rs` replays them one by one.
+
+mod model;
+mod turns;
+mod workload;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use hamok::Map;
+use hamok_sim::{Application, SimTime, Simulation, check_with};
+
+use self::workload::{Method, bank};
+use super::support::{assert_fails, calm, first_failure};
+
+fn short(run: Simulation) -> Simulation {
+    run.time(SimTime::from_secs(15))
+}
+
+#[test]
+fn updates_have_the_results_of_a_sequential_model() {
+    check_with(0..30, short, || bank(Method::Update));
+}
+
+#[test]
+fn the_model_rejects_writes_without_a_comparison() {
+    assert_fails(&first_failure(|| bank(Method::ReadAndSet)), &["the model"]);
+}
+
+#[test]
+fn a_function_with_a_side_effect_fails_even_without_contention() {
+    const COUNTS: Map<usize, u64> = Map::new("counts");
+
+    let report = calm(Application::new(async |node| {
+        node.repeat(async |_| {
+            let mails = Arc::new(AtomicU64::new(0));
+            let sent = Arc::clone(&mails);
+            let update = node.update(&COUNTS, node.number(), move |count| {
+                sent.fetch_add(1, Ordering::Relaxed);
+                *count.get_or_insert(0) += 1;
+                Ok::<(), ()>(())
+            });
+
+            _ = update.await;
+            assert!(mails.load(Ordering::Relaxed) <= 1, "a mail is sent twice");
+        })
+        .await;
+    }));
+    assert_fails(&report, &["a mail is sent twice"]);
+
+    let story = report.to_string();
+    assert!(story.contains("counts.update("), "{story}");
+}
