@@ -55,6 +55,10 @@ pub mod security {}
 pub mod transactions {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/rules.md")]
+pub mod rules {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/changing_types.md")]
 pub mod changing_types {}
 
@@ -101,6 +105,10 @@ pub mod client_protocol {}
 #[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/embedding.md")]
 pub mod embedding {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/engines.md")]
+pub mod engines {}
 
 #[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/lobbies.md")]

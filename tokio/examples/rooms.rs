@@ -3,13 +3,13 @@
 //! `npm run rooms:rust` in the folder `js` starts three of them, and a web server for the page. That web server signs the
 //! tokens; see `js/examples/rooms/start.ts`. The environment variable `ROOMS_SECRET` contains the key.
 
+use std::convert::Infallible;
 use std::error::Error;
 use std::time::{Duration, UNIX_EPOCH};
 
 use hamok_tokio::hamok::Config;
 use hamok_tokio::{
     Ascending, AtMost, Cbor, ClientPort, Descending, Job, Jobs, Map, Node, Rights, Service,
-    Transaction,
 };
 use ring::hmac;
 use serde::{Deserialize, Serialize};
@@ -141,29 +141,24 @@ async fn publish(node: &Node, job: Job<Draft>) -> Result<Refusal> {
         return Ok(Some("The message is empty.".into()));
     }
 
+    // The requests of a guest run one after the other, so no other one changes this score.
     let guest = (room.clone(), author.clone());
-    let place = |number| (room.clone(), Ascending(number));
-    let rank = |score| (room.clone(), Descending(score), author.clone());
-    loop {
-        let (stored, score) =
-            node.read(|view| (view.map(&NUMBERS).get(&room), view.map(&SCORES).get(&guest)));
-        let (stored, score) = (stored?, score?.unwrap_or(0));
-        let number = stored.unwrap_or(0);
+    let score = node.read(|view| view.map(&SCORES).get(&guest))?.unwrap_or(0);
 
-        let mut change = Transaction::new();
-        change.require(INBOX.jobs().is_valid(job.receipt));
-        change.require(stored.map_or(NUMBERS.lacks(&room), |it| NUMBERS.has(&room, it)));
-        change.add(INBOX.complete(job.receipt, Refusal::None));
-        change.add(NUMBERS.set(&room, number + 1));
-        change.add(CHAT.set(place(number), Message { author: author.clone(), text: text.clone() }));
-        change.add(SCORES.set(&guest, score + 1));
-        change.add(RANKING.delete(rank(score)));
-        change.add(RANKING.set(rank(score + 1), ()));
-        match node.retry(change.commit()).await? {
-            // Another request has changed this room since the read.
-            Err(failed) if failed.position == 1 => {}
-            // The job is done, or another worker has it by now.
-            Ok(_) | Err(_) => return Ok(None),
-        }
-    }
+    let published = node.update_with(&NUMBERS, room.clone(), move |next, also| {
+        let number = next.unwrap_or(0);
+        *next = Some(number + 1);
+
+        let message = Message { author: author.clone(), text: text.clone() };
+        let rank = |score| (room.clone(), Descending(score), author.clone());
+
+        also.require(INBOX.jobs().is_valid(job.receipt));
+        also.add(INBOX.complete(job.receipt, Refusal::None));
+        also.add(CHAT.set((room.clone(), Ascending(number)), message));
+        also.add(SCORES.set(&guest, score + 1));
+        also.add(RANKING.delete(rank(score)));
+        also.add(RANKING.set(rank(score + 1), ()));
+        Ok::<Refusal, Infallible>(None)
+    });
+    Ok(published.await??)
 }

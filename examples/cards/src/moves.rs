@@ -1,0 +1,49 @@
+//! Applies the rules to the table of a lobby. The front ends and the test under `check` share this.
+
+use std::time::Duration;
+
+use hamok::{Failure, Map};
+use hamok_app::AppNode;
+
+use super::rules::{Move, Table};
+
+const TABLE: Map<(), Table> = Map::new("table");
+/// The number of the turn that is running. The entry expires with that turn.
+const CLOCK: Map<u64, ()> = Map::new("clock");
+const TURN_TIME: Duration = Duration::from_secs(8);
+
+/// Makes a move, and starts the timer of the next turn with it. The inner error is a refusal of the rules.
+pub async fn play(node: &AppNode, action: Move) -> Result<Result<(), &'static str>, Failure> {
+    let player = node.status().identity.peer.id.get();
+    let clock = CLOCK.expires_after(node.ticks(TURN_TIME));
+
+    node.update_with(&TABLE, (), move |table, also| {
+        let table = table.get_or_insert_default();
+        let turn = table.turn;
+        table.play(player, &action)?;
+
+        if table.turn != turn {
+            also.add(clock.set(table.turn, ()));
+        }
+        Ok(())
+    })
+    .await
+}
+
+/// Ends each turn whose timer has expired. Every player runs this, and the rules accept only the first one.
+pub async fn keep_time(node: AppNode) {
+    loop {
+        node.sleep(Duration::from_millis(100)).await;
+        let table = table(&node);
+        let has_time = node.read(|view| view.map(&CLOCK).contains_key(table.turn));
+        if table.is_running() && has_time == Ok(false) {
+            _ = play(&node, Move::TimeUp { turn: table.turn }).await;
+        }
+    }
+}
+
+/// Returns the table as this player has it.
+pub fn table(node: &AppNode) -> Table {
+    let stored = node.read(|view| view.map(&TABLE).get(()));
+    stored.expect("only this game writes it").unwrap_or_default()
+}
