@@ -194,6 +194,7 @@ scenario('members and trusted clients take turns, and leave no lock', [], async 
 
 scenario('a limited client updates, and a server answers once', [], async (world) => {
   const { notes, greetings, open } = await startLimited(world, PATIENCE, 7);
+  await notes.buildIndex();
   const pages = [open(), open()];
   const append = (note: UpdatedEntry<string>) => void (note.value = `${note.value ?? ''}x`);
 

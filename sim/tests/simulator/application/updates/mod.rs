@@ -8,10 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use hamok::Map;
-use hamok_sim::{Application, SimTime, Simulation, check_with};
+use hamok_sim::reports::Picture;
+use hamok_sim::{Application, Profile, SimTime, Simulation, check_with};
 
 use self::workload::{Method, bank};
-use super::support::{assert_fails, calm, first_failure};
+use super::support::{assert_fails, first_failure};
 
 fn short(run: Simulation) -> Simulation {
     run.time(SimTime::from_secs(15))
@@ -31,7 +32,7 @@ fn the_model_rejects_writes_without_a_comparison() {
 fn a_function_with_a_side_effect_fails_even_without_contention() {
     const COUNTS: Map<usize, u64> = Map::new("counts");
 
-    let report = calm(Application::new(async |node| {
+    let application = Application::new(async |node| {
         node.repeat(async |_| {
             let mails = Arc::new(AtomicU64::new(0));
             let sent = Arc::clone(&mails);
@@ -45,9 +46,10 @@ fn a_function_with_a_side_effect_fails_even_without_contention() {
             assert!(mails.load(Ordering::Relaxed) <= 1, "a mail is sent twice");
         })
         .await;
-    }));
+    });
+    let report = Simulation::new(0).profile(Profile::Calm).record_steps().test(application);
     assert_fails(&report, &["a mail is sent twice"]);
 
-    let story = report.to_string();
-    assert!(story.contains("counts.update("), "{story}");
+    let story = Picture { report: &report, command: "" }.to_string();
+    assert!(story.contains("counts.update(") && story.contains("stored: counts["), "{story}");
 }
