@@ -9,7 +9,8 @@ use futures_util::future::BoxFuture;
 /// A future that a program checks once per frame, instead of awaiting it.
 ///
 /// It runs only inside [`new`](Pending::new) and [`try_take`](Pending::try_take), so no code of the
-/// application runs on another thread or inside a step of the node. To drop it drops the future.
+/// application runs on another thread or inside a step of the node. To drop it drops the future. The function of an
+/// [`update`](crate::AppNode::update) is an exception: any caller that updates the same key may run it.
 ///
 /// It suits all futures of hamok, including guards and workers, but not those that need tokio's runtime.
 ///

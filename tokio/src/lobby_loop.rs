@@ -13,7 +13,7 @@ use crate::node::Node;
 /// The node of a player, with the calls that its game has begun. `T` is what those calls return.
 ///
 /// It dereferences to the current [`Node`], and replaces that after a [recovery](Node::recover). Streams and clones of the former
-/// node end then. No method blocks, and the calls only run on the thread of the game.
+/// node end then. No method blocks. Each call runs on the thread of the game, in a [`Pending`].
 ///
 /// ```
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -76,7 +76,8 @@ impl<T> LobbyLoop<T> {
         self.node.lobby_status().expect("`new` has checked it")
     }
 
-    /// Begins a call on the current node. Calls keep the order in which they begin.
+    /// Begins a call on the current node. Calls keep the order in which they begin, except that an [`update`](AppNode::update) only
+    /// has an order with those of its key.
     pub fn begin<F>(&mut self, call: impl FnOnce(Node) -> F)
     where
         F: Future<Output = T> + Send + 'static,

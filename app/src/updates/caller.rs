@@ -36,7 +36,8 @@ impl AppNode {
     ///
     /// The function gets the current value, or `None` if there is none. It can change, create or remove it. If it returns
     /// `Ok`, the group stores the value, but only if no other call has changed it meanwhile. Otherwise the function **runs
-    /// again, so it must have no side effects**. The key of a [record](Updatable) is `()`.
+    /// again, so it must have no side effects**. On a member, such a discarded run may get a value that was already outdated when
+    /// the call began. So return an error for an unexpected `None`, and do not panic. The key of a [record](Updatable) is `()`.
     ///
     /// ```
     /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
@@ -62,11 +63,13 @@ impl AppNode {
     /// - The deadline and the owner of an entry are those that [`update_if`](hamok::Map::update_if) would give it.
     /// - The updates of one key in one process take effect in the order in which their futures are first polled. Until an update
     ///   returns, it has no order with other calls.
-    /// - If the future is dropped before its change is sent, the update has no effect. Later it may still take effect.
+    /// - If the future is dropped before its change is sent, the update has no effect. Later it may still take effect. A commit that
+    ///   waits for a connection is only withdrawn once all futures of its batch are dropped.
     ///
     /// # Many callers
     /// The process applies its waiting functions for one key in turn, and commits them together if their handles are equal. Such
-    /// a *batch* emits one event. Each function decodes and encodes the whole value, and each commit contains it twice.
+    /// a *batch* emits one event. Each function decodes and encodes the whole value, and each commit contains it twice. The
+    /// [limit of the state](hamok::set_state_limit) applies to a commit as a whole, so it may admit an update that it would refuse alone.
     ///
     /// The functions of a batch run while one of its futures is polled, and never on the thread of the node. So a slow function
     /// delays that task, and the later updates of its key.
@@ -83,6 +86,7 @@ impl AppNode {
     /// | [`Failure::View`] | The stored value cannot be decoded. |
     /// | [`Failure::Encode`] | The new value cannot be encoded. |
     /// | [`TooLarge`](NotExecuted::TooLarge) | The new value takes more than about half of a command, so it could not be updated again. |
+    /// | [`GroupTooOld`](NotExecuted::GroupTooOld) | The group has a format version below 3. |
     /// | [`Busy`](NotExecuted::Busy) | 16,384 updates wait for this key, or 65,536 in the process. |
     ///
     /// # Panics

@@ -9,9 +9,9 @@ use std::time::Duration;
 use event_listener::IntoNotification;
 use futures_channel::oneshot;
 use hamok::update_parts::{Batch, State, Subject, Verdict};
-use hamok::{Call, ConditionFailed, Denial, Failure, NotExecuted, Outcome, Results};
+use hamok::{Call, ConditionFailed, Denial, Failure, NotExecuted, Outcome, Results, SentResult};
 
-use super::lines::{Ending, Line, Proposal, Run};
+use super::lines::{Ending, Line, Proposal, Queue, Run};
 use super::turns::Turns;
 use crate::inbox::Origin;
 use crate::retry::Persistence::Retry;
@@ -24,7 +24,7 @@ pub(super) struct Committer {
     shared: Arc<Shared>,
     line: Arc<Line>,
     turns: Turns,
-    /// It halves when the group rejects a batch, until the update that causes it is alone. It doubles after a commit.
+    /// It shrinks when the group rejects a batch, and doubles when one holds.
     most_updates: usize,
     /// A read that has shown the base of the last round to be outdated.
     reading: Option<Reading>,
@@ -62,8 +62,9 @@ impl Committer {
     pub(super) async fn run(mut self) {
         let line = Arc::clone(&self.line);
         while let Some(subject) = self.shared.updates.first_or_remove(&line) {
-            let deserted = line.queue.wait_for(|queue| queue.updates.is_empty());
+            let deserted = line.queue.wait_for(Queue::is_deserted);
             let round = unless(deserted, self.round(&subject)).await;
+            line.queue.get().sent_through = 0;
 
             if round != Some(Round::Again) {
                 line.queue.get().run = None;
@@ -141,34 +142,39 @@ impl Committer {
         self.line.queue.get().sent_through = 0;
 
         let outcome = sent.as_ref().ok().map(|(_, outcome)| outcome.clone());
-        let ending = match batch.verdict(sent.map(|(result, _)| result)) {
+        match batch.verdict(sent.map(|(result, _)| result)) {
             Verdict::Committed => {
-                self.most_updates = MAX_BATCH.min(2 * self.most_updates);
+                self.grow();
                 self.pauses = 0;
-                Ending::Confirmed(outcome.expect("it has a reply"))
+                self.line.end(numbers, &Ending::Confirmed(outcome.expect("it has a reply")));
+                Round::Served
             }
             Verdict::Conflict => {
                 self.turns.on_conflict();
-                return Round::Again;
+                Round::Again
             }
-            Verdict::Rejected(TOO_FAST) => {
+            Verdict::Shorten(updates) => {
+                self.most_updates = updates;
+                Round::Again
+            }
+            Verdict::Rejected(failure) => {
+                self.most_updates = numbers.len().div_ceil(2);
+                self.line.end(&numbers[..1], &rejection(failure, sent_result));
+                Round::Served
+            }
+            Verdict::Failed(TOO_FAST) => {
                 self.pause().await;
-                return Round::Again;
+                Round::Again
             }
-            Verdict::Rejected(_) if numbers.len() > 1 => {
-                self.most_updates = numbers.len() / 2;
-                return Round::Again;
+            Verdict::Failed(failure) => {
+                self.line.end(numbers, &Ending::Failed(failure));
+                Round::Served
             }
-            Verdict::Rejected(failure) => match (&failure, sent_result) {
-                (Failure::Refused(reason), Some(result)) if is_lack_of_room(*reason, result) => {
-                    Ending::NoRoom(failure, result)
-                }
-                _ => Ending::Failed(failure),
-            },
-            Verdict::Failed(failure) => Ending::Failed(failure),
-        };
-        self.line.end(numbers, &ending);
-        Round::Served
+        }
+    }
+
+    fn grow(&mut self) {
+        self.most_updates = MAX_BATCH.min(2 * self.most_updates);
     }
 
     /// Ends updates that change nothing. Their results hold if a read after their beginning returns their base.
@@ -180,6 +186,8 @@ impl Committer {
         base: &State,
         reading: Option<Reading>,
     ) -> Round {
+        self.grow();
+
         let mut later = proposal.numbers.as_slice();
         if let Some(Reading { outcome, through, .. }) = reading {
             let (earlier, rest) = later.split_at(later.partition_point(|it| *it <= through));
@@ -233,6 +241,15 @@ impl Committer {
     async fn pause(&mut self) {
         self.shared.sleep(delay(self.pauses)).await;
         self.pauses = self.pauses.saturating_add(1);
+    }
+}
+
+fn rejection(failure: Failure, sent_result: Option<SentResult>) -> Ending {
+    match (&failure, sent_result) {
+        (Failure::Refused(reason), Some(result)) if is_lack_of_room(*reason, result) => {
+            Ending::NoRoom(failure, result)
+        }
+        _ => Ending::Failed(failure),
     }
 }
 

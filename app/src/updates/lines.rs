@@ -28,7 +28,7 @@ type Key = (String, Vec<u8>);
 
 pub(super) struct Line {
     key: Key,
-    /// It reports a change when a caller has removed the last update.
+    /// It reports a change when its callers have [deserted](Queue::is_deserted) it.
     pub(super) queue: Watch<Queue>,
     /// Asks callers to take the [run](Queue::run).
     pub(super) is_due: Event,
@@ -177,6 +177,12 @@ impl Line {
 }
 
 impl Queue {
+    /// Returns whether no caller waits for the current round any longer.
+    pub(super) fn is_deserted(&self) -> bool {
+        let first = self.updates.keys().next();
+        first.is_none_or(|first| (1..*first).contains(&self.sent_through))
+    }
+
     /// Returns the first updates, for as long as they have this handle.
     pub(super) fn first_with<'a>(
         &'a self,
@@ -192,7 +198,7 @@ impl Drop for Place<'_> {
 
         let mut queue = self.line.queue.get();
         let withdrawn = queue.updates.remove(&self.number);
-        let is_deserted = withdrawn.is_some() && queue.updates.is_empty();
+        let is_deserted = withdrawn.is_some() && queue.is_deserted();
         drop(queue);
 
         if is_deserted {

@@ -1,7 +1,7 @@
 //! `update` on a member and on a client: a batch has the results of its calls one by one, and no caller can stop the others.
 
 use std::panic::AssertUnwindSafe;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -11,7 +11,7 @@ use futures_util::{FutureExt, StreamExt};
 use hamok::clients::{AtMost, Rights};
 use hamok::{
     Cbor, EncodeError, Failure, Field, Jobs, Map, NotExecuted, Queue, Record, Refusal, Ticks,
-    Transaction, Unknown,
+    Transaction, Unknown, set_state_limit,
 };
 use hamok_app::AppNode;
 use serde::{Deserialize, Serialize};
@@ -55,11 +55,7 @@ fn one_update_costs_one_entry_and_five_thousand_cost_a_few() {
         assert_eq!(group.wait(node.update(&COUNTS, 0, increment)), Ok(Ok(1)));
         assert_eq!(entries(group), before + 1);
 
-        let mut updates: Vec<_> =
-            (0..5_000).map(|_| Box::pin(node.update(&COUNTS, 0, increment))).collect();
-        for update in &mut updates {
-            assert_eq!(update.now_or_never(), None);
-        }
+        let updates = queued((0..5_000).map(|_| node.update(&COUNTS, 0, increment)));
         let results = group.wait(join_all(updates));
         assert_eq!(results, Vec::from_iter((2..=5_001).map(|count| Ok(Ok(count)))));
         assert!(entries(group) <= before + 7, "{} entries", entries(group) - before);
@@ -144,6 +140,66 @@ fn a_condition_sees_the_earlier_calls_of_its_batch() {
         let (first, second) = group.wait(join(if_six(), if_six()));
         assert!(matches!((first, second), (Ok(Ok(7)), Err(Failure::Condition(_)))));
     });
+}
+
+/// Polls each update once, so that all of them wait before the first round.
+fn queued<F: Future>(updates: impl Iterator<Item = F>) -> Vec<Pin<Box<F>>> {
+    let mut updates: Vec<_> = updates.map(Box::pin).collect();
+    for update in &mut updates {
+        assert!(update.now_or_never().is_none());
+    }
+    updates
+}
+
+#[test]
+fn failed_conditions_cost_hardly_more_entries_than_single_calls() {
+    on_both(|group, node| {
+        let update = |number: u64| {
+            node.update_with(&COUNTS, 0, move |count, also| {
+                if number % 2 == 1 {
+                    also.require(TEXTS.has_key(1));
+                }
+                increment(count)
+            })
+        };
+
+        let before = entries(group);
+        let results = group.wait(join_all(queued((0..500).map(update))));
+        assert!(results.chunks(2).all(|pair| matches!(pair, [Ok(_), Err(Failure::Condition(_))])));
+        assert!(entries(group) <= before + 505, "{} entries", entries(group) - before);
+    });
+}
+
+#[test]
+fn refusals_share_their_reads_again_after_a_failed_condition() {
+    on_both(|group, node| {
+        let update = |number: u64| {
+            node.update_with(&COUNTS, 0, move |count, also| {
+                also.require(TEXTS.has_key(1));
+                if number == 1 { increment(count) } else { Err("refused") }
+            })
+        };
+
+        let mut updates = queued((0..500).map(update));
+        for _frame in 0..40 {
+            group.pass(1);
+            updates.retain_mut(|update| update.now_or_never().is_none());
+        }
+        assert_eq!(updates.len(), 0);
+    });
+}
+
+#[test]
+fn a_removal_does_not_hide_a_write_that_the_group_refuses() {
+    let mut group = Group::new(0);
+    group.on_member(COUNTS.set(0, 1));
+    group.on_member(set_state_limit(Some(100_000)));
+    group.on_member(TEXTS.set(0, "x".repeat(102_000)));
+
+    let node = group.member.clone();
+    let remove = node.update(&COUNTS, 0, |count| count.take().ok_or("missing"));
+    let results = group.wait(join(node.update(&COUNTS, 0, increment), remove));
+    assert!(matches!(results, (Err(Failure::Refused(Refusal::StateFull { .. })), Ok(Ok(1)))));
 }
 
 #[test]
@@ -291,6 +347,27 @@ fn an_update_that_is_dropped_after_its_function_but_before_its_commit_is_withdra
 
     drop(dropped);
     assert_eq!(group.wait(kept), Ok(Ok(1)));
+}
+
+#[test]
+fn a_commit_that_waits_for_a_connection_is_withdrawn_although_later_updates_wait() {
+    let mut group = Group::new(0);
+    let node = group.connect(trusted());
+    group.call(&node, TEXTS.clear());
+    let mut dropped = Box::pin(node.update(&COUNTS, 0, increment));
+    let mut later = pin!(node.update(&COUNTS, 0, increment));
+    assert_eq!(dropped.as_mut().now_or_never(), None);
+    group.pass(1);
+
+    group.offline(|group| {
+        group.pass(2);
+        assert_eq!(dropped.as_mut().now_or_never(), None);
+        group.pass(2);
+        assert_eq!(later.as_mut().now_or_never(), None);
+        drop(dropped);
+        group.pass(100);
+    });
+    assert_eq!(group.wait(later), Ok(Ok(1)));
 }
 
 #[test]

@@ -6,8 +6,8 @@
 //!   leaves nothing, and a value that cannot be stored only fails its own call.
 //! - The group checks all conditions before the first command. So a batch ends before a condition that it could change.
 //! - A removal also ends the deadline and the owner of the entry, and the end of a lease may remove any entry. So a batch ends
-//!   after both.
-//! - Only a batch of one call shows which call the group has [rejected](Verdict::Rejected).
+//!   after both. It also ends before a removal that would hide a write, which the group might refuse.
+//! - Only the first call of a batch can be [rejected](Verdict::Rejected). Any later one has seen changes that were not stored.
 //!
 //! `js/src/collections/updates/batch.ts` is its twin.
 
@@ -23,7 +23,7 @@ use crate::commands::{
     CollectionCommand, CollectionKind, ConditionKind, Expiry, LeaseCommand, MapCommand,
     NamedCondition, QueueCommand, RecordCommand,
 };
-use crate::interface::NotExecuted;
+use crate::interface::{Denial, NotExecuted};
 
 /// The changes of the functions that have run so far.
 #[derive(Clone, Debug)]
@@ -36,6 +36,9 @@ pub struct Batch {
     is_written: bool,
     /// The calls and conditions that the functions have added.
     further: Transaction,
+    calls: usize,
+    /// For each further condition, the number of calls before the one that has added it.
+    calls_before: Vec<usize>,
     max_entry_bytes: u64,
     /// The bytes that the functions have read and added.
     work: u64,
@@ -50,8 +53,10 @@ pub enum Verdict {
     Committed,
     /// It had no effect, because the value has changed or another process has its turn.
     Conflict,
-    /// It had no effect, and one of its calls may be the cause.
+    /// It had no effect, and its first call is the cause.
     Rejected(Failure),
+    /// It had no effect, and a later call may be the cause. The next batch should have this number of calls.
+    Shorten(usize),
     /// All of its calls fail.
     Failed(Failure),
 }
@@ -66,6 +71,8 @@ impl Batch {
             base,
             is_written: false,
             further: Transaction::new(),
+            calls: 0,
+            calls_before: Vec::new(),
             max_entry_bytes,
             work: 0,
             has_ended: false,
@@ -90,6 +97,7 @@ impl Batch {
             return None;
         }
         self.work += self.current.bytes();
+        self.calls += 1;
 
         let decoded = (!self.current.0.is_empty()).then(|| U::decode_state(&self.current));
         let mut value = match decoded.transpose() {
@@ -110,7 +118,10 @@ impl Batch {
         };
         match added {
             Ok(true) => Some(Ok(result)),
-            Ok(false) => None,
+            Ok(false) => {
+                self.calls -= 1;
+                None
+            }
             Err(failure) => Some(Err(failure)),
         }
     }
@@ -119,12 +130,14 @@ impl Batch {
     fn add(&mut self, state: State, further: Transaction) -> Result<bool, Failure> {
         self.check_size(&state)?;
         self.check_further(&further)?;
-        if further.command.conditions.iter().any(|condition| self.may_change(condition)) {
+
+        let is_removed = state.0.is_empty() && !self.current.0.is_empty();
+        let conditions = &further.command.conditions;
+        if (is_removed && self.is_written) || conditions.iter().any(|it| self.may_change(it)) {
             self.has_ended = true;
             return Ok(false);
         }
 
-        let is_removed = state.0.is_empty() && !self.current.0.is_empty();
         let ends_lease =
             further.command.commands.iter().any(|(_, command)| {
                 matches!(command, CollectionCommand::Lease(LeaseCommand::End(_)))
@@ -136,6 +149,7 @@ impl Batch {
         self.current = state;
         self.work += further.command.size();
         self.further.append(further);
+        self.calls_before.resize(self.further.command.conditions.len(), self.calls - 1);
         Ok(true)
     }
 
@@ -259,7 +273,14 @@ impl Batch {
             Ok(Err(failed)) if failed.position < own => Verdict::Conflict,
             Ok(Err(failed)) => {
                 let position = failed.position - own;
-                Verdict::Rejected(Failure::Condition(ConditionFailed { position }))
+                match self.calls_before.get(position) {
+                    Some(0) => Verdict::Rejected(Failure::Condition(ConditionFailed { position })),
+                    Some(calls) => Verdict::Shorten(*calls),
+                    None => Verdict::Failed(Failure::WrongReply),
+                }
+            }
+            Err(failure @ Failure::NotExecuted(Denied(Denial::TooFast))) => {
+                Verdict::Failed(failure)
             }
             Err(
                 failure @ (Failure::Encode(_)
@@ -272,7 +293,10 @@ impl Batch {
                     | TooLarge { .. }
                     | TooManyItems { .. },
                 )),
-            ) => Verdict::Rejected(failure),
+            ) => match self.calls {
+                1 => Verdict::Rejected(failure),
+                calls => Verdict::Shorten(calls / 2),
+            },
             Err(failure) => Verdict::Failed(failure),
         }
     }

@@ -92,6 +92,7 @@ impl<'a, R, E> Update<'a, R, E> {
                     Verdict::Committed => Break(result),
                     Verdict::Conflict => Continue(self.read()),
                     Verdict::Rejected(failure) | Verdict::Failed(failure) => Break(Err(failure)),
+                    Verdict::Shorten(_) => unreachable!("the batch has one call"),
                 }
             }
             Stage::Ended => Break(Err(Failure::WrongReply)),
