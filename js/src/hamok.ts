@@ -18,6 +18,7 @@ import {
 import { lackOfRoom } from './collections/room.js';
 import { HamokSchedule, type HamokScheduleConfig } from './collections/schedule.js';
 import { runTransaction } from './collections/storing.js';
+import { finishUpdates } from './collections/updates/update.js';
 import { type HamokConfig, completed, requireId, settingsOf } from './config.js';
 import { asyncDispose } from './disposal.js';
 import { Driver } from './engine/driver.js';
@@ -545,7 +546,10 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
     const begin = () => (released ??= release(PATIENCE_IN_MS).then(() => (isReleased = true)));
     // Earlier calls may rely on the locks.
     this.#driver.afterWaiting(() => void begin());
-    await this.#driver.finishCalls(PATIENCE_IN_MS);
+    await Promise.all([
+      this.#driver.finishCalls(PATIENCE_IN_MS),
+      finishUpdates(this.#driver, PATIENCE_IN_MS),
+    ]);
     // Calls that have ended after the release may have written owned entries.
     await (isReleased ? release(0) : begin());
     await this.#membership.onClose();

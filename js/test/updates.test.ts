@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type FurtherCalls, type Hamok, type HamokError, type UpdatedEntry, cbor } from 'hamok';
-import { greetingsOf, notesOf, startLimited } from './client/limited.js';
 import { HamokClient } from 'hamok/client';
 import { Rights } from 'hamok/node';
 import WebSocket from 'ws';
+import { greetingsOf, notesOf, startLimited } from './client/limited.js';
 import { PATIENCE, scenario, until } from './servers/support.js';
 import { Group, record } from './support/group.js';
 
@@ -15,6 +15,9 @@ const numbers = (length: number) => Array.from({ length }, (_, at) => at + 1);
 const increment = (count: UpdatedEntry<number>) => (count.value = (count.value ?? 0) + 1);
 const endOf = (call: Promise<unknown>) =>
   call.catch(({ code, message }: HamokError) => code ?? message);
+
+/** The lock for the turns at "key". A test in Rust has the same name. */
+const TURNS = '\0turn 2645347705';
 
 test('five thousand updates keep their order, and share a few commits', async (t) => {
   const group = await Group.of(t, 3);
@@ -89,6 +92,37 @@ test('a condition sees the earlier calls of its batch, and a refusal has one vic
   assert.deepEqual(ends, [1, 2, 'ConditionFailed', 3, 'WrongKind', 'ConditionFailed', 4]);
 });
 
+test('failed conditions cost hardly more entries than single calls', async (t) => {
+  const group = await Group.of(t, 1);
+  const counts = countsOn(group.leader);
+  const update = (number: number) =>
+    counts.update('key', (count, also) => {
+      if (number % 2 === 0) also.conditions.push(counts.conditions.has('other', 1));
+      return increment(count);
+    });
+
+  const before = group.leader.status.lastIndex;
+  const ends = await group.run(Promise.all(numbers(500).map(update).map(endOf)));
+  assert.deepEqual(
+    ends,
+    numbers(250).flatMap((count) => [count, 'ConditionFailed']),
+  );
+  assert(group.leader.status.lastIndex - before <= 510);
+});
+
+test('a removal does not hide the write before it', async (t) => {
+  const group = await Group.of(t, 1);
+  const counts = countsOn(group.leader);
+  const events = record(counts, 'insert', 'remove');
+  const updates = [
+    counts.update('key', () => {}),
+    counts.update('key', increment),
+    counts.update('key', (count) => (count.value = undefined)),
+  ];
+  await group.run(Promise.all(updates));
+  assert.equal(events.length, 2);
+});
+
 test('deadlines behave as if each update had its own commit', async (t) => {
   const group = await Group.of(t, 1);
   const counts = countsOn(group.leader);
@@ -158,6 +192,69 @@ test('an aborted update that was not sent has no effect, and waiting has a bound
   assert.deepEqual((await group.run(Promise.all(ends))).slice(-2), [16_385, 'Busy']);
 });
 
+test('close waits for an update whose turn another process has', async (t) => {
+  const group = await Group.of(t, 3);
+  const node = group.followers[0];
+  const counts = countsOn(node);
+  await group.run(counts.set('other', 0));
+  const turns = group.leader.createLock({ lockId: TURNS });
+  turns.withLock(() => new Promise(() => {})).catch(() => {});
+  await group.pass(200);
+
+  const end = endOf(counts.update('key', increment));
+  await group.run(node.close());
+  assert.equal(await end, 1);
+});
+
+test('an update times out although its member is cut off with its turn', async (t) => {
+  const group = await Group.of(t, 3, () => ({ requestTimeoutInMs: 2000 }));
+  const node = group.followers[0];
+  const [other, counts] = [group.leader, node].map(countsOn);
+  await group.run(counts!.set('other', 0));
+  group.isolated.add(node);
+  await group.run(other!.set('key', 100));
+  group.isolated.clear();
+
+  // The first run has a conflict, so the second one has a turn.
+  let runs = 0;
+  const first = counts!.update('key', (count) => {
+    if (++runs === 2) group.isolated.add(node);
+    increment(count);
+  });
+  await group.run(endOf(first));
+  assert.equal(runs, 2);
+
+  const begun = group.now;
+  assert.equal(typeof (await group.run(endOf(counts!.update('key', increment)))), 'string');
+  assert(group.now - begun < 4000, `${group.now - begun} ms`);
+});
+
+scenario('a failed read only ends the updates that began before it', [], async (world) => {
+  const [unused] = await world.addresses();
+  const urls = [`ws://${unused}`];
+  const offline = new HamokClient({ urls, token: 'token', WebSocket, requestTimeoutInMs: 2000 });
+  world.defer(() => offline.close());
+  const counts = countsOn(offline);
+  const first = endOf(counts.update('key', increment));
+  const later = endOf(counts.update('key', increment)).then(() => performance.now());
+
+  await first;
+  const failed = performance.now();
+  assert((await later) - failed > 1000);
+});
+
+scenario('close of a client waits for its earlier updates', [], async (world) => {
+  const { notes, open } = await startLimited(world, PATIENCE, 7);
+  await notes.buildIndex();
+  const page = open();
+  const own = notesOf(page);
+  await own.set(['ada', 'x'], '');
+
+  const ends = numbers(3).map(() => endOf(own.update(['ada', 'x'], (it) => (it.value += 'x'))));
+  await page.close();
+  assert.deepEqual(await Promise.all(ends), ['x', 'xx', 'xxx']);
+});
+
 scenario('members and trusted clients take turns, and leave no lock', [], async (world) => {
   const [address, listen] = await world.addresses();
   const clients = { listen, authorize: () => Rights.trusted('program') };
@@ -173,8 +270,8 @@ scenario('members and trusted clients take turns, and leave no lock', [], async 
   const all = [hamok, open(), open()].map(countsOn);
   const wins = [0, 0, 0];
 
-  // A test in Rust has the same name for this key. A read of a map fails while a lock has its name.
-  const turns = hamok.createMap({ mapId: '\0turn 2645347705' });
+  // A read of a map fails while a lock has its name.
+  const turns = hamok.createMap({ mapId: TURNS });
   let hasSeenLock = false;
   await Promise.all(
     all.map(async (counts, at) => {
@@ -206,6 +303,8 @@ scenario('a limited client updates, and a server answers once', [], async (world
   assert.equal(await endOf(own[0]!.update(['bob', 'x'], append)), 'Denied');
   const large = own[0]!.update(['ada', 'y'], (note) => (note.value = 'x'.repeat(8100)));
   assert.equal(await endOf(large), 'TooLarge');
+  await notes.set(['ada', 'z'], 'x'.repeat(20_000));
+  assert.equal(await endOf(own[0]!.update(['ada', 'z'], () => assert.fail())), 'ERR_ASSERTION');
 
   const served = greetings.serve((request) =>
     notes.update(['all', 'greeted'], (note, also) => {

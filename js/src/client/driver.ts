@@ -3,6 +3,7 @@
 import { utf8 } from '../bytes.js';
 import { nothing } from '../collections/collection.js';
 import { Consumers } from '../collections/consumers.js';
+import { finishUpdates } from '../collections/updates/update.js';
 import { aborted } from '../collections/waiting.js';
 import type { ExpectedValue, Host, Receiver } from '../engine/driver.js';
 import type { Task } from '../engine/task.js';
@@ -205,7 +206,8 @@ export class ClientDriver implements Host, Recipients {
     this.#keeper.windDown();
     const isIdle = (): boolean => !this.#lastWaiting && calls.isIdle() && holdings.size === 0;
     if (this.connection.isStarted) {
-      await Promise.all([this.connection.until(isIdle, PATIENCE), this.#awaitPops()]);
+      const updates = finishUpdates(this, PATIENCE);
+      await Promise.all([this.connection.until(isIdle, PATIENCE), this.#awaitPops(), updates]);
     }
 
     if (mirror.ownsSomething()) {

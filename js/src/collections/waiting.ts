@@ -43,6 +43,22 @@ export async function pauseFor(
   await pause.ended;
 }
 
+/** Waits until a promise has settled, this time has passed, or the node has stopped. It never fails. */
+export async function waitAtMost(
+  driver: Host,
+  milliseconds: number,
+  promise: Promise<unknown>,
+): Promise<void> {
+  const settled = Promise.allSettled([promise]);
+  try {
+    const pause = new Pause(driver, milliseconds);
+    void settled.then(pause.end);
+    await pause.ended;
+  } catch {
+    // The node is closed.
+  }
+}
+
 /** Gives an action a signal that is also aborted when the servers refuse this client. */
 export async function unlessRefused<T>(
   { refusalListeners }: Host,

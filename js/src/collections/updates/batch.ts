@@ -13,12 +13,15 @@ export type Ending = { result: unknown } | { error: unknown };
 
 export class Batch {
   readonly further: FurtherCalls = { calls: [], conditions: [] };
+  /** For each further condition, the number of calls before the one that has added it. */
+  readonly callsBefore: number[] = [];
   readonly #subject: Subject;
   readonly #base: State;
   readonly #maxEntryBytes: number;
   #current: State;
   /** A map writes also an equal value, which renews its deadline. */
   #isWritten = false;
+  #calls = 0;
   #work = 0;
   #hasEnded = false;
 
@@ -33,6 +36,7 @@ export class Batch {
   apply(change: Change): Ending | undefined {
     if (this.#hasEnded || this.#work > MAX_WORK) return undefined;
     this.#work += bytesOf(this.#current);
+    this.#calls += 1;
 
     try {
       const also: FurtherCalls = { calls: [], conditions: [] };
@@ -43,6 +47,12 @@ export class Batch {
     } catch (error) {
       return { error };
     }
+  }
+
+  /** Whether the functions have neither changed nor added anything. */
+  get isEmpty(): boolean {
+    const { calls, conditions } = this.further;
+    return !this.#isWritten && calls.length + conditions.length === 0;
   }
 
   ownConditions(): Condition[] {
@@ -63,12 +73,13 @@ export class Batch {
   #add(state: State, also: FurtherCalls): boolean {
     this.#checkSize(state);
     this.#checkFurther(also);
-    if (also.conditions.some((condition) => this.#mayChange(condition))) {
+
+    const isRemoved = isEmpty(state) && !isEmpty(this.#current);
+    if ((isRemoved && this.#isWritten) || also.conditions.some((it) => this.#mayChange(it))) {
       this.#hasEnded = true;
       return false;
     }
 
-    const isRemoved = isEmpty(state) && !isEmpty(this.#current);
     const endsLease = also.calls.some(({ request: [kind] }) => kind === 'leases');
     this.#hasEnded = isRemoved || endsLease;
 
@@ -76,6 +87,7 @@ export class Batch {
     this.#current = state;
     this.further.calls.push(...also.calls);
     this.further.conditions.push(...also.conditions);
+    this.callsBefore.push(...also.conditions.map(() => this.#calls - 1));
     return true;
   }
 

@@ -7,7 +7,7 @@ import { HamokError } from '../../error.js';
 import { run } from '../../run.js';
 import { Call, Condition } from '../../transaction.js';
 import { nothing, same } from '../collection.js';
-import { Pause } from '../waiting.js';
+import { Pause, waitAtMost } from '../waiting.js';
 
 /** A request for the lock. */
 interface Turn {
@@ -63,6 +63,12 @@ export class Turns {
     if (!turn) return;
     this.#turn = undefined;
 
+    // Without a connection, later updates must still reach their own timeouts.
+    const driver = this.#driver;
+    await waitAtMost(driver, driver.electionTimeoutInMs, this.#release(turn, timeout));
+  }
+
+  async #release(turn: Turn, timeout: number | undefined): Promise<void> {
     if (turn.state === 'granted') {
       const released = new Promise<void>((resolve) => (turn.onChange = resolve));
       this.#driver.command(['end', turn.task]);

@@ -7,7 +7,7 @@ import { HamokError } from '../../error.js';
 import { optionalSignal, requireFunction } from '../arguments.js';
 import { nothing } from '../collection.js';
 import type { SentResult } from '../storing.js';
-import { aborted } from '../waiting.js';
+import { aborted, waitAtMost } from '../waiting.js';
 import { type Ending, bytesOfKey } from './batch.js';
 import { Line, type Waiting } from './line.js';
 import type { Change, FurtherCalls, Subject } from './subject.js';
@@ -46,6 +46,13 @@ export async function update<R>(
   } finally {
     unsaved?.done(undefined);
   }
+}
+
+/** Waits for the updates that have begun. Between its read and its commit, an update has no call that `close` would wait for. */
+export async function finishUpdates(driver: Host, patienceInMs: number): Promise<void> {
+  const lines = [...(linesOf.get(driver)?.byKey.values() ?? [])];
+  if (lines.length === 0) return;
+  await waitAtMost(driver, patienceInMs, Promise.all(lines.map((line) => line.finish())));
 }
 
 /** While the result of a job waits for room, its update is outside the line. So it delays no other user. */
