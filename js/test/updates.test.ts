@@ -164,6 +164,24 @@ test('an unreadable value remains, and a record keeps its other fields', async (
   assert.equal(await group.run(endOf(outside)), 'InvalidArgument');
 });
 
+test('an old program keeps a new field unless it changes the value', async (t) => {
+  const group = await Group.of(t, 3);
+  const lots = group.leader.createMap({ mapId: 'lots' });
+  const valueCodec = cbor.struct({ price: cbor.u32 });
+  const old = group.followers[0].createMap({ mapId: 'lots', valueCodec });
+  const bid = (price: number) =>
+    old.update('vase', ({ value }) => (value!.price = Math.max(value!.price, price)));
+  await group.run(lots.set('vase', { price: 10, reserve: 500 }));
+
+  await group.run(bid(5));
+  assert.deepEqual(await group.run(lots.read('vase')), { price: 10, reserve: 500 });
+  await group.run(bid(20));
+  assert.deepEqual(await group.run(lots.read('vase')), { price: 20 });
+
+  const mistaken = old.update('vase', (entry) => Object.assign(entry, { price: 30 }));
+  await assert.rejects(group.run(mistaken), TypeError);
+});
+
 test('a refusal on an outdated member is not returned', async (t) => {
   const group = await Group.of(t, 3);
   const [counts, outdated] = [group.leader, group.followers[0]].map(countsOn);

@@ -60,6 +60,7 @@ impl AppNode {
     /// # Results
     /// - Each result is linearizable, also an error of the function. After an error, nothing is stored, emitted or renewed.
     /// - A change takes effect at most once. Like [`retry`](AppNode::retry), the call has no limit of time.
+    /// - A value that the function leaves unchanged keeps its stored bytes. A changed one loses the fields that its type lacks.
     /// - The deadline and the owner of an entry are those that [`update_if`](hamok::Map::update_if) would give it.
     /// - The updates of one key in one process take effect in the order in which their futures are first polled. Until an update
     ///   returns, it has no order with other calls.
@@ -75,8 +76,10 @@ impl AppNode {
     /// delays that task, and the later updates of its key.
     ///
     /// After a conflict, members and trusted clients take turns. They wait for a silent process for one election timeout per
-    /// batch, until the group has noticed its end. Limited clients only try again, so one on a slow link may never succeed while
-    /// others update the key. Let those [make requests](AppNode::request) instead.
+    /// batch, until the group has noticed its end. Limited clients only try again.
+    ///
+    /// So two kinds of client may never succeed while others update the key: a limited one, and a trusted one whose two round trips
+    /// take longer than an election timeout. Let those [make requests](AppNode::request) instead.
     ///
     /// # Errors
     /// Like [`retry`](AppNode::retry). [`Failure::Unknown`] ends the whole batch. These failures have no effect:

@@ -252,6 +252,36 @@ fn an_unreadable_value_is_never_overwritten() {
 }
 
 #[test]
+fn an_old_program_keeps_a_new_field_unless_it_changes_the_value() {
+    #[derive(Serialize, Deserialize)]
+    struct OldLot {
+        price: u64,
+    }
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Lot {
+        price: u64,
+        reserve: Option<u64>,
+    }
+    const OLD_LOTS: Map<u8, OldLot, Cbor> = Map::new("lots");
+    const LOTS: Map<u8, Lot, Cbor> = Map::new("lots");
+
+    on_both(|group, node| {
+        let bid = |price: u64| {
+            node.update(&OLD_LOTS, 0, move |lot| {
+                lot.as_mut().map(|lot| lot.price = lot.price.max(price)).ok_or("missing")
+            })
+        };
+        group.on_member(LOTS.set(0, Lot { price: 10, reserve: Some(500) }));
+
+        assert_eq!(group.wait(join(bid(5), bid(6))), (Ok(Ok(())), Ok(Ok(()))));
+        assert_eq!(group.on_member(LOTS.read(0)), Some(Lot { price: 10, reserve: Some(500) }));
+
+        assert_eq!(group.wait(join(bid(20), bid(6))), (Ok(Ok(())), Ok(Ok(()))));
+        assert_eq!(group.on_member(LOTS.read(0)), Some(Lot { price: 20, reserve: None }));
+    });
+}
+
+#[test]
 fn the_largest_value_that_an_update_stores_can_be_updated_again() {
     let limited = Rights::user("ada").read(&TEXTS).write(&TEXTS, AtMost(1));
     let mut group = Group::with_config(0, |config| config.max_entry_bytes = 50_000);

@@ -249,12 +249,13 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
    * });
    * ```
    *
-   * If the function throws, nothing is stored, and the update rejects with that error. Each result is linearizable, also such an
-   * error. A change takes effect at most once. The updates of one key keep their order, but an update has no order with other
-   * calls until it returns.
+   * The group stores `value` of the entry, and not what the function returns. If the function throws, nothing is stored, and the
+   * update rejects with that error. Each result is linearizable, also such an error. A change takes effect at most once. The
+   * updates of one key keep their order, but an update has no order with other calls until it returns.
    *
    * The waiting updates of one key share a commit and an event if their options are equal. An unknown outcome ends all of them.
-   * `requestTimeoutInMs` limits each read and each commit, and `signal` the whole update.
+   * `requestTimeoutInMs` limits each read and each commit, and `signal` the whole update. While others update the key, a limited
+   * client or one on a very slow link may never succeed. Let those make requests instead.
    *
    * It fails with `Undecodable` for a stored value that it cannot read, and with `TooLarge` if the new one takes more than about
    * half of a command. It fails with `Busy` if 16,384 updates wait for the key, or 65,536 in all.
@@ -287,7 +288,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
     };
     const encoded: Change<R> = ([stored], also) => {
       const before = this.value.decodeOptional(stored);
-      const entry = { value: before };
+      const entry = Object.preventExtensions({ value: before });
       const result = checked(entry, also);
       return { state: [encodeUpdated(this.value, stored, before, entry.value)], result };
     };

@@ -4,6 +4,7 @@
 //!
 //! - Each function gets a value that was just decoded, and its result is encoded at once. So a function that fails halfway
 //!   leaves nothing, and a value that cannot be stored only fails its own call.
+//! - A value that the function leaves unchanged keeps its bytes. They may have fields that only a newer program knows.
 //! - The group checks all conditions before the first command. So a batch ends before a condition that it could change.
 //! - A removal also ends the deadline and the owner of the entry, and the end of a lease may remove any entry. So a batch ends
 //!   after both. It also ends before a removal that would hide a write, which the group might refuse.
@@ -34,6 +35,8 @@ pub struct Batch {
     current: State,
     /// A map writes also an equal value, which renews its deadline.
     is_written: bool,
+    /// Whether decoding and encoding the current state is known to give the same bytes.
+    is_own_encoding: bool,
     /// The calls and conditions that the functions have added.
     further: Transaction,
     calls: usize,
@@ -70,6 +73,7 @@ impl Batch {
             current: base.clone(),
             base,
             is_written: false,
+            is_own_encoding: false,
             further: Transaction::new(),
             calls: 0,
             calls_before: Vec::new(),
@@ -105,6 +109,10 @@ impl Batch {
             Err(error) => return Some(Err(error.into())),
         };
 
+        let before = value.as_ref().filter(|_| !self.is_own_encoding);
+        let before = before.and_then(|value| U::encode_state(&self.subject, value).ok());
+        self.is_own_encoding |= before.as_ref() == Some(&self.current);
+
         let mut further = Transaction::new();
         let result = function(&mut value, &mut further);
         if result.is_err() {
@@ -113,7 +121,8 @@ impl Batch {
 
         let encoded = value.map(|value| U::encode_state(&self.subject, &value)).transpose();
         let added = match encoded {
-            Ok(state) => self.add(state.unwrap_or_default(), further),
+            Ok(Some(after)) => self.add(self.keep_unchanged(before, after), further),
+            Ok(None) => self.add(State::default(), further),
             Err(error) => Err(error.into()),
         };
         match added {
@@ -124,6 +133,18 @@ impl Batch {
             }
             Err(failure) => Some(Err(failure)),
         }
+    }
+
+    /// Gives each key its current bytes if the function has not changed its encoding.
+    fn keep_unchanged(&self, before: Option<State>, after: State) -> State {
+        let Some(before) = before else { return after };
+
+        let mut kept = State::default();
+        for key in &self.subject.keys {
+            let source = if before.get(key) == after.get(key) { &self.current } else { &after };
+            kept.0.extend(source.get(key).cloned());
+        }
+        kept
     }
 
     /// Returns false if the change belongs to a later batch.

@@ -23,7 +23,8 @@ use crate::types::{Bytes, HandleTypes, KeyValue};
 /// | `Map<K, V>` | a `K` | the key has no value | the entry |
 /// | `Record<T>` | `()` | no field of `T` has a value | the fields of `T` |
 ///
-/// A record keeps the fields that `T` lacks, and only its changed fields emit events. `T` can have up to 511 fields.
+/// A record keeps the fields that `T` lacks, even if the function removes all others. Only its changed fields emit events.
+/// `T` can have up to 511 fields.
 pub trait Updatable: Collection + 'static {
     /// What selects a value.
     type Key;

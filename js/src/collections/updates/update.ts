@@ -1,5 +1,6 @@
 // Changes a value with a function of the application. `app/src/updates/` is the twin of this folder.
 
+import { compareBytes } from '../../bytes.js';
 import type { Coder } from '../../codec.js';
 import { currentContext } from '../../context.js';
 import type { Host } from '../../engine/driver.js';
@@ -82,15 +83,24 @@ export function synchronous<T, R>(
   };
 }
 
-/** Encodes the value that a function has left. A codec may store `undefined`, and the function has not removed such a value. */
+/**
+ * Encodes the value that a function has left. An unchanged value keeps its bytes, which may have fields that the codec lacks. A
+ * codec may store `undefined`, and the function has not removed such a value.
+ */
 export function encodeUpdated<V>(
   coder: Coder<V>,
   stored: Uint8Array | undefined,
   before: V | undefined,
   after: V | undefined,
 ): Uint8Array | undefined {
-  if (after !== undefined) return coder.encode(after);
-  return before === undefined ? stored : undefined;
+  if (after === undefined) return before === undefined ? stored : undefined;
+
+  const encoded = coder.encode(after);
+  if (!stored || before === undefined || compareBytes(encoded, stored) === 0) return encoded;
+
+  // The function may have changed `before` in place.
+  const unchanged = coder.encode(coder.decode(stored));
+  return compareBytes(encoded, unchanged) === 0 ? stored : encoded;
 }
 
 function resultOf({ ending }: Outcome): unknown {
