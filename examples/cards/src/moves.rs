@@ -14,7 +14,7 @@ const TURN_TIME: Duration = Duration::from_secs(8);
 
 /// Makes a move, and starts the timer of the next turn with it. The inner error is a refusal of the rules.
 pub async fn play(node: &AppNode, action: Move) -> Result<Result<(), &'static str>, Failure> {
-    let player = node.status().identity.peer.id.get();
+    let player = id(node);
     let clock = CLOCK.expires_after(node.ticks(TURN_TIME));
 
     node.update_with(&TABLE, (), move |table, also| {
@@ -30,16 +30,26 @@ pub async fn play(node: &AppNode, action: Move) -> Result<Result<(), &'static st
     .await
 }
 
-/// Ends each turn whose timer has expired. Every player runs this, and the rules accept only the first one.
-pub async fn keep_time(node: AppNode) {
+/// Takes a seat between two matches, and ends each turn whose timer has expired. Every player runs this, and the rules accept
+/// only the first end of a turn.
+pub async fn attend(node: AppNode, name: String) {
     loop {
-        node.sleep(Duration::from_millis(100)).await;
         let table = table(&node);
-        let has_time = node.read(|view| view.map(&CLOCK).contains_key(table.turn));
-        if table.is_running() && has_time == Ok(false) {
-            _ = play(&node, Move::TimeUp { turn: table.turn }).await;
+        if table.is_running() {
+            if node.read(|view| view.map(&CLOCK).contains_key(table.turn)) == Ok(false) {
+                _ = play(&node, Move::TimeUp { turn: table.turn }).await;
+            }
+        } else if table.seat_of(id(&node)).is_none() {
+            let present = node.status().configuration.peers().map(|peer| peer.id.get()).collect();
+            _ = play(&node, Move::Sit { name: name.clone(), present }).await;
         }
+        node.sleep(Duration::from_millis(100)).await;
     }
+}
+
+/// Returns the id of this player.
+pub fn id(node: &AppNode) -> u64 {
+    node.status().identity.peer.id.get()
 }
 
 /// Returns the table as this player has it.

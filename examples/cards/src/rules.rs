@@ -37,8 +37,10 @@ pub struct Seat {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Move {
+    /// At a full table, it frees the seats of the players who are not present.
     Sit {
         name: String,
+        present: Vec<u64>,
     },
     /// The function may run twice, so its caller draws the seed.
     Deal {
@@ -55,8 +57,8 @@ pub enum Move {
 impl Table {
     /// Makes a move, or returns why it is not allowed. It may leave a refused move half done, since `update` discards that.
     pub fn play(&mut self, player: u64, action: &Move) -> Result<(), &'static str> {
-        if let Move::Sit { name } = action {
-            return self.sit(player, name);
+        if let Move::Sit { name, present } = action {
+            return self.sit(player, name, present);
         }
 
         let seat = self.seat_of(player).ok_or("you have no seat")?;
@@ -95,16 +97,22 @@ impl Table {
         moves.find(|action| self.clone().play(player, action).is_ok())
     }
 
-    fn sit(&mut self, player: u64, name: &str) -> Result<(), &'static str> {
+    fn sit(&mut self, player: u64, name: &str, present: &[u64]) -> Result<(), &'static str> {
         if self.seat_of(player).is_some() {
             return Ok(());
         } else if self.is_running() {
             return Err("the match has begun");
-        } else if self.seats.len() == MAX_PLAYERS {
+        }
+
+        if self.seats.len() == MAX_PLAYERS {
+            self.seats.retain(|seat| present.contains(&seat.player));
+        }
+        if self.seats.len() == MAX_PLAYERS {
             return Err("the table is full");
         }
 
         self.pile.clear();
+        self.current = 0;
         self.seats.push(Seat { player, name: name.to_owned(), hand: Vec::new() });
         Ok(())
     }

@@ -9,7 +9,7 @@
 use std::env;
 use std::error::Error;
 
-use cards::moves::{self, keep_time, play};
+use cards::moves::{self, attend, play};
 use cards::rules::{Card, MAX_PLAYERS, Move, Table};
 use hamok_tokio::{Failure, LobbyLoop, LobbyPhase, Node};
 use macroquad::miniquad::window::{clipboard_get, clipboard_set};
@@ -37,7 +37,7 @@ async fn main() {
         }
         next_frame().await;
     };
-    run(lobby, name).await;
+    run(lobby, name.clone()).await;
 }
 
 fn start(address: &str) -> Result<Option<Node>, Box<dyn Error>> {
@@ -51,10 +51,8 @@ fn start(address: &str) -> Result<Option<Node>, Box<dyn Error>> {
 }
 
 /// Only awaits `next_frame`. The calls of hamok run in `try_take`.
-async fn run(mut lobby: Lobby, name: &str) {
-    lobby.keep_running("timer", keep_time);
-    let sit = Move::Sit { name: name.to_owned() };
-    lobby.begin(async move |node| play(&node, sit).await);
+async fn run(mut lobby: Lobby, name: String) {
+    lobby.keep_running("attend", move |node| attend(node, name.clone()));
 
     let mut notice = String::new();
     let mut shown = String::new();

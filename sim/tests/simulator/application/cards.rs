@@ -10,17 +10,18 @@ mod rules;
 use std::time::Duration;
 
 use hamok_sim::{AppNode, Application, Process, check};
-use moves::{keep_time, play, table};
+use moves::{attend, id, play, table};
 use rules::{Move, Table};
 
 async fn player(node: Process) {
-    AppNode::spawn(&node, "timer", keep_time);
-    let id = node.status().identity.peer.id.get();
+    let name = node.machine().to_string();
+    AppNode::spawn(&node, "attend", move |node| attend(node, name.clone()));
+    let id = id(&node);
 
     node.repeat(async |_| {
         let before = table(&node);
         let action = match before.seat_of(id) {
-            None => Move::Sit { name: node.machine().to_string() },
+            None => return node.sleep(Duration::from_millis(100)).await,
             Some(_) if !before.is_running() => Move::Deal { seed: node.random(0..u64::MAX) },
             // Its move comes too late.
             Some(_) if node.random(0..40) == 0 => {
@@ -79,4 +80,17 @@ fn no_card_is_lost_and_the_timer_moves_the_game_on() {
                 Ok(())
             })
     });
+}
+
+#[test]
+fn a_sixth_player_gets_the_seat_of_one_who_has_left() {
+    let sit = |present: &[u64]| Move::Sit { name: String::new(), present: present.to_vec() };
+    let mut table = Table::default();
+    for player in 1..=5 {
+        assert_eq!(table.play(player, &sit(&[])), Ok(()));
+    }
+
+    assert_eq!(table.play(6, &sit(&[1, 2, 3, 4, 5])), Err("the table is full"));
+    assert_eq!(table.play(6, &sit(&[1, 2, 4, 5])), Ok(()));
+    assert_eq!(table.seat_of(3), None);
 }

@@ -36,13 +36,9 @@ fn main() -> Result<AppExit, Box<dyn std::error::Error>> {
     let node = builder.in_memory().max_players(MAX_PLAYERS).blocking_start()?;
     println!("invitation {}", node.invitation().ok_or("no lobby")?);
 
-    let sit = Move::Sit { name: name.clone() };
     let mut app = App::new();
     app.add_plugins((MinimalPlugins.set(ScheduleRunnerPlugin::run_loop(FRAME)), StatesPlugin))
-        .add_plugins(CardsPlugin(node))
-        .add_systems(OnEnter(PLAYING), move |mut moves: MessageWriter<MakeMove>| {
-            moves.write(MakeMove(sit.clone()));
-        })
+        .add_plugins(CardsPlugin { node, name: name.clone() })
         .add_systems(Update, think.run_if(in_state(PLAYING)).run_if(on_timer(THINKING)))
         .add_systems(
             Update,

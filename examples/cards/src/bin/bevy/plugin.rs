@@ -1,12 +1,15 @@
 //! Connects a Bevy app to its lobby. Systems only see resources, a state and messages.
 
 use bevy::prelude::*;
-use cards::moves::{self, keep_time, play};
+use cards::moves::{self, attend, play};
 use cards::rules::{Move, Table};
 use hamok_tokio::{Failure, LobbyLoop, LobbyPhase, Node};
 
 /// It receives in `PreUpdate`, and sends in `PostUpdate`.
-pub struct CardsPlugin(pub Node);
+pub struct CardsPlugin {
+    pub node: Node,
+    pub name: String,
+}
 
 #[derive(Resource, Deref, DerefMut)]
 pub struct Lobby(LobbyLoop<Result<Result<(), &'static str>, Failure>>);
@@ -33,8 +36,9 @@ pub struct MoveFailed(pub String);
 
 impl Plugin for CardsPlugin {
     fn build(&self, app: &mut App) {
-        let mut lobby = LobbyLoop::new(self.0.clone());
-        lobby.keep_running("timer", keep_time);
+        let mut lobby = LobbyLoop::new(self.node.clone());
+        let name = self.name.clone();
+        lobby.keep_running("attend", move |node| attend(node, name.clone()));
 
         app.insert_resource(Lobby(lobby))
             .init_resource::<SharedTable>()
