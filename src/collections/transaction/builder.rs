@@ -45,10 +45,10 @@ use crate::types::{Bytes, List};
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Transaction {
-    pub(in crate::collections) command: TransactionCommand,
-    pub(in crate::collections) types: UsedTypes,
+    pub(crate) command: TransactionCommand,
+    pub(crate) types: UsedTypes,
     /// Why the first part that was rejected cannot be used.
-    pub(in crate::collections) error: Option<EncodeError>,
+    pub(crate) error: Option<EncodeError>,
 }
 
 /// A call in a transaction, whose result is of type `R`.
@@ -140,7 +140,7 @@ impl Transaction {
     }
 
     /// Adds the conditions and calls of a transaction that has no error.
-    pub(in crate::collections) fn append(&mut self, other: Self) {
+    pub(crate) fn append(&mut self, other: Self) {
         debug_assert!(other.error.is_none());
         self.command.conditions.extend(other.command.conditions);
         self.command.commands.extend(other.command.commands);

@@ -47,19 +47,19 @@ pub trait Updatable: Collection + 'static {
 /// The keys of an update, and the handle through which it is made.
 #[derive(Clone, Debug)]
 pub struct Subject {
-    pub(in crate::collections) handle: Handle,
-    pub(in crate::collections) handle_type: TypeId,
-    pub(in crate::collections) kind: CollectionKind,
-    pub(in crate::collections) keys: Vec<Bytes>,
-    pub(in crate::collections) expiry: Option<Expiry>,
+    pub(crate) handle: Handle,
+    pub(crate) handle_type: TypeId,
+    pub(crate) kind: CollectionKind,
+    pub(crate) keys: Vec<Bytes>,
+    pub(crate) expiry: Option<Expiry>,
     /// The types that the group compares.
-    pub(in crate::collections) types: Option<HandleTypes>,
-    pub(in crate::collections) shown: ShownTypes,
+    pub(crate) types: Option<HandleTypes>,
+    pub(crate) shown: ShownTypes,
 }
 
 /// The entries of a [`Subject`] that have a value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct State(pub(in crate::collections) Vec<KeyValue>);
+pub struct State(pub(crate) Vec<KeyValue>);
 
 impl Subject {
     /// Returns the name of the collection.
@@ -122,7 +122,7 @@ impl State {
         entries(answer).map(Self)
     }
 
-    pub(in crate::collections) fn get(&self, key: &[u8]) -> Option<&KeyValue> {
+    pub(crate) fn get(&self, key: &[u8]) -> Option<&KeyValue> {
         self.0.iter().find(|entry| entry.key() == key)
     }
 
