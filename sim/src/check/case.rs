@@ -1,5 +1,6 @@
 //! One seed or one saved run of a test.
 
+use std::backtrace::BacktraceStatus;
 use std::fmt;
 use std::path::Path;
 
@@ -9,7 +10,7 @@ use super::watchdog::guard;
 use crate::reports::labelled;
 use crate::reports::shell_word;
 use crate::simulation::{Report, RunVerdict, Simulation};
-use crate::world::{catch_panic, report_abort};
+use crate::world::{Stack, catch_panic, record_stacks, report_abort};
 
 /// What all runs of a test share.
 pub(super) struct Harness<'a> {
@@ -47,27 +48,45 @@ impl Harness<'_> {
 
 impl Case<'_> {
     pub(super) fn run(&self) -> Report {
-        self.execute(self.simulation.clone(), None)
+        let (run, simulation) = (self.harness.run, self.simulation.clone());
+        self.execute(None, || run(simulation))
     }
 
     /// Executes this run again, or a variant of it. If that gets no verdict, the message contains that of `first`.
     pub(super) fn run_after(&self, first: &Report, simulation: Simulation) -> Report {
-        self.execute(simulation, Some(first))
+        let run = self.harness.run;
+        self.execute(Some(first), || run(simulation))
+    }
+
+    /// Like `run_after`. With `RUST_BACKTRACE`, it also prints the stack of the panic that fails the run.
+    pub(super) fn run_with_stack(&self, first: &Report, simulation: Simulation) -> Report {
+        let run = self.harness.run;
+        let (report, stacks) = self.execute(Some(first), || record_stacks(|| run(simulation)));
+
+        let text = report.verdict.violation().map_or("", |violation| &violation.text);
+        if let Some(Stack { message, frames }) =
+            stacks.iter().rfind(|it| text.contains(&it.message))
+            && frames.status() == BacktraceStatus::Captured
+        {
+            // The test harness shows this with the failure, as it does for any other panic.
+            eprintln!("\n{message}\nstack backtrace:\n{frames}");
+        }
+        report
     }
 
     pub(super) fn command(&self) -> String {
         self.harness.command(self.origin)
     }
 
-    fn execute(&self, simulation: Simulation, first: Option<&Report>) -> Report {
+    fn execute<T: Send>(&self, first: Option<&Report>, run: impl FnOnce() -> T + Send) -> T {
         let stuck = |cause: &str| self.describe_abort("STUCK", cause, first);
         let abort = self.describe_abort("ABORT", ABORT_CAUSE, first);
-        let run = || report_abort(abort, || catch_panic(|| (self.harness.run)(simulation)));
+        let run = || report_abort(abort, || catch_panic(run));
 
         // The message about a stack overflow has only the name of the thread.
         let name = format!("{}; reproduce: {}", self.origin, self.command());
         match guard(name, self.harness.limits, &stuck, run) {
-            Ok(report) => report,
+            Ok(result) => result,
             // For example in the function that creates the workload, or in a destructor.
             Err(panic) => panic!("{}", self.describe_abort("PANIC", &panic, first)),
         }

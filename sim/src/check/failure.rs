@@ -1,10 +1,12 @@
 //! Explains the failure of a test, and writes files about it.
 
+use std::cell::Cell;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::{fs, path};
 
 use super::case::{Case, Origin};
+use super::output::print;
 use super::repetition::{explain_difference, is_same_run};
 use super::selection::SHRINK_STEPS;
 use crate::reports::{Picture, test_failure};
@@ -17,7 +19,7 @@ pub(super) fn explain(case: &Case<'_>, report: &Report) -> String {
     let smallest = shrunk.as_ref().map_or(report, |shrunk| &shrunk.report);
 
     let simulation = Schedule::of(smallest).simulation();
-    let recorded = case.run_after(report, simulation.clone().record_steps());
+    let recorded = case.run_with_stack(report, simulation.clone().record_steps());
     if !is_same_run(smallest, &recorded) {
         let others = [("smaller run", smallest), ("once more", &recorded)];
         return explain_difference(case, &simulation, report, &others);
@@ -60,8 +62,23 @@ fn search(case: &Case<'_>, report: &Report, steps: u64) -> Option<Shrunk> {
     if steps == 0 {
         return None;
     }
-    let limits = SearchLimits { steps, keeps_nodes: case.harness.fixes_nodes };
-    shrink_test(report, &|simulation| case.run_after(report, simulation), limits)
+
+    // The search can take minutes, so Ctrl-C or a time limit may end the test during it.
+    print(&format!("{} fails; to repeat it: {}\n", case.origin, case.command()));
+    let spent = Cell::new(0);
+    let run = |simulation| {
+        let tried = case.run_after(report, simulation);
+        let before = spent.replace(spent.get() + tried.ended.step);
+
+        let part = steps.div_ceil(PROGRESS_LINES);
+        if before / part < spent.get() / part && spent.get() < steps {
+            let percent = 100 * spent.get() / steps;
+            print(&format!("{}: searching for a smaller run, {percent} %\n", case.origin));
+        }
+        tried
+    };
+
+    shrink_test(report, &run, SearchLimits { steps, keeps_nodes: case.harness.fixes_nodes })
 }
 
 /// The files about a failure, relative to the folder in which cargo runs the tests.
@@ -102,6 +119,7 @@ fn absolute(path: &Path) -> String {
 }
 
 const FOLDER: &str = "hamok-sim-failures";
+const PROGRESS_LINES: u64 = 5;
 
 /// By default, the search takes as long as so many runs, within the following bounds. A test with the usual number
 /// of seeds needs that time to pass, too, with or without optimization.

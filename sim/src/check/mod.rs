@@ -7,12 +7,12 @@
 mod case;
 mod failure;
 mod invocation;
+mod output;
 mod repetition;
 mod selection;
 mod summary;
 mod watchdog;
 
-use std::io::{self, Write};
 use std::ops::Range;
 use std::sync::Mutex;
 
@@ -21,6 +21,7 @@ use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use self::case::{Case, Harness, Origin};
 use self::failure::explain;
 use self::invocation::Invocation;
+use self::output::print;
 use self::repetition::{explain_difference, is_same_run};
 use self::selection::{Limits, Selection};
 use self::summary::Summary;
@@ -30,7 +31,8 @@ use crate::simulation::{Report, Simulation, Test};
 ///
 /// `workload` creates a new one for each run. A run fails if the workload panics, if it calls
 /// [`Context::fail`](crate::Context::fail), or if an invariant of hamok is violated. The panic then
-/// contains the first failing seed, and the files about a smaller run with the same failure.
+/// contains the first failing seed, and the files about a smaller run with the same failure. The seed is
+/// also printed before the search for that run.
 ///
 /// After a pass, it prints a short summary to standard error, which `cargo test` does not hide. The summary warns of
 /// calls, jobs and tasks that have always failed. It can read the error of a task that returns a `Result<(), E>` if
@@ -81,6 +83,7 @@ use crate::simulation::{Report, Simulation, Test};
 /// | `HAMOK_SIM_REPLAY=FILE` | runs a saved schedule, with the same report and files |
 /// | `HAMOK_SIM_SHRINK_STEPS=5000000` | the budget of the search for a smaller run; with `HAMOK_SIM_REPLAY`, continues it |
 /// | `HAMOK_SIM_STUCK_SECONDS=60` | the real time that one poll may take; 0 means no limit |
+/// | `RUST_BACKTRACE=1` | prints the stack of the panic that has failed the smaller run |
 ///
 /// # Panics
 /// If a run fails.
@@ -181,11 +184,6 @@ fn run_seeds<'a>(
         judge(&case, &report, &again)?;
     }
     Ok(summary.into_inner().expect("no holder panics"))
-}
-
-/// The test harness would hide `eprint!`, since the test passes.
-fn print(text: &str) {
-    _ = io::stderr().write_all(format!("\n{text}").as_bytes());
 }
 
 /// Runs a case outside of rayon's threads, so that the test captures what it prints.

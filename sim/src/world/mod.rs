@@ -60,7 +60,9 @@ pub(crate) use events::{Requester, SimEvent};
 pub(crate) use external_store::{ExternalStore, FOREIGN, LONGEST_DELAY, LONGEST_STORE_CALL};
 pub(crate) use fault::{FaultEffect, GroupRequest, PauseKind, ScheduledFault};
 pub(crate) use link::{Endpoint, Link};
-pub(crate) use panics::{catch_panic, collect_panics, report_abort, take_caught_panics};
+pub(crate) use panics::{
+    Stack, catch_panic, collect_panics, record_stacks, report_abort, take_caught_panics,
+};
 pub(crate) use plain_store::PLAIN_RUNS;
 pub(crate) use promises::PROMISE;
 pub(crate) use quorum::FEWEST_VOTERS;

@@ -1,5 +1,6 @@
 //! Catches panics of nodes and workloads, which are violations and must not abort the simulator.
 
+use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
 use std::io::{self, Write};
 use std::panic::{self, AssertUnwindSafe};
@@ -12,6 +13,14 @@ thread_local! {
     static MESSAGES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
     /// Names the run on this thread.
     static ABORT_REPORT: RefCell<String> = const { RefCell::new(String::new()) };
+    /// Exists within [`record_stacks`].
+    static STACKS: RefCell<Option<Vec<Stack>>> = const { RefCell::new(None) };
+}
+
+/// A caught panic. Its frames are only captured if `RUST_BACKTRACE` is set.
+pub(crate) struct Stack {
+    pub(crate) message: String,
+    pub(crate) frames: Backtrace,
 }
 
 /// Runs `action`. If it panics, returns the message and location, and prints nothing.
@@ -57,6 +66,13 @@ pub(crate) fn report_abort<T>(report: String, action: impl FnOnce() -> T) -> T {
     result
 }
 
+/// Runs `action`, and also returns the stacks of the panics that were caught meanwhile.
+pub(crate) fn record_stacks<T>(action: impl FnOnce() -> T) -> (T, Vec<Stack>) {
+    STACKS.set(Some(Vec::new()));
+    let result = action();
+    (result, STACKS.take().unwrap_or_default())
+}
+
 /// Installs a panic hook that stores the messages of caught panics and leaves all others unchanged.
 fn install_hook() {
     let default = panic::take_hook();
@@ -72,6 +88,11 @@ fn install_hook() {
                     MESSAGES.take().join("\n")
                 );
             }
+            STACKS.with_borrow_mut(|stacks| {
+                if let Some(stacks) = stacks {
+                    stacks.push(Stack { message: message.clone(), frames: Backtrace::capture() });
+                }
+            });
             MESSAGES.with_borrow_mut(|messages| messages.push(message));
         } else {
             default(info);

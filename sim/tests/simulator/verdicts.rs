@@ -95,6 +95,53 @@ fn a_poll_without_an_end_names_its_test_its_seed_and_its_cause() {
     }
 }
 
+#[inline(never)]
+fn check_the_stock(round: u64) {
+    assert!(black_box(round) < 5, "the stock is empty");
+}
+
+fn shop_that_fails() -> Application {
+    Application::new(async |node| {
+        node.repeat(async |round| {
+            _ = node.retry(POINTS.set(0, 1)).await;
+            check_the_stock(round);
+        })
+        .await;
+    })
+}
+
+#[test]
+fn a_test_that_is_interrupted_during_the_search_has_printed_its_seed() {
+    if env::var(CHILD).is_ok() {
+        // The first two runs are the seed and its repetition.
+        let runs = AtomicU64::new(0);
+        return check_with(7..8, calm, || {
+            if runs.fetch_add(1, Ordering::Relaxed) == 2 {
+                std::process::exit(101);
+            }
+            shop_that_fails()
+        });
+    }
+
+    let output = output_of_child("is interrupted", "");
+    assert!(after(&output, "HAMOK_SIM_SEED=7").contains("is_interrupted"), "{output}");
+    assert!(!output.contains("the stock is empty"), "{output}");
+}
+
+#[test]
+fn a_failure_shows_the_progress_of_its_search_and_on_request_the_stack_of_its_panic() {
+    if env::var(CHILD).is_ok() {
+        return check_with(7..8, calm, shop_that_fails);
+    }
+
+    let output = output_of_child("fails", "RUST_BACKTRACE=1 HAMOK_SIM_SHRINK_STEPS=0");
+    assert!(output.contains("check_the_stock"), "{output}");
+
+    let output = output_of_child("fails", "RUST_BACKTRACE=0 HAMOK_SIM_SHRINK_STEPS=20000");
+    assert!(!output.contains("check_the_stock"), "{output}");
+    assert!(after(&output, "searching for a smaller run,").ends_with('%'), "{output}");
+}
+
 #[test]
 fn a_pass_names_what_has_always_failed() {
     if env::var(CHILD).is_ok() {
