@@ -14,7 +14,7 @@ use hamok_sim::reports::Format;
 use hamok_sim::{Bounds, Exploration, Fault, Profile, Settings, SimTime};
 
 use super::output::note;
-use super::values::{duration, micros, number, rate, round_trip, seeds, shard};
+use super::values::{duration, election_timeout, micros, number, rate, round_trip, seeds, shard};
 
 /// Runs hamok clusters in simulated time, injects faults, and checks every step
 ///
@@ -328,6 +328,9 @@ pub(super) struct SettingsArguments {
     /// The time of a round trip between two nodes, such as 150ms [default: drawn]
     #[arg(long, visible_alias = "latency", value_name = "TIME", value_parser = round_trip)]
     round_trip: Option<Duration>,
+    /// The election timeout of --real-servers, from 200ms to 5s [default: 500ms]
+    #[arg(long, value_name = "TIME", value_parser = election_timeout, requires = "real_servers")]
+    election_timeout: Option<Duration>,
     /// The number of founding nodes [default: drawn, or 3]
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=63))]
     nodes: Option<u64>,
@@ -407,6 +410,7 @@ impl SettingsArguments {
         };
         settings.has_real_servers = self.real_servers;
         settings.round_trip = self.round_trip.map(micros).map(SimTime::from_micros);
+        settings.election_timeout = self.election_timeout.map(micros).map(SimTime::from_micros);
         settings.nodes = self.nodes;
         settings.clients = self.clients;
         settings.time = self.time.map(micros).map_or(settings.time, SimTime::from_micros);
@@ -505,8 +509,20 @@ impl Omitted {
 
 impl FromArgMatches for FaultArguments {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let given = |fault: Fault| Some((fault, *matches.get_one::<u32>(fault.name())?));
-        Ok(Self(Fault::ALL.into_iter().filter_map(given).collect()))
+        let mut rates = Vec::new();
+        for fault in Fault::ALL {
+            let Some(&rate) = matches.get_one::<u32>(fault.name()) else { continue };
+            rates.push((fault, rate));
+
+            let mut texts = matches.get_raw(fault.name()).into_iter().flatten();
+            if (1..=100).contains(&rate) && texts.any(|text| *text == *rate.to_string()) {
+                note(&format!(
+                    "warning: the rate {rate} of the fault {fault} means {} %; for {rate} %, write {rate}%",
+                    f64::from(rate) / 10_000.0
+                ));
+            }
+        }
+        Ok(Self(rates))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

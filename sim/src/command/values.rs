@@ -73,6 +73,15 @@ pub(super) fn round_trip(text: &str) -> Result<Duration, String> {
     Ok(time)
 }
 
+/// A fault of a measurement lasts 10 s, and an election may take two timeouts.
+pub(super) fn election_timeout(text: &str) -> Result<Duration, String> {
+    let time = duration(text)?;
+    if !(Duration::from_millis(200)..=Duration::from_secs(5)).contains(&time) {
+        return Err("use 200ms to 5s, with a unit".to_owned());
+    }
+    Ok(time)
+}
+
 /// Returns the duration in microseconds.
 pub(super) fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)

@@ -73,7 +73,8 @@ impl Plan {
     pub fn of_measurement(settings: &Settings, seed: u64) -> Self {
         let round_trip = settings.round_trip.or(Some(SimTime::from_micros(1_000)));
         let calm = Settings { profile: Profile::Calm, round_trip, ..settings.clone() };
-        Self { is_measurement: true, ..Self::of_application(&calm, seed) }
+        let election_timeout = settings.election_timeout;
+        Self { is_measurement: true, election_timeout, ..Self::of_application(&calm, seed) }
     }
 }
 

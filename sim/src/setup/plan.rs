@@ -105,6 +105,9 @@ pub struct Plan {
     /// Whether those servers only write steadily, and get one fault at a time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_measurement: bool,
+    /// That of the servers of a measurement, if it is not the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) election_timeout: Option<SimTime>,
 }
 
 /// What happened to a node before it starts.
@@ -328,6 +331,7 @@ impl Plan {
             search_steps: settings.search_steps,
             servers: None,
             is_measurement: false,
+            election_timeout: None,
         }
     }
 

@@ -43,6 +43,10 @@ pub struct Settings {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_real_servers: bool,
+    /// The option `--election-timeout`. Only for the command.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub election_timeout: Option<SimTime>,
 }
 
 impl Settings {
@@ -66,6 +70,7 @@ impl Settings {
             round_trip: None,
             bandwidth: None,
             has_real_servers: false,
+            election_timeout: None,
         }
     }
 
@@ -105,6 +110,9 @@ impl Settings {
         }
         if let Some(time) = self.round_trip {
             line.push_str(&format!(" --round-trip {}", with_unit(time)));
+        }
+        if let Some(time) = self.election_timeout {
+            line.push_str(&format!(" --election-timeout {}", with_unit(time)));
         }
         line
     }

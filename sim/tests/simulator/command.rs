@@ -56,6 +56,32 @@ fn real_servers_stall_for_about_an_election_timeout_when_the_leader_is_cut_off()
 }
 
 #[test]
+fn real_servers_have_the_given_election_timeout() {
+    let run = "run --real-servers --election-timeout 3s --isolate-leader 100% --time 8s";
+    let (code, result) = json_of(run);
+    let stall = result["timing_micros"]["stall_of_fault"]["median"].as_u64();
+    assert_eq!(code, Some(0));
+    assert!((3_000_000..9_000_000).contains(&stall.expect("a fault has occurred")), "{result}");
+
+    let (_, out, _) = output(&format!("{run} --save patient.json"));
+    assert!(out.trim_end().ends_with("--election-timeout 3s"), "{out}");
+    assert!(output("replay patient.json").1.starts_with("passed"));
+    assert_eq!(output("run --election-timeout 3s").0, Some(2));
+    assert_eq!(output("run --real-servers --election-timeout 500").0, Some(2));
+}
+
+#[test]
+fn a_rate_that_looks_like_a_percentage_gets_a_warning() {
+    let (code, _, err) = output(&format!("run {SHORT} --loss 20"));
+    assert_eq!(code, Some(0));
+    assert_eq!(err, "warning: the rate 20 of the fault drop means 0.002 %; for 20 %, write 20%\n");
+
+    for rate in ["0", "0.002%", "2000"] {
+        assert_eq!(output(&format!("run {SHORT} --loss {rate}")).2, "", "{rate}");
+    }
+}
+
+#[test]
 fn bare_nodes_have_the_given_round_trip() {
     let median = |options: &str| {
         let (_, result) = json_of(&format!("run {SHORT} {options}"));
@@ -285,6 +311,7 @@ fn the_command_lines_of_the_manual_are_accepted() {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..");
     let chapters = fs::read_dir(root.join("docs")).expect("the manual exists");
     let mut pages: Vec<PathBuf> = chapters.map(|entry| entry.expect("it exists").path()).collect();
+    pages.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
     pages.extend(["README.md", "CONTRIBUTING.md", "sim/README.md"].map(|name| root.join(name)));
 
     let mut checked = 0;
