@@ -311,7 +311,6 @@ fn the_command_lines_of_the_manual_are_accepted() {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..");
     let chapters = fs::read_dir(root.join("docs")).expect("the manual exists");
     let mut pages: Vec<PathBuf> = chapters.map(|entry| entry.expect("it exists").path()).collect();
-    pages.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
     pages.extend(["README.md", "CONTRIBUTING.md", "sim/README.md"].map(|name| root.join(name)));
 
     let mut checked = 0;
