@@ -38,7 +38,8 @@ test('a function that fails halfway leaves nothing, and harms no other update', 
   const lists = group.leader.createMap<string, unknown[]>({ mapId: 'lists' });
   const log = group.leader.createQueue<number>({ queueId: 'log' });
   const kept: unknown[][] = [];
-  const append = (item: number, then = (_: unknown[], __: FurtherCalls): unknown => 'done') =>
+  type Then = (list: unknown[], also: FurtherCalls) => unknown;
+  const append = (item: number, then: Then = () => 'done') =>
     lists.update('key', (list, also) => {
       list.value = list.value ?? [];
       list.value.push(item);
@@ -97,7 +98,7 @@ test('failed conditions cost hardly more entries than single calls', async (t) =
   const counts = countsOn(group.leader);
   const update = (number: number) =>
     counts.update('key', (count, also) => {
-      if (number % 2 === 0) also.conditions.push(counts.conditions.has('other', 1));
+      if (number % 2 === 0) also.conditions.push(counts.conditions.has('other'));
       return increment(count);
     });
 
