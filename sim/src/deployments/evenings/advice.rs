@@ -48,7 +48,8 @@ impl Evening<'_> {
             LobbyPhase::Refused(LobbyRefusal::Full) => {
                 is_refused_for(ProblemKind::LobbyFull).then_some(Call::Quit)
             }
-            LobbyPhase::Refused(LobbyRefusal::Ended) if player.status.group.is_none() => {
+            // A player that has joined must stop by itself. One without data has not, even if it knows its group.
+            LobbyPhase::Refused(LobbyRefusal::Ended) if player.status.applied.get() == 0 => {
                 (self.game.may_end || !reached.iter().any(|other| other.leads()))
                     .then_some(Call::Quit)
             }

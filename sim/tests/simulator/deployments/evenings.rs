@@ -33,6 +33,14 @@ fn a_player_that_returns_to_its_data_and_leaves_again_at_once_has_discarded_noth
     assert!(later.contains("has followed a recovery"), "its second departure is judged");
 }
 
+/// It is admitted, and removed before it has any data. So it never applies the end, and its screen must tell it to quit.
+#[test]
+fn a_player_that_knows_its_group_but_has_never_joined_quits_once_the_lobby_has_ended() {
+    let trace = evening(1_501_006_763);
+    let (_, later) = trace.split_once("waiting for the data of group").expect("it knows its group");
+    assert!(later.contains("player 0 follows the advice of Refused(Ended)"), "{trace}");
+}
+
 /// Parts of lines in a trace.
 const EVENTS: &[&str] = &[
     "size: 2,",
