@@ -1,6 +1,6 @@
 //! Lets trusted processes take turns at a contested key. Otherwise the one nearest to the leader would always win.
 //!
-//! The turns are a lock, which only gives fairness: the compare-and-swap protects the value, whoever holds the lock.
+//! The turns are a lock, which only gives fairness: the compare-and-swap protects the value, with or without the lock.
 //!
 //! - A process requests a turn after a conflict, and keeps it until one of its batches has ended.
 //! - A commit without a request requires that the lock does not exist. So the process that always wins gets a conflict, too.

@@ -48,7 +48,8 @@ impl Harness<'_> {
 
 impl Case<'_> {
     pub(super) fn run(&self) -> Report {
-        let (run, simulation) = (self.harness.run, self.simulation.clone());
+        let run = self.harness.run;
+        let simulation = self.simulation.clone();
         self.execute(None, || run(simulation))
     }
 
