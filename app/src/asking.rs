@@ -13,6 +13,7 @@ use futures_util::future::{Either, maybe_done, select};
 use hamok::{Call, Denial, Failure, JobTicket, NotExecuted, RoomFor, Ticks};
 
 use crate::node::AppNode;
+use crate::observation::{Activity, Observed};
 use crate::retry::delay;
 use crate::room::shared_interval;
 use crate::waits::Line;
@@ -72,6 +73,7 @@ impl AppNode {
         is_pending: fn(&S) -> bool,
         read: impl Fn(Ticks) -> Call<S>,
     ) -> Result<S, Failure> {
+        let _observed = Observed::begin(|| Activity::Outcome(queue.to_owned(), ticket.job()));
         let interrupted = pin!(self.shared().waits.interruptions.next());
         let explained = pin!(self.explain_delay(queue));
         let ended = pin!(self.repeat_read(queue, ticket, is_pending, read));

@@ -59,6 +59,7 @@ pub(crate) async fn next_value<T, C: Codec<T>>(
 ) -> Result<T, Failure> {
     shared.keep_alive();
     let observed = Observed::begin(|| Activity::Call(UntypedCall::of(&queue.pop())));
+    observed.report(|| Progress::Idle);
     let (pop, ticket) = queue.pop().into_parts()?;
     let key = (queue.name().to_owned(), type_name::<(T, C)>());
 

@@ -535,6 +535,31 @@ impl AppNode {
         self.shared().host.now().saturating_sub(self.shared().started)
     }
 
+    /// Returns the date and time of this machine. Use it for timestamps that people read, in place of `SystemTime::now`.
+    ///
+    /// Machines disagree about the date, and it can jump in both directions. The [simulator](hamok::manual::testing#the-date)
+    /// does both. So measure durations with [`uptime`](AppNode::uptime), order changes with a counter or a
+    /// [fence](hamok::Fence), and let the group [end entries](hamok::Map::expires_after). hamok itself never reads the date.
+    ///
+    /// ```
+    /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
+    /// use std::time::SystemTime;
+    ///
+    /// use hamok::Map;
+    ///
+    /// const LAST_SEEN: Map<String, SystemTime> = Map::new("last seen");
+    ///
+    /// node.retry(LAST_SEEN.set("ada", node.system_time())).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias = "date", alias = "now", alias = "timestamp")]
+    #[expect(clippy::disallowed_types, reason = "only the application uses it")]
+    #[must_use]
+    pub fn system_time(&self) -> std::time::SystemTime {
+        self.runtime().system_time()
+    }
+
     /// Waits for this time on the clock of the node.
     pub async fn sleep(&self, time: Duration) {
         let _observed = Observed::begin(|| Activity::Sleep(time));

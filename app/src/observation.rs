@@ -31,6 +31,8 @@ pub enum Activity {
     Lock(String, UntypedCall),
     /// A worker waits for a job of this queue, and then executes it.
     Job(String),
+    /// A caller waits for the outcome of its job in this queue.
+    Outcome(String, JobId),
     /// A stream of this collection, or of the group's events.
     Stream(Option<String>),
     /// A wait until the node is ready.
@@ -46,6 +48,8 @@ pub enum Activity {
 pub enum Progress {
     /// The call has a reply.
     Replied(Outcome),
+    /// The call waits for a value, which may take any time.
+    Idle,
     /// The function of an update has returned an error or has panicked.
     Declined,
     /// The call, the request for a lock or the worker returns an error.

@@ -14,7 +14,7 @@ use hamok::Failure;
 use crate::observation::{Activity, Observed};
 use crate::panics::contained;
 
-/// Runs the [tasks](crate::AppNode::spawn) of an application, and draws its random numbers.
+/// Runs the [tasks](crate::AppNode::spawn) of an application, and provides its random numbers and its date.
 pub trait Runtime: Send + Sync + RefUnwindSafe {
     /// Polls a task until it completes. That must not happen within a step of the node.
     fn spawn(&self, name: &str, task: Pin<Box<dyn Future<Output = ()> + Send>>);
@@ -23,6 +23,12 @@ pub trait Runtime: Send + Sync + RefUnwindSafe {
     #[expect(clippy::disallowed_types, reason = "the simulator replaces this method")]
     fn random(&self, end: u64) -> u64 {
         std::hash::RandomState::new().hash_one(()) % end
+    }
+
+    /// Returns the [date](crate::AppNode::system_time) of the machine.
+    #[expect(clippy::disallowed_types, reason = "the simulator replaces this method")]
+    fn system_time(&self) -> std::time::SystemTime {
+        std::time::SystemTime::now()
     }
 
     /// Whether the functions of the next updates run twice, as after a conflict. Only for the simulator.

@@ -16,7 +16,7 @@ use super::transaction::failed::ConditionFailed;
 use super::view_error::ViewError;
 use crate::commands::{Answer, AnswerData, Refusal, RemoteOutcome, StoreError};
 use crate::interface::{ExpectedTypes, NotExecuted, Outcome, Problem, Reply, Request, Unknown};
-use crate::types::{Bytes, HandleTypes, Sequence, SessionId, Shape, Ticks};
+use crate::types::{Bytes, HandleTypes, Sequence, SessionId, ShownTypes, Ticks};
 
 /// A request to the group with a result of type `R`.
 ///
@@ -30,17 +30,6 @@ pub struct Call<R> {
     pub(crate) request: Result<Request, EncodeError>,
     ticket: Ticket<R>,
     pub(crate) shown: ShownTypes,
-}
-
-/// The types of a call that the group does not compare. The simulator shows keys and values with them.
-#[derive(Clone, Copy)]
-pub(crate) enum ShownTypes {
-    None,
-    Contents(fn() -> Option<Shape>),
-    /// The only field of a record that the call uses.
-    Field(fn() -> Option<Shape>),
-    /// All fields of a record.
-    Struct(fn() -> Option<Shape>),
 }
 
 /// Decodes the reply to a request.
@@ -302,22 +291,6 @@ impl<R> Decoder<R> {
             }
             Self::WithKeys(keys, decode) => decode(keys, answer),
         }
-    }
-}
-
-impl ShownTypes {
-    pub(crate) fn shape(self) -> Option<Shape> {
-        match self {
-            Self::None => None,
-            Self::Contents(shape) | Self::Field(shape) | Self::Struct(shape) => shape(),
-        }
-    }
-}
-
-// The address of a function differs from run to run.
-impl fmt::Debug for ShownTypes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.shape().fmt(f)
     }
 }
 

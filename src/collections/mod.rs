@@ -57,7 +57,6 @@ use crate::commands::{
 use crate::tables::{CollectionMut, CollectionRef, Slot};
 use crate::types::Configuration;
 
-pub(crate) use self::call::ShownTypes;
 pub(crate) use self::cbor_tags::count_cbor_items;
 pub(crate) use self::codec::sealed::Purpose;
 pub(crate) use self::codec::types_of_map;

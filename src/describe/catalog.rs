@@ -19,6 +19,8 @@ pub(super) struct Types {
     value: Type,
     /// Those of a record.
     pub(super) fields: Vec<(String, Type)>,
+    /// That of the results of jobs.
+    pub(super) result: Type,
 }
 
 /// A call, a change or a read as text.
@@ -99,7 +101,10 @@ impl Catalog {
     /// Sets the types of a collection.
     pub fn add_shape(&mut self, collection: &str, shape: &Shape) {
         let (key, value) = Type::of_contents(shape.as_str());
-        *self.types_mut(collection) = Types { key, value, fields: Vec::new() };
+        let types = self.types_mut(collection);
+        types.key = key;
+        types.value = value;
+        types.fields.clear();
     }
 
     pub(super) fn types_mut(&mut self, collection: &str) -> &mut Types {
@@ -107,8 +112,12 @@ impl Catalog {
     }
 
     pub(super) fn printer<'a>(&'a self, name: &'a str) -> Printer<'a> {
-        static UNKNOWN: Types =
-            Types { key: Type::Unknown, value: Type::Unknown, fields: Vec::new() };
+        static UNKNOWN: Types = Types {
+            key: Type::Unknown,
+            value: Type::Unknown,
+            fields: Vec::new(),
+            result: Type::Unknown,
+        };
         Printer {
             catalog: self,
             name,
@@ -168,6 +177,10 @@ impl Printer<'_> {
 
     pub(super) fn value(&self, value: &[u8]) -> String {
         show(&self.types.value, value)
+    }
+
+    pub(super) fn result(&self, result: &[u8]) -> String {
+        show(&self.types.result, result)
     }
 
     /// Shows a value that also identifies what a call concerns, as in a queue.

@@ -314,7 +314,7 @@ impl Printer<'_> {
             }
             JobsCommand::Forget { ticket, .. } => format!("forget({})", self.job(ticket.job)),
             JobsCommand::Answer { receipt, result } => {
-                format!("complete({}, {result})", self.job(receipt.job))
+                format!("complete({}, {})", self.job(receipt.job), self.result(result))
             }
             JobsCommand::Claim { limit, ticks, waits, .. } => {
                 let limit = (*limit).max(1);

@@ -6,8 +6,9 @@ use alloc::vec::Vec;
 
 use super::catalog::{Catalog, Description, Printer};
 use super::decoding::Type;
+use super::effects::JobOutcome;
+use crate::collections::Call;
 use crate::collections::update::Subject;
-use crate::collections::{Call, ShownTypes};
 use crate::commands::{
     Answer, AnswerData, Command, EmitterQuery, MapQuery, Operation, Query, QueueQuery, RangeQuery,
     RecordQuery, RemoteQuery, Window,
@@ -16,13 +17,13 @@ use crate::interface::{
     AdminRequest, ExpectedTypes, NodeRequest, RemoteRead, Request, RequestKind,
 };
 use crate::log::{Entry, Payload};
-use crate::types::{Name, Shape};
+use crate::types::{Name, Shape, ShownTypes};
 
 /// A call without the type of its result.
 #[derive(Clone, Debug)]
 pub struct UntypedCall {
     /// `None` if a key or value could not be encoded.
-    request: Option<Request>,
+    pub(super) request: Option<Request>,
     shown: ShownTypes,
     /// If so, the request is the read of the updated keys.
     is_update: bool,
@@ -99,13 +100,28 @@ impl Catalog {
             self.add_shape(name, &shape);
         }
 
-        let Some((name, shape)) = call.collection().zip(call.shown.shape()) else { return };
-        let fields = match (call.shown, Type::of(shape.as_str())) {
-            (ShownTypes::Struct(_), Type::Compound(_, fields)) => fields,
-            (ShownTypes::Field(_), field) => {
-                let key = self.call(call, None).keys.remove(0);
-                [(key.text.trim_matches('"').into(), field)].into()
+        if let Some(ExpectedTypes::OfCollections(used)) = call.request.as_ref().map(|it| &it.types)
+        {
+            for part in &used.shown {
+                let field = part.field.as_deref().map(String::from_utf8_lossy);
+                self.add_shown(part.name.as_str(), part.types, &field.unwrap_or_default());
             }
+        }
+
+        let Some(name) = call.collection() else { return };
+        let mut field = String::new();
+        if let ShownTypes::Field(_) = call.shown {
+            field = self.call(call, None).keys.remove(0).text;
+        }
+        self.add_shown(name, call.shown, field.trim_matches('"'));
+    }
+
+    fn add_shown(&mut self, name: &str, shown: ShownTypes, field: &str) {
+        let Some(shape) = shown.shape() else { return };
+        let fields = match (shown, Type::of(shape.as_str())) {
+            (ShownTypes::Struct(_), Type::Compound(_, fields)) => fields,
+            (ShownTypes::Field(_), of_field) => [(field.into(), of_field)].into(),
+            (ShownTypes::Result(_), result) => return self.types_mut(name).result = result,
             _ => return self.add_shape(name, &shape),
         };
 
@@ -136,6 +152,13 @@ impl Catalog {
                 RequestKind::Read(Query::Map { query: MapQuery::Range(_), .. }),
                 Some(AnswerData::Entries(page)),
             ) => printer.entries(&page[..page.len().saturating_sub(1)]),
+            (RequestKind::Read(Query::JobResult { .. }), Some(answer)) => {
+                match JobOutcome::of(answer) {
+                    JobOutcome::Pending => "pending".into(),
+                    JobOutcome::Result(result) => printer.result(result),
+                    JobOutcome::NoResult(reason) => reason.into(),
+                }
+            }
             _ => printer.answer(answer, printer.keys.len() <= 1),
         };
         printer.finish(format!("{name}.{method}"), result)

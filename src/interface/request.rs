@@ -11,7 +11,7 @@ use crate::commands::{
 };
 use crate::types::{
     Bytes, HandleTypes, KeyValue, MemberChange, Name, NodeId, RequestId, Sequence, SessionId,
-    Shape, Ticks,
+    Shape, ShownTypes, Ticks,
 };
 
 /// A request to a node. Created from a [`Call`](crate::Call).
@@ -53,6 +53,16 @@ pub(crate) struct UsedTypes {
     pub(crate) handles: Vec<(Name, HandleTypes)>,
     pub(crate) outside: Vec<OutsideField>,
     pub(crate) compared: Vec<ComparedValue>,
+    pub(crate) shown: Vec<ShownPart>,
+}
+
+/// The types of a condition or a call within a transaction, for the simulator's reports.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ShownPart {
+    pub(crate) name: Name,
+    pub(crate) types: ShownTypes,
+    /// The name of the field, for [`ShownTypes::Field`].
+    pub(crate) field: Option<Bytes>,
 }
 
 /// An entry that a request expects in a collection, and the type of its value.
@@ -70,6 +80,18 @@ pub(crate) struct OutsideField {
     pub(crate) type_name: &'static str,
     pub(crate) field: &'static str,
     pub(crate) fields: &'static [&'static str],
+}
+
+impl UsedTypes {
+    /// Adds the types of a part, if it has any. `entry` is the one that it writes or expects.
+    pub(crate) fn show(&mut self, name: &Name, types: ShownTypes, entry: Option<&KeyValue>) {
+        let field = match types {
+            ShownTypes::None => return,
+            ShownTypes::Field(_) => entry.map(|entry| entry.key().into()),
+            ShownTypes::Contents(_) | ShownTypes::Struct(_) | ShownTypes::Result(_) => None,
+        };
+        self.shown.push(ShownPart { name: name.clone(), types, field });
+    }
 }
 
 impl From<UsedTypes> for ExpectedTypes {

@@ -49,7 +49,7 @@ pub(crate) use self::list::List;
 pub(crate) use self::name::Name;
 pub(crate) use self::reader::{Malformed, Reader};
 pub use self::recent_map::{RecentMap, Sequential};
-pub(crate) use self::shape::{HandleTypes, ValueForms};
+pub(crate) use self::shape::{HandleTypes, ShownTypes, ValueForms};
 pub(crate) use self::small_map::small_map;
 pub(crate) use self::sorted_map::{PagedMap, SortedMap, make_mut};
 pub(crate) use self::sorted_set::SortedSet;

@@ -37,6 +37,45 @@ pub(crate) struct ValueForms {
     pub(crate) has_one_form: bool,
 }
 
+/// The types of a call that the group does not compare. The simulator shows keys and values with them.
+#[derive(Clone, Copy)]
+pub(crate) enum ShownTypes {
+    None,
+    Contents(fn() -> Option<Shape>),
+    /// The only field of a record that the call uses.
+    Field(fn() -> Option<Shape>),
+    /// All fields of a record.
+    Struct(fn() -> Option<Shape>),
+    /// The result of a job.
+    Result(fn() -> Option<Shape>),
+}
+
+impl ShownTypes {
+    pub(crate) fn shape(self) -> Option<Shape> {
+        match self {
+            Self::None => None,
+            Self::Contents(shape)
+            | Self::Field(shape)
+            | Self::Struct(shape)
+            | Self::Result(shape) => shape(),
+        }
+    }
+}
+
+// They do not change what a call does.
+impl PartialEq for ShownTypes {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+// The address of a function differs from run to run.
+impl fmt::Debug for ShownTypes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.shape().fmt(f)
+    }
+}
+
 impl Shape {
     /// Returns the shape with this description.
     #[must_use]

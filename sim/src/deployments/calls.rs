@@ -122,7 +122,14 @@ impl Calls {
 
     fn draw(&self, id: CallId, rng: &mut Rng) -> ClientOperation {
         // Few keys, so that the calls of a short run meet.
-        let load = Load { keys: 3, remote_maps: 0, oversized: 0, long_values: 0, ..Load::new() };
+        let load = Load {
+            keys: 3,
+            remote_maps: 0,
+            oversized: 0,
+            long_values: 0,
+            repeats: 0,
+            ..Load::new()
+        };
         let generator = Generator {
             load,
             knobs: Knobs::new(1),

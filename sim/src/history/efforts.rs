@@ -9,6 +9,11 @@ pub(crate) struct Efforts {
     successes: BTreeMap<String, u64>,
     /// How often each kind has had each error.
     errors: BTreeMap<String, BTreeMap<String, u64>>,
+    /// The same for the calls that can succeed without an effect: those with one, and the obstacles of the others.
+    effects: BTreeMap<String, u64>,
+    obstacles: BTreeMap<String, BTreeMap<String, u64>>,
+    /// The waits that have lasted until the end of their run.
+    endless_waits: BTreeMap<String, u64>,
 }
 
 impl Efforts {
@@ -20,11 +25,48 @@ impl Efforts {
         *count += 1;
     }
 
+    pub(crate) fn add_effect(&mut self, call: String, obstacle: Option<String>) {
+        let count = match obstacle {
+            None => self.effects.entry(call).or_default(),
+            Some(obstacle) => self.obstacles.entry(call).or_default().entry(obstacle).or_default(),
+        };
+        *count += 1;
+    }
+
+    pub(crate) fn add_endless_wait(&mut self, wait: String) {
+        *self.endless_waits.entry(wait).or_default() += 1;
+    }
+
+    /// Returns the number of calls that have succeeded, and changed nothing.
+    pub(crate) fn calls_without_effect(&self) -> u64 {
+        self.obstacles.values().flat_map(BTreeMap::values).sum()
+    }
+
+    /// Describes what a user should know before trusting a pass.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let mut texts = self.futile();
+
+        // A call that polls has no effect most of the time, so one effect suffices.
+        for (call, obstacles) in &self.obstacles {
+            if !self.effects.contains_key(call)
+                && let Some(obstacle) = most_frequent(obstacles)
+            {
+                let count: u64 = obstacles.values().sum();
+                texts.push(format!("{call} has never had an effect ({count}): {obstacle}"));
+            }
+        }
+
+        for (wait, count) in &self.endless_waits {
+            texts.push(format!("some waits never end ({count}): {wait}"));
+        }
+        texts
+    }
+
     /// Describes each kind that has failed more often than not, with its most frequent error.
-    pub(crate) fn futile(&self) -> Vec<String> {
+    fn futile(&self) -> Vec<String> {
         let mut texts = Vec::new();
         for (kind, errors) in &self.errors {
-            let Some((error, _)) = errors.iter().max_by_key(|(_, count)| **count) else { continue };
+            let Some(error) = most_frequent(errors) else { continue };
             let failures: u64 = errors.values().sum();
             let successes = self.successes.get(kind).copied().unwrap_or(0);
 
@@ -45,7 +87,17 @@ impl AddAssign<&Self> for Efforts {
         for (kind, errors) in &other.errors {
             add_counts(self.errors.entry(kind.clone()).or_default(), errors);
         }
+
+        add_counts(&mut self.effects, &other.effects);
+        for (call, obstacles) in &other.obstacles {
+            add_counts(self.obstacles.entry(call.clone()).or_default(), obstacles);
+        }
+        add_counts(&mut self.endless_waits, &other.endless_waits);
     }
+}
+
+fn most_frequent(counts: &BTreeMap<String, u64>) -> Option<&String> {
+    Some(counts.iter().max_by_key(|(_, count)| **count)?.0)
 }
 
 pub(super) fn add_counts(sums: &mut BTreeMap<String, u64>, counts: &BTreeMap<String, u64>) {

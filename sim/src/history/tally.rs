@@ -120,7 +120,12 @@ impl fmt::Display for Outcomes {
             f,
             "{started}: {done} done, {refused} refused, {not_executed} not executed, {unknown} \
              unknown"
-        )
+        )?;
+
+        match started.saturating_sub(done + refused + not_executed + unknown) {
+            0 => Ok(()),
+            open => write!(f, ", {open} still open"),
+        }
     }
 }
 

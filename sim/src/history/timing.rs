@@ -15,6 +15,8 @@ pub(crate) struct Timeline {
     pub(crate) faults: Vec<Range<u64>>,
     /// From this time on, the run has another network. So later calls do not count.
     pub(crate) measured_until: Option<u64>,
+    /// Whether the nodes have the settings of real servers. Otherwise a seed has drawn extreme ones.
+    pub(crate) has_real_settings: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -36,6 +38,7 @@ pub(crate) struct Timing {
     pub(crate) stalls_of_runs: Times,
     /// The longest one during each fault.
     pub(crate) stalls_of_faults: Times,
+    pub(crate) has_real_settings: bool,
 }
 
 /// How often each time has occurred. A time has three significant digits, so a long swarm needs little memory.
@@ -70,7 +73,7 @@ impl Timeline {
 
     pub(crate) fn timing(&self) -> Timing {
         let is_measured = |begun: u64| self.measured_until.is_none_or(|until| begun < until);
-        let mut timing = Timing::default();
+        let mut timing = Timing { has_real_settings: self.has_real_settings, ..Timing::default() };
         for call in &self.calls {
             if let Some(ended) = call.ended.filter(|_| call.is_done && is_measured(call.begun)) {
                 timing.latencies.add(ended - call.begun);
@@ -139,6 +142,7 @@ impl Times {
 
 impl AddAssign<&Self> for Timing {
     fn add_assign(&mut self, other: &Self) {
+        self.has_real_settings |= other.has_real_settings;
         for (sum, other) in [
             (&mut self.latencies, &other.latencies),
             (&mut self.stalls_of_runs, &other.stalls_of_runs),

@@ -1,6 +1,6 @@
 //! What an event is about.
 
-use hamok::Event;
+use hamok::{Event, Role};
 
 /// What an event is about. The picture has a filter for each topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -11,6 +11,7 @@ pub(crate) enum Topic {
     Application,
     Calls,
     Changes,
+    Leaders,
     Elections,
     Replication,
     Heartbeats,
@@ -29,11 +30,12 @@ pub(crate) enum Topic {
 
 impl Topic {
     /// In the order of their declaration, since the page refers to them by position.
-    pub(crate) const NAMES: [(Self, &str); 18] = [
+    pub(crate) const NAMES: [(Self, &str); 19] = [
         (Self::Story, "story of the report"),
         (Self::Application, "rest of the story"),
         (Self::Calls, "calls of clients"),
         (Self::Changes, "changes of data"),
+        (Self::Leaders, "new leaders"),
         (Self::Elections, "elections"),
         (Self::Replication, "replication"),
         (Self::Heartbeats, "heartbeats"),
@@ -74,6 +76,7 @@ impl Topic {
             E::Applied { .. } | E::StateFull { .. } | E::Committed { .. } | E::Heartbeat { .. } => {
                 return None;
             }
+            E::RoleChanged { role: Role::Leader, .. } => Self::Leaders,
             E::RoleChanged { .. }
             | E::LeaderChanged { .. }
             | E::VoteRefused { .. }

@@ -81,7 +81,9 @@ impl SwarmResult<'_> {
         let Self { report, wall, files, shrunk, requires_coverage } = *self;
         let mut lines = Lines::new(style.colour);
         add_swarm_verdict(&mut lines, report);
-        timing::add(&mut lines, &report.timing);
+        if report.timing.has_real_settings || style.verbose {
+            timing::add(&mut lines, &report.timing);
+        }
         lines.add("trace", format_args!("{:016x} over all seeds", report.trace_hash()));
         lines.add("speed", Speed { simulated: report.simulated, wall });
         // Whole servers do not report situations.

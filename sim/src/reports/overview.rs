@@ -7,7 +7,7 @@ use super::timing;
 use crate::history::{Tally, words_of};
 use crate::setup::servers::ServerProfile;
 use crate::setup::{Knobs, Plan};
-use crate::simulation::Report;
+use crate::simulation::{Remark, Report};
 
 /// Adds the overview. `wall` is the real time of the run, in microseconds.
 pub(super) fn add(lines: &mut Lines, report: &Report, tally: &Tally, wall: u64) {
@@ -23,6 +23,8 @@ pub(super) fn add(lines: &mut Lines, report: &Report, tally: &Tally, wall: u64) 
     lines.add("simulated", format_args!("{}{calm}; {times}", cluster(plan)));
     add_kinds(lines, "faults", faults);
     add_kinds(lines, "operator", actions.collect());
+    let remarks = report.work.as_ref().map_or(&[][..], |work| &work.remarks);
+    add_story(lines, remarks);
 
     let events = [
         counted(counts.starts, "node start"),
@@ -36,8 +38,47 @@ pub(super) fn add(lines: &mut Lines, report: &Report, tally: &Tally, wall: u64) 
     if tally.reasons.contains_key("busy") && pending < Knobs::new(1).max_pending_requests {
         lines.add("", format_args!("this seed limits each node to {pending} pending requests"));
     }
-    timing::add(lines, &report.timeline.timing());
+
+    // Drawn settings make these times meaningless. The story has the stalls of its faults.
+    let timing = report.timeline.timing();
+    if !remarks.is_empty() {
+        timing::add_latency(lines, &timing);
+    } else if timing.has_real_settings {
+        timing::add(lines, &timing);
+    }
+
+    if let Some(verified) = verified(report) {
+        lines.add("verified", verified);
+    }
     lines.add("checked", checks(report));
+}
+
+/// Returns what the final check of a measurement has found.
+pub(super) fn verified(report: &Report) -> Option<&str> {
+    report.work.as_ref()?.verified.as_deref()
+}
+
+/// Adds the first faults of a measurement, each with what has followed.
+fn add_story(lines: &mut Lines, remarks: &[Remark]) {
+    let mut rows = Vec::new();
+    let mut faults = 0;
+    for Remark { at, text, is_fault, .. } in remarks {
+        faults += u64::from(*is_fault);
+        if faults <= SHOWN_FAULTS {
+            let indent = if *is_fault { "" } else { "  " };
+            rows.push(format!("{:5.1} s  {indent}{text}", at.as_secs_f64()));
+        }
+    }
+
+    if faults > SHOWN_FAULTS {
+        rows.push(format!(
+            "the picture also has the other {}",
+            counted(faults - SHOWN_FAULTS, "fault")
+        ));
+    }
+    if !rows.is_empty() {
+        lines.add("story", rows.join("\n"));
+    }
 }
 
 /// Returns the number of operations by outcome, and the most frequent reasons why some were not executed.
@@ -108,7 +149,7 @@ fn most_frequent(mut kinds: Vec<Kind>, shown: usize) -> Vec<String> {
     parts
 }
 
-fn checks(report: &Report) -> String {
+pub(super) fn checks(report: &Report) -> String {
     if report.plan.is_hostile() {
         return "only panics and resource limits, because messages are forged".to_owned();
     }
@@ -145,5 +186,6 @@ const SUBJECTS: [(&str, &str); 6] = [
 ];
 /// The code of the invariant that is checked after the faults.
 const RECOVERY: &str = "LV";
+const SHOWN_FAULTS: u64 = 5;
 const KINDS_PER_LINE: usize = 5;
 const SHOWN_KINDS: usize = 2 * KINDS_PER_LINE;

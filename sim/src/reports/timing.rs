@@ -7,12 +7,24 @@ use crate::history::{Times, Timing};
 
 /// Adds a line for each measurement that has values.
 pub(super) fn add(lines: &mut Lines, timing: &Timing) {
-    let Timing { latencies, stalls_of_runs, stalls_of_faults } = timing;
+    add_latency(lines, timing);
+    add_stalls(lines, timing);
+    if !timing.has_real_settings && timing.latencies.count() + timing.stalls_of_runs.count() > 0 {
+        lines.add(
+            "",
+            "these times follow from drawn settings and faults; --real-servers measures real ones",
+        );
+    }
+}
+
+pub(super) fn add_latency(lines: &mut Lines, Timing { latencies, .. }: &Timing) {
     if latencies.count() > 0 {
         let calls = counted(latencies.count(), "successful call");
         lines.add("latency", format_args!("{}, of {calls}", spread(latencies, 99)));
     }
+}
 
+fn add_stalls(lines: &mut Lines, Timing { stalls_of_runs, stalls_of_faults, .. }: &Timing) {
     let Some(longest) = stalls_of_runs.percentile(100) else { return };
     let mut text = format!("at most {} without a successful write", time(longest));
     if stalls_of_faults.count() > 0 {

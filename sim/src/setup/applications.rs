@@ -12,7 +12,7 @@ use super::settings::Settings;
 use super::time::SimTime;
 
 /// The faults of an application, and how often each occurs in a million seconds of the profile `storm`.
-pub(crate) const APPLICATION_FAULTS: [(Fault, u32); 12] = [
+pub(crate) const APPLICATION_FAULTS: [(Fault, u32); 13] = [
     (Fault::Crash, 15_000),
     (Fault::CrashMidway, 50_000),
     (Fault::CrashLeader, 15_000),
@@ -25,6 +25,7 @@ pub(crate) const APPLICATION_FAULTS: [(Fault, u32); 12] = [
     (Fault::IsolateHolder, 50_000),
     (Fault::Flap, 25_000),
     (Fault::SlowDisk, 10_000),
+    (Fault::ClockJump, 50_000),
 ];
 
 impl Plan {
@@ -81,10 +82,15 @@ impl Plan {
 impl Settings {
     /// Returns a fault that is set, but that whole servers with an application do not have.
     #[doc(hidden)]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the list has the others")]
     #[must_use]
     pub fn fault_of_bare_nodes(&self) -> Option<Fault> {
-        let is_known =
-            |fault| fault == Fault::Drop || APPLICATION_FAULTS.iter().any(|it| it.0 == fault);
+        let is_known = |fault| match fault {
+            Fault::Drop => true,
+            // The writers of a measurement do not read the date.
+            Fault::ClockJump => !self.has_real_servers,
+            other => APPLICATION_FAULTS.iter().any(|it| it.0 == other),
+        };
         let mut set = self.faults.iter().filter(|(_, rate)| **rate > 0).map(|(fault, _)| *fault);
         set.find(|fault| !is_known(*fault))
     }

@@ -107,7 +107,7 @@ faults! {
     Drift: "drift", "seconds of each node", (30_000, 150_000), "Change the rate of a clock";
     /// A node's clock stops for a while.
     ClockStall: "clock-stall", "seconds of each node", (10_000, 40_000), "Stop a clock";
-    /// A node's clock jumps forward.
+    /// A node's clock jumps forward. In an [`Application`](crate::Application), the date of a machine jumps in either direction.
     ClockJump: "clock-jump", "seconds of each node", (10_000, 40_000), "Move a clock forward";
     /// A node crashes, loses its disk, and returns under its id as a new incarnation. Happens only
     /// if the group can continue without that data.

@@ -24,7 +24,7 @@ mod shrink;
 mod swarm;
 mod transfer;
 
-pub(crate) use report::Work;
+pub(crate) use report::{Remark, Work};
 pub use report::{Report, RunVerdict};
 pub(crate) use runner::judge;
 pub use runner::{Simulation, Test};

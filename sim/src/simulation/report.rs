@@ -1,6 +1,7 @@
 //! The result of a run.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::coverage::{Coverage, Usage};
 use crate::history::{Efforts, Tally, Timeline};
@@ -55,6 +56,19 @@ pub(crate) struct Work {
     pub(crate) rounds: u64,
     pub(crate) calls: Tally,
     pub(crate) efforts: Efforts,
+    /// What has happened in a measurement, in order.
+    pub(crate) remarks: Vec<Remark>,
+    /// What its final check has found.
+    pub(crate) verified: Option<String>,
+}
+
+/// A fault of a measurement, or what the group has done about it.
+#[derive(Clone, Debug)]
+pub(crate) struct Remark {
+    pub(crate) at: Duration,
+    pub(crate) server: Option<usize>,
+    pub(crate) text: String,
+    pub(crate) is_fault: bool,
 }
 
 /// The verdict about a run.

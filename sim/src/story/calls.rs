@@ -38,6 +38,7 @@ impl Narrator<'_> {
     pub(super) fn add_read(&mut self, read: &Read) {
         let seen = self.catalog.local_read(&read.seen);
         let later = self.effects.range(read.applied.next()..).map(|(_, effect)| effect);
+        let later = later.filter(|effect| !effect.commit.is_remote());
         let mut missed = None;
         for effect in later.take_while(|effect| effect.commit.at <= read.stamp.at) {
             for change in effect.changes.iter().filter(|change| overlap(&change.keys, &seen.keys)) {
@@ -66,7 +67,12 @@ impl Narrator<'_> {
         let description = self.catalog.call(call, answer);
 
         let last_seen = index.and_then(|index| self.effects.range(..=index).next_back());
-        let at = last_seen.map_or(act.begun.at, |(_, effect)| effect.commit.at.max(act.begun.at));
+        let mut at =
+            last_seen.map_or(act.begun.at, |(_, effect)| effect.commit.at.max(act.begun.at));
+        // An earlier operation on a remote map may complete after this call.
+        if let Some((replied, _)) = act.steps.first() {
+            at = at.min(replied.at);
+        }
         // Otherwise its events have caused the edits.
         if index.is_some_and(|index| !self.effects.contains_key(&index)) {
             self.add_edits(at, &description);

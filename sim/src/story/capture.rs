@@ -41,7 +41,7 @@ impl Capture {
     pub(crate) fn new(time: Arc<AtomicU64>, is_recorded: bool) -> Self {
         let trail = Rc::new(RefCell::new(Trail { is_recorded, time, ..Trail::default() }));
         // The arguments of a log line may have effects, so a run that is not recorded must evaluate them, too.
-        Self { trail, logs: logs::subscriber(if is_recorded { log } else { |_| {} }) }
+        Self { trail, logs: logs::subscriber(is_recorded.then_some(log)) }
     }
 
     pub(crate) fn trail(&self) -> RefMut<'_, Trail> {
@@ -119,14 +119,22 @@ fn access(view: usize, prefix: &[u8]) {
     });
 }
 
-fn log(event: &Event<'_>) {
+/// Adds a line to the story of the task that runs, if there is one.
+pub(crate) fn note_of_task(text: impl FnOnce() -> String) {
+    with_current(|trail, _| {
+        if trail.is_recorded {
+            trail.note(None, Mention::Note, &text());
+        }
+    });
+}
+
+fn log(event: &Event<'_>, text: &str) {
     // The story has its own lines about attempts at jobs.
     if event.metadata().target() == "hamok_app::workers" {
         return;
     }
 
-    let text = logs::text_of(event);
     let is_warning = *event.metadata().level() <= Level::WARN;
     let kind = if is_warning { Mention::Warning } else { Mention::Note };
-    with_current(|trail, _| trail.note(None, kind, &text));
+    with_current(|trail, _| trail.note(None, kind, text));
 }

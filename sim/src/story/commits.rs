@@ -8,11 +8,14 @@ use hamok::{Change, Entry, Identity, Index, Stored};
 #[derive(Default)]
 pub(crate) struct Commits(pub(super) Vec<Commit>);
 
-/// A log entry that has changed a collection.
+/// A call or a log entry that has changed a collection.
 pub(super) struct Commit {
+    /// For a remote map, that of its operation, as in the replies to its calls.
     pub(super) index: Index,
+    /// The entry that has reported it. One entry may report several operations of a remote map.
+    reported_by: Index,
     pub(super) at: Duration,
-    /// The entry with the call. For a remote map, it is an earlier one.
+    /// The entry with the call.
     pub(super) entry: Option<Entry>,
     pub(super) changes: Vec<Change>,
     reporter: Identity,
@@ -21,21 +24,34 @@ pub(super) struct Commit {
 impl Commits {
     /// Adds a change that a node reports, unless another node has reported it.
     pub(crate) fn add(&mut self, at: Duration, reporter: Identity, change: &Change, log: &Stored) {
-        let index = change.index();
+        let reported_by = change.index();
+        let index = change.operation().unwrap_or(reported_by);
         // The leases of clients have a reserved name.
         if change.collection().starts_with('\0') {
             return;
         }
 
-        if self.0.last().is_none_or(|last| last.index < index) {
-            let entry = log.entry(change.operation().unwrap_or(index)).cloned();
-            self.0.push(Commit { index, at, entry, changes: Vec::new(), reporter });
+        let is_new = self.0.last().is_none_or(|last| {
+            let is_next_operation = last.reporter == reporter && last.index != index;
+            last.reported_by < reported_by || last.reported_by == reported_by && is_next_operation
+        });
+        if is_new {
+            let entry = log.entry(index).cloned();
+            self.0.push(Commit { index, reported_by, at, entry, changes: Vec::new(), reporter });
         }
         if let Some(last) = self.0.last_mut()
             && last.index == index
+            && last.reported_by == reported_by
             && last.reporter == reporter
         {
             last.changes.push(change.clone());
         }
+    }
+}
+
+impl Commit {
+    /// Returns whether the external store has executed it. That may happen after later entries were applied.
+    pub(super) fn is_remote(&self) -> bool {
+        self.index != self.reported_by
     }
 }

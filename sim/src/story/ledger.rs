@@ -1,6 +1,7 @@
 //! Counts what the tasks of an application have achieved. Each run has these counts, also if it is not recorded.
 
-use hamok::{Failure, NotExecuted, Unknown};
+use hamok::describe::{Effect, UntypedCall};
+use hamok::{Failure, NotExecuted, Outcome, Unknown};
 use hamok_app::observation::{Activity, Progress};
 
 use crate::collections::CallResult;
@@ -18,28 +19,21 @@ pub(super) struct Entry<'a> {
     pub(super) activity: &'a Activity,
     pub(super) last: Option<&'a Progress>,
     pub(super) task: &'a str,
-    pub(super) is_client: bool,
+    /// "servers" or "clients".
+    pub(super) owners: &'static str,
     /// In microseconds.
     pub(super) begun: u64,
     pub(super) ended: Option<u64>,
 }
 
 impl Ledger {
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the others have no result")]
+    /// Each activity and each progress is listed here, so a new one must get a decision.
     pub(super) fn add(&mut self, entry: &Entry<'_>) {
-        let result = match (entry.activity, entry.last) {
-            (Activity::Return(error), _) => Some(error.clone()),
-            (_, Some(Progress::Failed(failure))) if is_shutdown(failure) => None,
-            (_, Some(Progress::Failed(failure))) => Some(Some(failure.to_string())),
-            (_, Some(Progress::Attempted(result))) => Some(result.clone().err()),
-            (_, Some(Progress::Replied(_) | Progress::Locked(_))) => Some(None),
-            _ => None,
-        };
-
-        let owners = if entry.is_client { "clients" } else { "servers" };
+        let owners = entry.owners;
         let kind = match entry.activity {
             Activity::Call(call) => {
                 self.add_call(entry, call.is_command());
+                self.add_effect(entry, call);
                 match (call.collection(), call.is_command()) {
                     (Some(name), true) => format!("writes of {owners} to {name}"),
                     (Some(name), false) => format!("calls of {owners} that read {name}"),
@@ -47,14 +41,77 @@ impl Ledger {
                     (None, false) => return,
                 }
             }
-            Activity::Lock(name, _) => format!("requests of {owners} for the lock {name}"),
+            Activity::Lock(name, _) => {
+                self.add_attempt_at_lock(entry, name);
+                format!("requests of {owners} for the lock {name}")
+            }
             Activity::Job(name) => format!("attempts of {owners} at jobs of {name}"),
-            Activity::Return(_) => format!("ended tasks {:?} of {owners}", entry.task),
+            Activity::Return(error) => {
+                let kind = format!("ended tasks {:?} of {owners}", entry.task);
+                return self.efforts.add(kind, error.clone());
+            }
+            // The read of an outcome is a call.
+            Activity::Outcome(..)
+            | Activity::Read(_)
+            | Activity::Stream(_)
+            | Activity::Ready
+            | Activity::Sleep(_) => return,
+        };
+
+        let error = match entry.last {
+            Some(Progress::Failed(failure)) if is_shutdown(failure) => return,
+            Some(Progress::Failed(failure)) => Some(failure.to_string()),
+            Some(Progress::Attempted(result)) => result.clone().err(),
+            Some(Progress::Replied(_) | Progress::Locked(_)) => None,
+            None
+            | Some(
+                Progress::Idle
+                | Progress::Declined
+                | Progress::NotLocked
+                | Progress::Attempt(..)
+                | Progress::Lost
+                | Progress::Changed(_)
+                | Progress::Emitted(_)
+                | Progress::Event(_)
+                | Progress::Missed(_)
+                | Progress::Pending
+                | Progress::Ended,
+            ) => return,
+        };
+        self.efforts.add(kind, error);
+    }
+
+    fn add_effect(&mut self, entry: &Entry<'_>, call: &UntypedCall) {
+        let name = call.collection().unwrap_or_default();
+        let effect = match entry.last {
+            Some(last @ (Progress::Replied(_) | Progress::Declined)) if call.is_update() => {
+                let is_declined = matches!(last, Progress::Declined);
+                let obstacle = is_declined.then(|| "its function returns an error".to_owned());
+                Effect::Conditional { call: format!("{name}.update"), obstacle }
+            }
+            Some(Progress::Replied(Outcome::Done { answer, .. })) => call.effect(answer),
             _ => return,
         };
-        if let Some(error) = result {
-            self.efforts.add(kind, error);
+
+        match effect {
+            Effect::Certain => {}
+            Effect::Conditional { call, obstacle } => {
+                self.efforts.add_effect(format!("on {}, {call}", entry.owners), obstacle);
+            }
+            Effect::Outcome(result) => {
+                let kind = format!("requests of {} to {name}", entry.owners);
+                self.efforts.add(kind, result.err().map(str::to_owned));
+            }
         }
+    }
+
+    fn add_attempt_at_lock(&mut self, entry: &Entry<'_>, name: &str) {
+        let obstacle = match entry.last {
+            Some(Progress::NotLocked) => Some("the lock is held".to_owned()),
+            Some(Progress::Locked(_) | Progress::Lost) => None,
+            _ => return,
+        };
+        self.efforts.add_effect(format!("on {}, try_lock({name})", entry.owners), obstacle);
     }
 
     fn add_call(&mut self, entry: &Entry<'_>, is_write: bool) {

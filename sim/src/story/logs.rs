@@ -1,40 +1,90 @@
-//! Receives the lines that an application logs with `tracing`.
+//! Receives the lines that an application logs with `tracing`, and the spans around them.
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
 use tracing_core::span::{Attributes, Current, Id, Record};
 use tracing_core::subscriber::NoSubscriber;
 use tracing_core::{Dispatch, Event, Field, Interest, Level, Metadata, Subscriber, dispatcher};
 
+/// Gets an event, and its text.
+type Receive = fn(&Event<'_>, &str);
+
 /// Passes events to the story, and events and spans to the subscriber of the test.
 struct Tee {
-    receive: fn(&Event<'_>),
+    /// `None` if the run is not recorded.
+    receive: Option<Receive>,
     outer: Dispatch,
+    spans: Mutex<Spans>,
+}
+
+/// A span keeps the id that the subscriber of the test gives it. Those that it does not want get ids from the top.
+#[derive(Default)]
+struct Spans {
+    open: BTreeMap<u64, Span>,
+    entered: Vec<u64>,
+    own_ids: u64,
+}
+
+struct Span {
+    metadata: &'static Metadata<'static>,
+    /// The text of its ancestors, as of its creation.
+    context: String,
+    fields: String,
+    handles: usize,
+    is_own: bool,
 }
 
 /// Returns a subscriber that also serves the current one of this thread.
-pub(super) fn subscriber(receive: fn(&Event<'_>)) -> Dispatch {
+pub(super) fn subscriber(receive: Option<Receive>) -> Dispatch {
     // While only one subscriber exists, `tracing` asks the thread that first reaches a log line, and caches the
     // result for all threads. A thread without a subscriber would switch the line off.
     static SECOND: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(NoSubscriber::default()));
     LazyLock::force(&SECOND);
 
-    Dispatch::new(Tee { receive, outer: dispatcher::get_default(Dispatch::clone) })
-}
-
-/// Returns the level, the message and the fields of an event.
-pub(super) fn text_of(event: &Event<'_>) -> String {
-    let mut text = event.metadata().level().to_string();
-    event.record(&mut |field: &Field, value: &dyn Debug| match field.name() {
-        "message" => text += &format!(" {value:?}"),
-        name => text += &format!(" {name}={value:?}"),
-    });
-    text
+    let outer = dispatcher::get_default(Dispatch::clone);
+    Dispatch::new(Tee { receive, outer, spans: Mutex::default() })
 }
 
 fn is_captured(metadata: &Metadata<'_>) -> bool {
-    !metadata.is_span() && *metadata.level() <= Level::DEBUG
+    *metadata.level() <= Level::DEBUG
+}
+
+/// Returns a visitor that appends each field after a space.
+fn writer(text: &mut String) -> impl FnMut(&Field, &dyn Debug) {
+    |field: &Field, value: &dyn Debug| match field.name() {
+        "message" => *text += &format!(" {value:?}"),
+        name => *text += &format!(" {name}={value:?}"),
+    }
+}
+
+impl Spans {
+    /// Returns a span and its ancestors, such as ` order{id=7}: payment:`.
+    fn text(&self, parent: Option<&Id>, is_contextual: bool) -> String {
+        let current = self.entered.last().copied().filter(|_| is_contextual);
+        let Some(span) = parent.map(Id::into_u64).or(current).and_then(|id| self.open.get(&id))
+        else {
+            return String::new();
+        };
+
+        let Span { metadata, context, fields, .. } = span;
+        match fields.trim_start() {
+            "" => format!("{context} {}:", metadata.name()),
+            fields => format!("{context} {}{{{fields}}}:", metadata.name()),
+        }
+    }
+}
+
+impl Tee {
+    /// No code of the application may run while this is locked.
+    fn spans(&self) -> MutexGuard<'_, Spans> {
+        self.spans.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_own(&self, span: &Id) -> bool {
+        self.spans().open.get(&span.into_u64()).is_some_and(|span| span.is_own)
+    }
 }
 
 impl Subscriber for Tee {
@@ -47,44 +97,111 @@ impl Subscriber for Tee {
     }
 
     fn event(&self, event: &Event<'_>) {
-        if is_captured(event.metadata()) {
-            (self.receive)(event);
-            if !self.outer.enabled(event.metadata()) {
-                return;
-            }
+        if let Some(receive) = self.receive.filter(|_| is_captured(event.metadata())) {
+            let context = self.spans().text(event.parent(), event.is_contextual());
+            let mut text = format!("{}{context}", event.metadata().level());
+            event.record(&mut writer(&mut text));
+            receive(event, &text);
         }
-        self.outer.event(event);
+        if self.outer.enabled(event.metadata()) {
+            self.outer.event(event);
+        }
     }
 
     fn new_span(&self, span: &Attributes<'_>) -> Id {
-        self.outer.new_span(span)
+        let metadata = span.metadata();
+        let mut fields = String::new();
+        if self.receive.is_some() {
+            span.record(&mut writer(&mut fields));
+        }
+
+        let is_own = !self.outer.enabled(metadata);
+        let id = if is_own {
+            let mut spans = self.spans();
+            spans.own_ids += 1;
+            Id::from_u64(u64::MAX - spans.own_ids)
+        } else if span.parent().is_some_and(|parent| self.is_own(parent)) {
+            self.outer.new_span(&Attributes::new_root(metadata, span.values()))
+        } else {
+            self.outer.new_span(span)
+        };
+
+        let mut spans = self.spans();
+        let context = spans.text(span.parent(), span.is_contextual());
+        spans.open.insert(id.into_u64(), Span { metadata, context, fields, handles: 1, is_own });
+        id
     }
 
     fn record(&self, span: &Id, values: &Record<'_>) {
-        self.outer.record(span, values);
+        let mut fields = String::new();
+        if self.receive.is_some() {
+            values.record(&mut writer(&mut fields));
+        }
+        if let Some(span) = self.spans().open.get_mut(&span.into_u64()) {
+            span.fields += &fields;
+        }
+
+        if !self.is_own(span) {
+            self.outer.record(span, values);
+        }
     }
 
     fn record_follows_from(&self, span: &Id, follows: &Id) {
-        self.outer.record_follows_from(span, follows);
+        if !self.is_own(span) && !self.is_own(follows) {
+            self.outer.record_follows_from(span, follows);
+        }
     }
 
     fn enter(&self, span: &Id) {
-        self.outer.enter(span);
+        self.spans().entered.push(span.into_u64());
+        if !self.is_own(span) {
+            self.outer.enter(span);
+        }
     }
 
     fn exit(&self, span: &Id) {
-        self.outer.exit(span);
+        let mut spans = self.spans();
+        if let Some(position) = spans.entered.iter().rposition(|id| *id == span.into_u64()) {
+            spans.entered.remove(position);
+        }
+        drop(spans);
+
+        if !self.is_own(span) {
+            self.outer.exit(span);
+        }
     }
 
     fn clone_span(&self, span: &Id) -> Id {
-        self.outer.clone_span(span)
+        if let Some(span) = self.spans().open.get_mut(&span.into_u64()) {
+            span.handles += 1;
+        }
+        if self.is_own(span) { span.clone() } else { self.outer.clone_span(span) }
     }
 
-    fn try_close(&self, span: Id) -> bool {
-        self.outer.try_close(span)
+    fn try_close(&self, id: Id) -> bool {
+        let is_own = self.is_own(&id);
+        let mut spans = self.spans();
+        let mut is_last = false;
+        if let Some(span) = spans.open.get_mut(&id.into_u64()) {
+            span.handles -= 1;
+            is_last = span.handles == 0;
+        }
+        if is_last {
+            spans.open.remove(&id.into_u64());
+        }
+        drop(spans);
+
+        if is_own { is_last } else { self.outer.try_close(id) }
     }
 
     fn current_span(&self) -> Current {
+        let spans = self.spans();
+        if let Some(&id) = spans.entered.last()
+            && let Some(span) = spans.open.get(&id).filter(|span| span.is_own)
+        {
+            return Current::new(Id::from_u64(id), span.metadata);
+        }
+        drop(spans);
         self.outer.current_span()
     }
 }

@@ -5,7 +5,7 @@
 //! | `trail.rs`, `capture.rs`, `logs.rs` | what the tasks do and log, and how it is observed |
 //! | `ledger.rs` | how much of that succeeds |
 //! | `commits.rs` | what the group has changed |
-//! | `waits.rs` | what a task waits for |
+//! | `waits.rs` | what a task waits for, and which waits never end |
 //! | `line.rs`, `narrator.rs`, `calls.rs`, `narration.rs` | turns all that into lines, after the run |
 //! | `suspects.rs`, `folding.rs` | find the patterns of common bugs, and the lines that repeat |
 //! | `focus.rs`, `selection.rs` | what a failure concerns, and the lines that explain it |
@@ -27,7 +27,7 @@ mod suspects;
 mod trail;
 mod waits;
 
-pub(crate) use self::capture::Capture;
+pub(crate) use self::capture::{Capture, note_of_task};
 pub(crate) use self::commits::Commits;
 pub(crate) use self::ledger::Ledger;
 pub(crate) use self::output::add_story;

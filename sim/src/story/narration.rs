@@ -40,7 +40,10 @@ impl Narrator<'_> {
                     let text = format!("ends with an error: {error}");
                     self.add(Kind::Other, act.begun, text, &[]).suspect(Suspicion::Rejected);
                 }
-                Activity::Call(_) | Activity::Read(_) | Activity::Return(_) => {}
+                Activity::Call(_)
+                | Activity::Outcome(..)
+                | Activity::Read(_)
+                | Activity::Return(_) => {}
             }
         }
 

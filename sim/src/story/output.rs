@@ -44,8 +44,8 @@ pub(crate) fn add_story(
     let shown = Vec::from_iter(selection.shown.iter().copied());
     let summary = failure.map(|_| heading(&lines, &selection, &unfolded) + &table(&shown, true));
 
-    let rows =
-        unfolded.iter().map(|line| picture_row(&lines.all[*line], selection.shown.contains(line)));
+    let is_selected = |line: &usize| failure.is_some() && selection.shown.contains(line);
+    let rows = unfolded.iter().map(|line| picture_row(&lines.all[*line], is_selected(line)));
     recording.merge(rows.collect());
     recording.story = Some(Story { summary, whole, edits: narrator.edits });
 }

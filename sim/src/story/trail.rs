@@ -62,6 +62,8 @@ pub(super) struct Task {
     is_in_round: bool,
     /// Whether its piece of work has read anything since its last write.
     has_read: bool,
+    /// When it has last begun an activity.
+    pub(super) active_at: Duration,
     /// The end of its process.
     pub(super) killed: Option<Stamp>,
 }
@@ -83,6 +85,8 @@ pub(super) struct Act {
     pub(super) begun: Stamp,
     pub(super) steps: Vec<(Stamp, Progress)>,
     pub(super) ended: Option<Stamp>,
+    /// Whether it may rightly wait for ever.
+    pub(super) is_idle: bool,
 }
 
 pub(super) struct Read {
@@ -133,6 +137,7 @@ impl Trail {
             empty_sleeps: 0,
             is_in_round: false,
             has_read: false,
+            active_at: self.now.at,
             killed: None,
         });
         TaskId(self.tasks.len() - 1)
@@ -205,6 +210,11 @@ impl Trail {
             let task = &self.tasks[act.task().0];
             act.count(task, task.killed, &mut self.ledger);
         }
+
+        let end = self.stamp().at;
+        for wait in self.endless_waits(end) {
+            self.ledger.efforts.add_endless_wait(wait);
+        }
         self.ledger.calls.sort_by_key(|call| call.begun);
         take(&mut self.ledger)
     }
@@ -226,7 +236,11 @@ impl Trail {
         }
 
         let begun = self.stamp();
-        self.acts.insert(begun.order, Act { activity, begun, steps: Vec::new(), ended: None });
+        if let Some(task) = begun.task {
+            self.tasks[task.0].active_at = begun.at;
+        }
+        let act = Act { activity, begun, steps: Vec::new(), ended: None, is_idle: false };
+        self.acts.insert(begun.order, act);
         begun.order
     }
 
@@ -248,6 +262,7 @@ impl Trail {
                 let task = stamp.task.expect("only tasks are observed");
                 self.tasks[task.0].awaited_streams.push(number);
             }
+            (Progress::Idle, _) => act.is_idle = true,
             (Progress::Lost, _) if act.is_lost() => {}
             (_, Activity::Stream(_)) if !self.is_recorded => {}
             (progress, _) => act.steps.push((stamp, progress)),
@@ -266,6 +281,12 @@ impl Trail {
     }
 }
 
+impl Task {
+    pub(super) fn owners(&self) -> &'static str {
+        if matches!(self.actor.lane, Place::GatewayClient(_)) { "clients" } else { "servers" }
+    }
+}
+
 impl Act {
     pub(super) fn task(&self) -> TaskId {
         self.begun.task.expect("only tasks are observed")
@@ -279,7 +300,7 @@ impl Act {
             activity: &self.activity,
             last: self.steps.last().map(|(_, progress)| progress),
             task: &task.name,
-            is_client: matches!(task.actor.lane, Place::GatewayClient(_)),
+            owners: task.owners(),
             begun: self.begun.at.as_micros() as u64,
             ended: ended.map(|stamp| stamp.at.as_micros() as u64),
         });

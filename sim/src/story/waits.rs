@@ -1,5 +1,8 @@
 //! What a task waits for. The text is the same whether the run is recorded or not.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use hamok::describe::Catalog;
 use hamok_app::observation::Activity;
 
@@ -37,6 +40,78 @@ impl Trail {
         held.join(", and ")
     }
 
+    /// Describes each wait that has lasted for long when the run ends, unless a correct program may wait like that.
+    pub(super) fn endless_waits(&self, end: Duration) -> Vec<String> {
+        let is_long = |since: Duration| since + LONG_WAIT <= end;
+        let open = Vec::from_iter(self.acts.values().filter(|act| {
+            act.ended.is_none() && self.task_of(act).killed.is_none() && is_long(act.begun.at)
+        }));
+        let deadlocked = self.deadlocked(&open, end);
+
+        let mut waits = Vec::new();
+        for act in open {
+            let awaited = match &act.activity {
+                Activity::Call(call) if !act.is_idle => match call.collection() {
+                    Some(name) => format!("a call on {name}"),
+                    None => "a call".to_owned(),
+                },
+                Activity::Outcome(name, _) => format!("the outcome of a job of {name}"),
+                Activity::Ready => "ready()".to_owned(),
+                Activity::Lock(name, _)
+                    if act.steps.is_empty() && deadlocked.contains(&act.task()) =>
+                {
+                    format!("the lock {name}, in a deadlock")
+                }
+                Activity::Job(name)
+                    if matches!(act.steps[..], [(begun, _)] if is_long(begun.at))
+                        && self.stands_still(act.task(), end) =>
+                {
+                    format!("the function of a job of {name}")
+                }
+                Activity::Call(_)
+                | Activity::Lock(..)
+                | Activity::Job(_)
+                | Activity::Read(_)
+                | Activity::Stream(_)
+                | Activity::Sleep(_)
+                | Activity::Return(_) => continue,
+            };
+            let task = self.task_of(act);
+            waits.push(format!("task {:?} of {} waits for {awaited}", task.name, task.owners()));
+        }
+        waits
+    }
+
+    /// Returns the tasks that wait for a lock whose holders all wait like that. A standby waits for a holder that does not.
+    fn deadlocked(&self, open: &[&Act], end: Duration) -> BTreeSet<TaskId> {
+        let mut waits = Vec::new();
+        for act in open {
+            if let Activity::Lock(name, _) = &act.activity
+                && act.steps.is_empty()
+                && self.stands_still(act.task(), end)
+            {
+                waits.push((act.task(), Vec::from_iter(self.guards_of(name).map(Act::task))));
+            }
+        }
+
+        loop {
+            let blocked = BTreeSet::from_iter(waits.iter().map(|(task, _)| *task));
+            let count = waits.len();
+            waits.retain(|(_, holders)| {
+                !holders.is_empty() && holders.iter().all(|holder| blocked.contains(holder))
+            });
+            if waits.len() == count {
+                return blocked;
+            }
+        }
+    }
+
+    /// Returns whether a task has begun nothing for long, and does not sleep.
+    fn stands_still(&self, task: TaskId, end: Duration) -> bool {
+        let sleeps = |act: &Act| matches!(act.activity, Activity::Sleep(_)) && act.task() == task;
+        self.tasks[task.0].active_at + LONG_WAIT <= end && !self.acts.values().any(sleeps)
+    }
+
     /// Returns the guards of a lock that running tasks have.
     pub(super) fn guards_of(&self, lock: &str) -> impl Iterator<Item = &Act> {
         self.acts.values().filter(move |act| {
@@ -67,6 +142,7 @@ impl Trail {
                 Some(job) => format!("the group to end {job} of {name}"),
                 None => format!("a job of {name}"),
             },
+            Activity::Outcome(name, job) => format!("the outcome of {job} of {name}"),
             Activity::Stream(Some(name)) => format!("the stream of {name}"),
             Activity::Stream(None) => "an event of the group".to_owned(),
             Activity::Ready => "ready()".to_owned(),
@@ -87,3 +163,5 @@ fn holding(act: &Act) -> Option<String> {
 }
 
 const MOST_WAITS: usize = 3;
+/// A run ends at least this long after its faults.
+const LONG_WAIT: Duration = Duration::from_secs(10);

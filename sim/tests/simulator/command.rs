@@ -50,9 +50,38 @@ fn real_servers_stall_for_about_an_election_timeout_when_the_leader_is_cut_off()
     );
 
     let (_, out, _) = output(&format!("run {run} --save measured.json"));
-    assert!(out.contains("during each of 1 fault: median"), "{out}");
+    assert!(out.contains("writes succeed again, after a pause of"), "{out}");
     assert!(output("replay measured.json").1.starts_with("passed"));
     assert_eq!(output("run --real-servers --duplicate 1%").0, Some(2));
+}
+
+/// Returns the arguments of the first run in the README.
+pub(crate) fn first_run() -> &'static str {
+    let mut lines = include_str!("../../../README.md").lines();
+    let line = lines.find_map(|line| line.strip_prefix("cargo run -p hamok-sim -- "));
+    line.and_then(|line| line.split(" #").next()).expect("the README has a run")
+}
+
+#[test]
+fn the_first_run_of_the_readme_says_what_has_happened_and_what_was_verified() {
+    let (code, out, err) = output(first_run());
+    assert_eq!((code, err.as_str()), (Some(0), ""));
+    for part in [
+        "every server loses power",
+        "the leader, loses power",
+        "cut off",
+        "is elected",
+        "succeed again, after",
+    ] {
+        assert!(out.contains(part), "{part:?} is not in {out}");
+    }
+
+    let line = out.lines().find(|line| line.starts_with("operations")).expect("it counts them");
+    let numbers: Vec<u64> = line.split([' ', ':']).filter_map(|word| word.parse().ok()).collect();
+    let (all, done) = (numbers[0], numbers[1]);
+    assert!(all == numbers[1..].iter().sum::<u64>() && done > all * 9 / 10, "{line}");
+    assert!(out.contains(&format!("of {done} successful calls")), "{out}");
+    assert!(out.contains(&format!("all {done} acknowledged writes")), "{out}");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::collections::call::{Call, Decode, Failure, ShownTypes, Types};
+use crate::collections::call::{Call, Decode, Failure, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode, to_find};
@@ -16,7 +16,7 @@ use crate::commands::{
     SubscriptionChange,
 };
 use crate::interface::{Emission, Publish, RequestKind};
-use crate::types::{Bytes, NodeId};
+use crate::types::{Bytes, NodeId, ShownTypes};
 
 /// Named events, sent to every node that has subscribed to them.
 ///

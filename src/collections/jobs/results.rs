@@ -22,7 +22,7 @@ use crate::types::Bytes;
 /// The answer while the job has not ended.
 pub(crate) const PENDING: AnswerData = AnswerData::Flag(true);
 /// The answer for a request that no worker has got before its deadline.
-pub(super) const EXPIRED: AnswerData = AnswerData::Flag(false);
+pub(crate) const EXPIRED: AnswerData = AnswerData::Flag(false);
 
 /// The room for the results of all queues.
 #[derive(Clone, Copy)]

@@ -18,7 +18,7 @@ use crate::commands::{
     ResultQuery, RoomFor,
 };
 use crate::interface::RequestKind;
-use crate::types::Ticks;
+use crate::types::{ShownTypes, Ticks};
 
 /// A queue of jobs of the type `T`, whose pushers await results of the type `R`.
 ///
@@ -235,7 +235,7 @@ impl<T, R, C: Codec<T> + Codec<R>> Service<T, R, C> {
     /// It stores nothing if the attempt had ended before, or if the job was only pushed.
     pub fn complete(&self, receipt: JobReceipt, result: impl EncodeAs<R, C>) -> Call<bool> {
         let command = encode::<R, C>(result).map(|result| JobsCommand::Answer { receipt, result });
-        self.jobs.command(command, flag)
+        self.jobs.command(command, flag).shown_as(ShownTypes::Result(<C as Codec<R>>::shape))
     }
 
     /// Reads the result of a job, linearizably. O(log n).
@@ -250,7 +250,7 @@ impl<T, R, C: Codec<T> + Codec<R>> Service<T, R, C> {
         let handle = self.jobs.handle();
         let query = Box::new(ResultQuery { ticket, wait, user: None });
         let read = RequestKind::Read(Query::JobResult { name: handle.to_name(), query });
-        Call::new(handle.request(read), decode)
+        Call::new(handle.request(read), decode).shown_as(ShownTypes::Result(<C as Codec<R>>::shape))
     }
 }
 

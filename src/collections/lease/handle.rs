@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::collections::call::{Call, Failure, ShownTypes, Types};
+use crate::collections::call::{Call, Failure, Types};
 use crate::collections::codec::{Codec, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode};
@@ -12,7 +12,7 @@ use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, LeaseChange, LeaseCommand, Query,
 };
 use crate::interface::RequestKind;
-use crate::types::{Lease, Ticks};
+use crate::types::{Lease, ShownTypes, Ticks};
 
 /// Leases: they end if they are not renewed, with everything that belongs to them.
 ///

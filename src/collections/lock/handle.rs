@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::collections::call::{Call, Decode, Failure, ShownTypes, Types};
+use crate::collections::call::{Call, Decode, Failure, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode};
@@ -11,7 +11,7 @@ use crate::collections::results::{flag, index};
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionCommand, LockChange, LockCommand,
 };
-use crate::types::{Identity, Index};
+use crate::types::{Identity, Index, ShownTypes};
 
 /// A lock that one process of the group holds at a time, or [several](Lock::with_permits).
 ///

@@ -3,14 +3,13 @@
 use core::any::TypeId;
 
 use super::handle::Map;
-use crate::collections::call::ShownTypes;
 use crate::collections::codec::{Codec, EncodeError, types_of_map};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::encode_as::{EncodeAs, encode};
 use crate::collections::update::subject::{State, Subject, Updatable};
 use crate::collections::view_error::ViewError;
 use crate::commands::CollectionKind;
-use crate::types::KeyValue;
+use crate::types::{KeyValue, ShownTypes};
 
 impl<K: 'static, V: 'static, C: Codec<K> + Codec<V> + 'static> Updatable for Map<K, V, C> {
     type Key = K;

@@ -11,7 +11,7 @@ use super::check::StructCheck;
 use super::field::{Field, Fields};
 use super::instance;
 use super::writes::{UncheckedRecord, Writes};
-use crate::collections::call::{Call, Decode, ShownTypes, Types};
+use crate::collections::call::{Call, Decode, Types};
 use crate::collections::codec::{Codec, EncodeError};
 use crate::collections::collection::Collection;
 use crate::collections::encode_as::EncodeAs;
@@ -24,7 +24,7 @@ use crate::commands::{
     RecordQuery,
 };
 use crate::interface::RequestKind;
-use crate::types::{Bytes, HandleTypes, KeyValue, Shape};
+use crate::types::{Bytes, HandleTypes, KeyValue, Shape, ShownTypes};
 
 /// A replicated object whose fields are stored separately, so that two nodes may set different
 /// fields without conflict.

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::check::StructCheck;
 use super::field::{Field, Fields};
 use super::instance::{EncodedField, to_fields};
-use crate::collections::call::{Call, Decode, ShownTypes};
+use crate::collections::call::{Call, Decode};
 use crate::collections::codec::sealed::Kinds;
 use crate::collections::codec::{Codec, EncodeError, types_of_value};
 use crate::collections::collection::Handle;
@@ -17,7 +17,7 @@ use crate::collections::encode_as::{EncodeAs, encode};
 use crate::collections::results::{first_value, flag};
 use crate::commands::{CollectionCommand, CollectionKind, Contents, RecordCommand};
 use crate::interface::{ComparedValue, OutsideField, UsedTypes};
-use crate::types::KeyValue;
+use crate::types::{KeyValue, ShownTypes};
 
 /// The writing calls of a [`Record`](crate::Record) whose struct does not implement `Deserialize`.
 ///
@@ -206,9 +206,12 @@ impl<'a> Writes<'a> {
         if let Ok(request) = &mut request
             && !(self.outside.is_empty() && self.compared.is_empty())
         {
-            request.types =
-                UsedTypes { handles: Vec::new(), outside: self.outside, compared: self.compared }
-                    .into();
+            request.types = UsedTypes {
+                outside: self.outside,
+                compared: self.compared,
+                ..UsedTypes::default()
+            }
+            .into();
         }
         Call::encoded(request, decode)
     }

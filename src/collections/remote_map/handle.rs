@@ -9,7 +9,7 @@ use super::results::{
     count, entries, flag, had_value, is_zero, keys_with_value, nothing, removed_entries,
     removed_value, value,
 };
-use crate::collections::call::{Call, Decode, Failure, ShownTypes, Types};
+use crate::collections::call::{Call, Decode, Failure, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError, types_of_map};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{
@@ -22,7 +22,7 @@ use crate::commands::{
     RemoteOperation, RemoteQuery, StoreError,
 };
 use crate::interface::{RemoteRead, Request, RequestKind};
-use crate::types::{Bytes, Index, KeyValue};
+use crate::types::{Bytes, Index, KeyValue, ShownTypes};
 
 /// A map whose entries are in an external store, such as Redis or PostgreSQL. The group orders the
 /// operations.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::collections::call::{Call, ShownTypes, Types};
+use crate::collections::call::{Call, Types};
 use crate::collections::codec::{Codec, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode, to_find};
@@ -14,7 +14,7 @@ use crate::commands::{
     ScheduleFailure,
 };
 use crate::interface::Request;
-use crate::types::{Lease, Owner, Ticks};
+use crate::types::{Lease, Owner, ShownTypes, Ticks};
 
 /// Transactions that the group executes later, even if the process that has scheduled them no longer
 /// runs.
@@ -161,7 +161,9 @@ impl<K, C: Codec<K>> Schedule<K, C> {
     /// Removes the transaction of a key. Returns whether there was one. Emits no event.
     pub fn cancel(&self, key: impl EncodeAs<K, C>) -> Call<bool> {
         let command = to_find::<K, C>(key).map(ScheduleCommand::Cancel);
-        self.handle.call(command.map(CollectionCommand::Schedule), flag)
+        self.handle
+            .call(command.map(CollectionCommand::Schedule), flag)
+            .shown_as(ShownTypes::Contents(C::shape))
     }
 
     /// Decodes a change. Returns `None` if it belongs to another collection.

@@ -5,10 +5,10 @@ use super::failed::ConditionFailed;
 use crate::collections::call::{Call, Failure, Ticket};
 use crate::collections::codec::EncodeError;
 use crate::commands::{
-    Answer, AnswerData, ConditionKind, MAX_STEPS, Operation, TransactionCommand,
+    Answer, AnswerData, CollectionCommand, ConditionKind, MAX_STEPS, Operation, TransactionCommand,
 };
 use crate::interface::{ComparedValue, ExpectedTypes, Request, RequestKind, UsedTypes};
-use crate::types::{Bytes, List};
+use crate::types::{Bytes, List, ShownTypes};
 
 /// Calls on any number of collections that are executed together, or not at all.
 ///
@@ -84,6 +84,12 @@ impl Transaction {
                         types,
                     });
                 }
+                let field = if let ConditionKind::Contains(entry) = &required.condition {
+                    Some(entry)
+                } else {
+                    None
+                };
+                self.types.show(&required.name, condition.shown, field);
                 self.command.conditions.push(required);
             }
             Err(error) => self.reject(error),
@@ -96,10 +102,11 @@ impl Transaction {
     /// claims of jobs, and calls that open a lease, or create, import, index or drop a whole collection.
     /// [`drop_if_empty`](crate::Collection::drop_if_empty) can.
     pub fn add<R>(&mut self, call: Call<R>) -> Part<R> {
+        let shown = call.shown;
         let (request, ticket) = call.into_request();
         let last_part = ticket.of_last_part();
         if let Err(error) =
-            request.and_then(|request| self.add_request(request, last_part.is_some()))
+            request.and_then(|request| self.add_request(request, shown, last_part.is_some()))
         {
             self.reject(error);
         }
@@ -107,7 +114,12 @@ impl Transaction {
         Part { position, ticket: last_part.unwrap_or(ticket) }
     }
 
-    fn add_request(&mut self, request: Request, has_parts: bool) -> Result<(), EncodeError> {
+    fn add_request(
+        &mut self,
+        request: Request,
+        shown: ShownTypes,
+        has_parts: bool,
+    ) -> Result<(), EncodeError> {
         let RequestKind::Command { operation, .. } = *request.kind else {
             return Err(EncodeError::NotTransactional);
         };
@@ -116,6 +128,12 @@ impl Transaction {
                 if let ExpectedTypes::OfHandle(Some(types)) = request.types {
                     self.types.handles.push((name.clone(), types));
                 }
+                let field = if let CollectionCommand::Record(command) = &command {
+                    command.written().first()
+                } else {
+                    None
+                };
+                self.types.show(&name, shown, field);
                 self.command.commands.push((name, command));
             }
             Operation::Transaction(parts) if has_parts => {
@@ -151,6 +169,7 @@ impl Transaction {
         self.types.handles.extend(types.handles);
         self.types.outside.extend(types.outside);
         self.types.compared.extend(types.compared);
+        self.types.shown.extend(types.shown);
     }
 
     /// Encodes the transaction for a schedule. Also returns the types that it expects.

@@ -2,7 +2,7 @@
 
 use core::ops::RangeInclusive;
 
-use crate::collections::codec::{Codec, EncodeError, Postcard, types_of_value};
+use crate::collections::codec::{Codec, EncodeError, Postcard, types_of_map, types_of_value};
 use crate::collections::collection::Collection;
 use crate::collections::encode_as::{EncodeAs, entry_to_find, to_find};
 use crate::collections::jobs::handle::Jobs;
@@ -15,7 +15,7 @@ use crate::collections::record::field::Field;
 use crate::collections::record::handle::Record;
 use crate::commands::{ConditionKind, JobReceipt, NamedCondition};
 use crate::tables::CollectionRef;
-use crate::types::{HandleTypes, KeyValue};
+use crate::types::{HandleTypes, KeyValue, ShownTypes};
 
 /// What a [`Transaction`](crate::Transaction) requires of a collection.
 ///
@@ -36,6 +36,7 @@ pub struct Condition {
     pub(super) required: Result<NamedCondition, EncodeError>,
     /// The type of the value that it compares.
     pub(super) types: Option<HandleTypes>,
+    pub(super) shown: ShownTypes,
 }
 
 impl Condition {
@@ -44,7 +45,12 @@ impl Condition {
         Self {
             required: condition.map(|condition| NamedCondition { name, kind, condition }),
             types: None,
+            shown: ShownTypes::None,
         }
+    }
+
+    fn on_map<K, V, C: Codec<K> + Codec<V>>(self) -> Self {
+        Self { shown: ShownTypes::Contents(types_of_map::<K, V, C>().shape), ..self }
     }
 
     fn contains<V, C: Codec<V>>(
@@ -62,19 +68,19 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// The value of `key` equals `value`. One that [another version of the
     /// type](crate::manual::changing_types#what-to-watch-out-for) has stored matches if it is read as `value`.
     pub fn has(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Condition {
-        Condition::contains::<V, C>(self, entry_to_find::<K, V, C>(key, value))
+        Condition::contains::<V, C>(self, entry_to_find::<K, V, C>(key, value)).on_map::<K, V, C>()
     }
 
     /// `key` has a value.
     ///
     /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
     pub fn has_key(&self, key: impl EncodeAs<K, C>) -> Condition {
-        Condition::new(self, to_find::<K, C>(key).map(ConditionKind::HasKey))
+        Condition::new(self, to_find::<K, C>(key).map(ConditionKind::HasKey)).on_map::<K, V, C>()
     }
 
     /// `key` has no value.
     pub fn lacks(&self, key: impl EncodeAs<K, C>) -> Condition {
-        Condition::new(self, to_find::<K, C>(key).map(ConditionKind::Lacks))
+        Condition::new(self, to_find::<K, C>(key).map(ConditionKind::Lacks)).on_map::<K, V, C>()
     }
 }
 
@@ -98,7 +104,8 @@ impl<T> Record<T> {
         field: &Field<V, C>,
         value: impl EncodeAs<V, C>,
     ) -> Condition {
-        Condition::contains::<V, C>(self, field.to_find(value))
+        let condition = Condition::contains::<V, C>(self, field.to_find(value));
+        Condition { shown: ShownTypes::Field(C::shape), ..condition }
     }
 
     /// `field` has a value.

@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::any::TypeId;
 
-use crate::collections::call::{Call, Failure, ShownTypes};
+use crate::collections::call::{Call, Failure};
 use crate::collections::codec::EncodeError;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::EncodeAs;
@@ -14,7 +14,7 @@ use crate::collections::view_error::ViewError;
 use crate::commands::{Answer, CollectionKind, Expiry, MapQuery, Query, RecordQuery};
 use crate::interface::{ExpectedTypes, RequestKind};
 use crate::tables::CollectionRef;
-use crate::types::{Bytes, HandleTypes, KeyValue};
+use crate::types::{Bytes, HandleTypes, KeyValue, ShownTypes};
 
 /// A collection whose values a function can [update](crate::manual::rules): a [`Map`](crate::Map) or a [`Record`](crate::Record).
 ///

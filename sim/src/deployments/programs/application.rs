@@ -31,6 +31,7 @@ use crate::world::ExternalStore;
 /// | `Partition`, `OneWay`, `IsolateLeader` | Machines are cut off, in both directions or in one. |
 /// | `Flap`, `SlowDisk` | The connections of a process are reset, or its disk hangs. |
 /// | `IsolateHolder` | A process with one of your guards or jobs is paused, cut off or killed, until the group has passed that on. |
+/// | `ClockJump` | The [date](crate::AppNode::system_time) of a machine jumps by up to two hours, and later jumps back. It only strikes machines that have read the date. |
 /// | `Drop` | TCP must repeat this share of a million packets, during the whole run. No profile selects it. |
 ///
 /// The store of remote maps only has the faults that you add: [`store_outages`](Application::store_outages),

@@ -5,13 +5,13 @@
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "applications have only some of the faults")]
 
-use std::ops::Range;
 use std::time::Duration;
 
 use hamok::Membership;
 use hamok::clients::GatewaySettings;
 
 use super::absence::Absence;
+use super::date::Jump;
 use super::machine::Machine;
 use super::race::{Prey, Traps};
 use super::stage::{Stage, TICK};
@@ -91,23 +91,16 @@ impl<'a> Chaos<'a> {
         self.absences.retain(|absence| !absence.is_over());
     }
 
-    /// Lets one fault occur at a time, so that each can be measured. Returns their times, in microseconds.
-    pub(super) fn run_in_series(&mut self, stage: &mut Stage, end: Duration) -> Vec<Range<u64>> {
-        let mut times = Vec::new();
-        while stage.now() < end {
-            stage.run_for(TICK);
-            self.next_tick = stage.ticks;
-            self.draw(stage);
+    /// Injects at most one fault of the current tick, for this time. Returns whether it has.
+    pub(super) fn strike_once(&mut self, stage: &mut Stage, time: Duration) -> bool {
+        self.next_tick = stage.ticks;
+        self.draw(stage);
 
-            let Some(mut strike) = self.pending.drain(..).next() else { continue };
-            let Some(machine) = strike.target(stage) else { continue };
-            let begun = stage.now().as_micros() as u64;
-            times.push(begun..begun + MEASURED_FAULT.as_micros() as u64);
-            strike.inject(stage, machine, MEASURED_FAULT);
-            stage.count(strike.fault);
-            stage.run_for(2 * MEASURED_FAULT);
-        }
-        times
+        let Some(mut strike) = self.pending.drain(..).next() else { return false };
+        let Some(machine) = strike.target(stage) else { return false };
+        strike.inject(stage, machine, time);
+        stage.count(strike.fault);
+        true
     }
 
     fn draw(&mut self, stage: &Stage) {
@@ -122,6 +115,15 @@ impl<'a> Chaos<'a> {
         }
 
         for (fault, _) in APPLICATION_FAULTS {
+            let machines = match fault {
+                Fault::SlowDisk => stage.servers(),
+                Fault::ClockJump => stage.readers_of_date(),
+                _ => stage.all(),
+            };
+            if machines.is_empty() {
+                continue;
+            }
+
             // The start of the functions gets the faults of several seconds, since it does not repeat.
             let time = if self.next_tick == 0 { Duration::from_secs(4) } else { TICK };
             let chance = u128::from(self.plan.rate(fault)) * time.as_millis() / 1_000;
@@ -130,7 +132,6 @@ impl<'a> Chaos<'a> {
             }
 
             let mut rng = draws.rng(fault.stream(), 0, self.next_tick);
-            let machines = if fault == Fault::SlowDisk { stage.servers() } else { stage.all() };
             let machine = *rng.pick(&machines);
             let (turns, wait) = match fault {
                 Fault::Crash => (0, TICK),
@@ -238,6 +239,7 @@ impl Strike {
             }
             Fault::Flap => stage.reset_connections(machine),
             Fault::SlowDisk => stage.hang_disk(machine, time),
+            Fault::ClockJump => stage.move_date(machine, Jump::draw(&mut self.rng), Some(time)),
             other => unreachable!("{other:?} is not drawn"),
         }
     }
@@ -288,6 +290,5 @@ fn longest_timeout(stage: &Stage, machine: Machine) -> Duration {
 
 /// The longest time for which a fault waits for its moment.
 const LONGEST_AIM: Duration = Duration::from_secs(4);
-const MEASURED_FAULT: Duration = Duration::from_secs(10);
 /// Faults do not outlast longer timeouts, since the run would take too long.
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
 use hamok_app::Runtime;
 
+use super::date::Date;
 use super::dice::Dice;
 use super::journal::{Journal, Kind};
 use super::machine::Machine;
@@ -45,6 +46,7 @@ pub(super) struct Context {
 struct SimulatedRuntime {
     /// While a task runs, these are its own.
     dice: Mutex<Dice>,
+    date: Arc<Date>,
     spawned: Mutex<Vec<NewTask<BoxFuture<'static, ()>>>>,
 }
 
@@ -61,9 +63,15 @@ impl RunContext {
 }
 
 impl Context {
-    pub(super) fn new(run: Rc<RunContext>, machine: Machine, clock: Arc<Clock>, rng: Rng) -> Self {
+    pub(super) fn new(
+        run: Rc<RunContext>,
+        machine: Machine,
+        clock: Arc<Clock>,
+        date: Arc<Date>,
+        rng: Rng,
+    ) -> Self {
         let dice = Mutex::new(Dice::new(rng));
-        let runtime = Arc::new(SimulatedRuntime { dice, spawned: Mutex::default() });
+        let runtime = Arc::new(SimulatedRuntime { dice, date, spawned: Mutex::default() });
         assert!(clock.runtime.set(runtime.clone()).is_ok(), "a process has one context");
         Self {
             run,
@@ -116,6 +124,11 @@ impl Runtime for SimulatedRuntime {
 
     fn random(&self, end: u64) -> u64 {
         locked(&self.dice).below(end)
+    }
+
+    #[expect(clippy::disallowed_types, reason = "it is not read from the system")]
+    fn system_time(&self) -> std::time::SystemTime {
+        std::time::UNIX_EPOCH + self.date.read()
     }
 
     /// Rounds seldom overlap, so real conflicts alone would rarely show the side effect of a function.

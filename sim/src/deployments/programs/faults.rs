@@ -129,12 +129,15 @@ impl Stage {
         self.machines[&machine].pid.is_some_and(|pid| self.world.processes[pid.0].folder.is_some())
     }
 
-    /// Ends all partitions and pauses.
+    /// Ends all partitions, pauses and jumps of dates.
     pub(super) fn heal(&mut self) {
         let now = self.now();
         self.world.network.outages.clear();
         for process in &mut self.world.processes {
             process.paused_until = process.paused_until.min(now);
+        }
+        for slot in self.machines.values() {
+            slot.date.correct();
         }
     }
 

@@ -1,35 +1,217 @@
-//! The application of `--real-servers`: each server writes steadily.
+//! The application of `--real-servers`: each server writes steadily, and in the end looks for all acknowledged writes.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{Map, Ticks};
+use hamok::{Map, NodeId, Ticks};
 use hamok_server::Settings;
 
 use super::application::Application;
+use super::machine::Machine;
+use super::process::Process;
+use super::series::FAULT_TIME;
 use crate::history::Tally;
-use crate::setup::{Plan, SimTime};
-use crate::simulation::{Report, Simulation};
+use crate::recording::{Line, Note, Place, Row, Story, Topic};
+use crate::setup::{Moment, Plan, SimTime, request_of};
+use crate::simulation::{Remark, Report, Simulation};
 
-const COUNTERS: Map<u64, u64> = Map::new("counters");
+const WRITES: Map<u64, ()> = Map::new("writes");
 const PAUSE: Duration = Duration::from_millis(50);
+
+/// What the writers share.
+#[derive(Default)]
+struct Book {
+    last_key: u64,
+    /// In the order of their replies.
+    acknowledged: Vec<Write>,
+    /// Whether the final check has asked the writers to stop.
+    is_closed: bool,
+    stopped: BTreeSet<Machine>,
+    /// The servers that have found all acknowledged writes in their own data.
+    complete: BTreeSet<Machine>,
+}
+
+struct Write {
+    key: u64,
+    server: Machine,
+    at: Duration,
+}
 
 /// Executes a run whose plan is [that of a measurement](crate::Plan::of_measurement).
 #[must_use]
 pub fn measure(simulation: Simulation) -> (Report, Tally) {
-    let mut writers = Application::new(async |node| {
-        for count in 0.. {
-            // The report counts the failures.
-            _ = node.retry(COUNTERS.set(node.number() as u64, count)).await;
-            node.sleep(PAUSE).await;
-        }
+    let plan = simulation.plan_or(Plan::of_measurement);
+    let servers = plan.servers.map_or(0, |setup| setup.deployment.size);
+    let book = Rc::new(RefCell::new(Book::default()));
+
+    let (of_writers, of_check) = (Rc::clone(&book), Rc::clone(&book));
+    let mut writers = Application::new(async move |node| {
+        write(&node, &of_writers).await;
+        verify(&node, &of_writers, servers).await;
+    })
+    .finally(async move |_| {
+        let mut book = of_check.borrow_mut();
+        book.is_closed = true;
+        crate::ensure!(book.complete.len() == servers, "a server does not catch up");
+        Ok(())
     });
-    if let Some(time) = simulation.plan_or(Plan::of_measurement).election_timeout {
+    if let Some(time) = plan.election_timeout {
         writers = writers.settings(move |settings| set_election_timeout(settings, time));
     }
 
-    let report = simulation.test(writers);
+    let is_recorded = simulation.records_steps;
+    let mut report = simulation.test(writers);
+    add_findings(&mut report, &book.borrow(), servers);
+    if is_recorded && report.passed() {
+        draw(&mut report);
+    }
     let tally = report.work.as_ref().expect("it has an application").calls.clone();
     (report, tally)
+}
+
+async fn write(node: &Process, book: &RefCell<Book>) {
+    while !book.borrow().is_closed {
+        book.borrow_mut().last_key += 1;
+        let key = book.borrow().last_key;
+
+        // The report counts the failures.
+        if node.retry(WRITES.set(key, ())).await.is_ok() {
+            let write = Write { key, server: node.machine(), at: node.true_time() };
+            book.borrow_mut().acknowledged.push(write);
+        }
+        node.sleep(PAUSE).await;
+    }
+    book.borrow_mut().stopped.insert(node.machine());
+}
+
+async fn verify(node: &Process, book: &RefCell<Book>, servers: usize) {
+    // A raw call does not count as an operation.
+    while book.borrow().stopped.len() < servers
+        || node.retry_raw(request_of(hamok::sync())).await.is_err()
+    {
+        node.sleep(PAUSE).await;
+    }
+
+    let stored: BTreeSet<u64> = node.read(|view| view.map(&WRITES).keys().flatten().collect());
+    let mut book = book.borrow_mut();
+    for Write { key, server, at } in &book.acknowledged {
+        assert!(
+            stored.contains(key),
+            "write {key}, which {server} has acknowledged at {at:.3?}, is lost"
+        );
+    }
+    book.complete.insert(node.machine());
+}
+
+/// Adds how soon writes have succeeded after each fault, and what the servers have verified.
+fn add_findings(report: &mut Report, book: &Book, servers: usize) {
+    let median = report.timeline.timing().latencies.percentile(50).unwrap_or(0);
+    let usual = 2 * (PAUSE + Duration::from_micros(median));
+    let work = report.work.as_mut().expect("it has an application");
+
+    for fault in &report.timeline.faults {
+        let begun = Duration::from_micros(fault.start);
+        let episode = begun..begun + 2 * FAULT_TIME;
+        work.remarks.extend(book.recovery_from(&episode, servers, usual));
+    }
+    work.remarks.sort_by_key(|remark| remark.at);
+
+    if book.complete.len() == servers {
+        let count = book.acknowledged.len();
+        let mut text = format!("all {count} acknowledged writes are in the data of every server");
+        if work.calls.total.unknown > 0 {
+            text += "\nthe unknown ones were under way when their server ended, and were never acknowledged";
+        }
+        work.verified = Some(text);
+    }
+}
+
+impl Book {
+    /// Describes the pause of the whole group, and that of each server which has needed longer.
+    fn recovery_from(
+        &self,
+        episode: &Range<Duration>,
+        servers: usize,
+        usual: Duration,
+    ) -> Vec<Remark> {
+        let remark = |at, server, text| Remark { at, server, text, is_fault: false };
+        let Some(of_group) = self.longest_pause(episode, None) else {
+            return vec![remark(episode.start, None, "no further write succeeds".to_owned())];
+        };
+
+        let length = of_group.end - of_group.start;
+        let mut remarks = vec![if length > usual {
+            let text = format!("writes succeed again, after a pause of {length:.1?}");
+            remark(of_group.end, None, text)
+        } else {
+            remark(
+                episode.start,
+                None,
+                format!("writes continue; the longest pause is {length:.1?}"),
+            )
+        }];
+
+        for server in (0..servers).map(Machine::Server) {
+            if let Some(own) = self.longest_pause(episode, Some(server))
+                && own.end - own.start > length.max(usual) + LATE
+            {
+                remarks.push(remark(
+                    own.end,
+                    Some(server.number()),
+                    format!("{server} writes again, too"),
+                ));
+            }
+        }
+        remarks
+    }
+
+    /// Returns the longest time between two acknowledged writes that overlaps an episode.
+    fn longest_pause(
+        &self,
+        episode: &Range<Duration>,
+        server: Option<Machine>,
+    ) -> Option<Range<Duration>> {
+        let mut longest: Option<Range<Duration>> = None;
+        let mut last = None;
+        for write in
+            self.acknowledged.iter().filter(|it| server.is_none_or(|server| it.server == server))
+        {
+            let since = last.replace(write.at).unwrap_or(episode.start.min(write.at));
+            let is_longer = longest.as_ref().is_none_or(|it| it.end - it.start < write.at - since);
+            if since < episode.end && episode.start < write.at && is_longer {
+                longest = Some(since..write.at);
+            }
+        }
+        longest
+    }
+}
+
+/// Lets the picture open on the remarks.
+fn draw(report: &mut Report) {
+    let work = report.work.as_ref().expect("it has an application");
+    let row = |at: Duration, server: Option<usize>, text: &str| Row {
+        moment: Moment { at: SimTime::from_micros(at.as_micros() as u64), step: 0 },
+        place: server.map_or(Place::Run, |number| Place::Node(NodeId::new(number as u64))),
+        lines: vec![Line::Note(Note::new(Topic::Story, text))],
+        state: None,
+    };
+
+    let mut rows = Vec::new();
+    let mut whole = String::new();
+    for Remark { at, server, text, is_fault } in &work.remarks {
+        let text = if *is_fault { format!("FAULT: {text}") } else { text.clone() };
+        rows.push(row(*at, *server, &text));
+        whole += &format!("{:8.3}  {text}\n", at.as_secs_f64());
+    }
+    if let Some(verified) = work.verified.as_ref().and_then(|text| text.lines().next()) {
+        rows.push(row(Duration::from_micros(report.ended.at.micros()), None, verified));
+    }
+
+    report.recording.merge(rows);
+    report.recording.story = Some(Story { summary: None, whole, edits: Vec::new() });
 }
 
 /// Also raises the timeout of locks, if the node would refuse it otherwise.
@@ -40,3 +222,6 @@ fn set_election_timeout(settings: &mut Settings, time: SimTime) {
         config.lock_timeout = config.lock_timeout.max(Ticks::new(ticks.saturating_mul(2)));
     });
 }
+
+/// A server that pauses this much longer than the group gets its own remark.
+const LATE: Duration = Duration::from_secs(1);

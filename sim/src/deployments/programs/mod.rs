@@ -8,15 +8,16 @@
 //! | `client.rs` | a client on a host of the network |
 //! | `stage.rs`, `starts.rs`, `steps.rs` | the machines of a run, their processes, and the passing of time |
 //! | `faults.rs`, `chaos.rs`, `absence.rs`, `race.rs`, `rollout.rs` | faults, when they occur by chance, and the upgrade |
-//! | `store.rs` | the faults of the external store |
+//! | `store.rs`, `date.rs` | the faults of the external store, and the date of each machine |
 //! | `run.rs`, `ending.rs` | the phases of a run, and its final check |
-//! | `measurement.rs` | the application of the option `--real-servers` |
+//! | `measurement.rs`, `series.rs` | the application of the option `--real-servers`, and its faults |
 
 mod absence;
 mod application;
 mod chaos;
 mod client;
 mod context;
+mod date;
 mod dice;
 mod ending;
 mod executor;
@@ -32,6 +33,7 @@ mod rollout;
 mod rounds;
 mod run;
 mod script;
+mod series;
 mod stage;
 mod starts;
 mod steps;

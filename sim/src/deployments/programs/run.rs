@@ -1,13 +1,13 @@
 //! The phases of an application's run.
 
 use std::mem::take;
-use std::ops::Range;
 use std::time::Duration;
 
 use super::application::{Application, ScriptFunction};
 use super::chaos::Chaos;
 use super::machine::Machine;
 use super::rollout::Rollout;
+use super::series::Series;
 use super::stage::{FINISHES, Stage, TICK};
 use crate::collections::QUEUE_ORDER;
 use crate::deployments::checks::DURABLE;
@@ -39,18 +39,23 @@ impl Test for Application {
         invariants.extend([Invariant::APPLICATION, FINISHES]);
 
         let mut stage = Stage::new(World::of(&simulation, &plan), &deployment, description);
-        let mut faults = Vec::new();
-        let result = catch_panic(|| stage.run(&plan, script, &mut faults));
+        let mut series = Series::default();
+        let result = catch_panic(|| stage.run(&plan, script, &mut series));
         let verdict = stage.world.verdict(result);
 
         let commits = stage.world.drawing.as_mut().map(|drawing| take(&mut drawing.commits));
         let mut report = stage.world.take_report(simulation, plan, verdict, invariants);
         report.situations = stage.context.situations.borrow().clone();
         let Ledger { calls, tally, efforts } = stage.context.journal.capture.trail().take_ledger();
-        report.timeline = Timeline { calls, faults, measured_until: None };
-        report.work = Some(Work { rounds: stage.rounds, calls: tally, efforts });
+        let Series { faults, remarks } = series;
+        let is_measurement = report.plan.is_measurement();
+        report.timeline =
+            Timeline { calls, faults, measured_until: None, has_real_settings: is_measurement };
+        report.work =
+            Some(Work { rounds: stage.rounds, calls: tally, efforts, remarks, verified: None });
 
-        if let Some(commits) = commits {
+        // The thousands of writes of a measurement would hide its faults.
+        if let Some(commits) = commits.filter(|_| !is_measurement || !report.passed()) {
             // The story does not explain a bug of hamok.
             let failure = report.verdict.violation().filter(|violation| {
                 [Invariant::APPLICATION, FINISHES].contains(&violation.invariant)
@@ -68,8 +73,8 @@ impl Test for Application {
 }
 
 impl Stage {
-    /// Stores the times of the faults of a measurement in `faults`.
-    fn run(&mut self, plan: &Plan, script: Option<ScriptFunction>, faults: &mut Vec<Range<u64>>) {
+    /// A measurement adds its faults to `series`.
+    fn run(&mut self, plan: &Plan, script: Option<ScriptFunction>, series: &mut Series) {
         self.found();
 
         // The servers can prepare for their clients first, for example with an index.
@@ -88,7 +93,7 @@ impl Stage {
         let mut rollout = Rollout::new(self, time);
         let mut chaos = Chaos::new(plan);
         if plan.is_measurement() {
-            *faults = chaos.run_in_series(self, end);
+            series.run(self, &mut chaos, end);
         }
         while self.now() < end {
             chaos.step(self, end);

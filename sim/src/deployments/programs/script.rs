@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 
+use super::date::Jump;
 use super::faults::list;
 use super::journal::Kind;
 use super::machine::Machine;
@@ -113,7 +114,21 @@ impl Script<'_> {
         }
     }
 
-    /// Ends all partitions and pauses.
+    /// Lets the [date](crate::AppNode::system_time) of a machine jump forward, until [`heal`](Script::heal).
+    #[track_caller]
+    pub fn move_date_forward(&mut self, machine: Machine, time: Duration) {
+        self.require(&[machine]);
+        self.stage.move_date(machine, Jump::Forward(time), None);
+    }
+
+    /// Lets the [date](crate::AppNode::system_time) of a machine jump back, until [`heal`](Script::heal). It stops at 1970.
+    #[track_caller]
+    pub fn move_date_back(&mut self, machine: Machine, time: Duration) {
+        self.require(&[machine]);
+        self.stage.move_date(machine, Jump::Back(time), None);
+    }
+
+    /// Ends all partitions and pauses, and undoes the jumps of dates.
     pub fn heal(&mut self) {
         self.stage.heal();
         self.stage.log(None, Kind::Fault, "all partitions and pauses end");

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use hamok::{Membership, Role, Status};
@@ -11,6 +12,7 @@ use indexmap::IndexMap;
 
 use super::client::ClientProgram;
 use super::context::RunContext;
+use super::date::Date;
 use super::executor::Executor;
 use super::journal::{Journal, Kind, Line};
 use super::machine::Machine;
@@ -30,8 +32,8 @@ pub(super) const FINISHES: Invariant =
     Invariant::new("AF", "the application finishes its work within the time limit");
 
 const WITHOUT_TOKIO: &str = "
-The simulator has no tokio runtime. Use `spawn`, `sleep`, `timeout`, `uptime` and `random` of `AppNode`, which also work on
-tokio. Let the test pass a stand-in for code that needs sockets or files.";
+The simulator has no tokio runtime. Use `spawn`, `sleep`, `timeout`, `uptime`, `system_time` and `random` of `AppNode`,
+which also work on tokio. Let the test pass a stand-in for code that needs sockets or files.";
 
 /// Rounds and random faults begin at multiples of this time.
 pub(super) const TICK: Duration = Duration::from_millis(100);
@@ -57,12 +59,15 @@ pub(super) struct Stage {
     /// The task that has begun a write after a read in the last step.
     pub(super) acting: Option<Acting>,
     pub(super) race: Race,
+    /// The faults since a measurement has last taken them. Other runs keep none.
+    pub(super) latest_faults: Option<Vec<(Machine, String)>>,
 }
 
 /// A machine, and what survives its processes.
 pub(super) struct Slot {
     pub(super) address: String,
     pub(super) folder: Option<FolderId>,
+    pub(super) date: Arc<Date>,
     pub(super) running: Option<Running>,
     /// Its latest process, which may have ended.
     pub(super) pid: Option<Pid>,
@@ -100,6 +105,7 @@ impl Stage {
             let slot = Slot {
                 address: world.address(),
                 folder: machine.is_server().then(|| world.folder()),
+                date: Arc::new(Date::of(&world, machine)),
                 running: None,
                 pid: None,
                 starts_at: None,
@@ -131,6 +137,7 @@ impl Stage {
             active: Vec::new(),
             acting: None,
             race: Race::default(),
+            latest_faults: None,
         }
     }
 
@@ -199,6 +206,11 @@ impl Stage {
     /// Passes the new lines to the log of the world.
     pub(super) fn flush_journal(&mut self) {
         for Line { machine, kind, text } in self.context.journal.take() {
+            if let (Some(faults), Some(machine), Kind::Fault) =
+                (&mut self.latest_faults, machine, kind)
+            {
+                faults.push((machine, text.clone()));
+            }
             match (machine.and_then(|machine| self.machines[&machine].pid), kind) {
                 (pid, Kind::Fault) => {
                     self.world.note_fault(pid.map_or(Subject::Run, Subject::Process), text)

@@ -53,7 +53,8 @@ impl Stage {
         }
 
         let clock = Arc::clone(&self.world.processes[pid.0].clock);
-        let context = Context::new(Rc::clone(&self.context), machine, clock, rng);
+        let date = Arc::clone(&self.machines[&machine].date);
+        let context = Context::new(Rc::clone(&self.context), machine, clock, date, rng);
         let slot = self.slot(machine);
         slot.running = Some(Running {
             pid,

@@ -214,7 +214,8 @@ impl Subject {
             || self.has_key(keys)
             || (*topic == Topic::Reads && !self.keys.is_empty())
             || (self.names_term(text)
-                && (*topic == Topic::Elections || self.entries.is_empty() && self.keys.is_empty()))
+                && (matches!(topic, Topic::Elections | Topic::Leaders)
+                    || self.entries.is_empty() && self.keys.is_empty()))
     }
 
     fn names_term(&self, text: &str) -> bool {

@@ -13,6 +13,7 @@ use super::overview;
 use crate::recording::{
     FIELDS, Line, Message, Period, Place, Recording, Story, Summary, TimedEdit, Topic,
 };
+use crate::reports::overview as summary;
 use crate::simulation::{Report, RunVerdict};
 
 /// Returns the data of the page. `recording` may be a part of the one in the report.
@@ -48,7 +49,9 @@ pub(super) fn of(
         "command": command,
         "omitted": first,
         "isThinned": recording.rows.len() != report.recording.rows.len(),
-        "hasSummary": recording.summary().is_some(),
+        "firstTopics": first_topics(report, recording),
+        "verified": summary::verified(report),
+        "checked": report.passed().then(|| summary::checks(report)),
         "edits": recording.story.as_ref().map(edits),
         "overview": overview::of(report),
         "places": places,
@@ -59,6 +62,18 @@ pub(super) fn of(
         "messages": messages(&tables),
         "periods": periods(&tables),
     })
+}
+
+/// Returns the topics with which the page opens. None stands for all, which a violation in hamok itself needs.
+fn first_topics(report: &Report, recording: &Recording) -> Vec<u8> {
+    let topics = if recording.summary().is_some() || report.passed() && recording.story.is_some() {
+        vec![Topic::Story, Topic::Application]
+    } else if report.passed() {
+        vec![Topic::Phases, Topic::Faults, Topic::Leaders]
+    } else {
+        return Vec::new();
+    };
+    topics.into_iter().map(|topic| topic as u8).collect()
 }
 
 /// What is shown, and its places and keys, to refer to them by position.

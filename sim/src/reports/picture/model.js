@@ -65,10 +65,7 @@ const filter = {
   onlyCauses: false,
 };
 
-// The failure of an application is shown without the steps of Raft at first.
-if (data.hasSummary) {
-  filter.topics = new Set(["story of the report", "rest of the story"].map((name) => data.topics.indexOf(name)));
-}
+if (data.firstTopics.length > 0) filter.topics = new Set(data.firstTopics);
 
 /** The visible lines, and where the rows and messages are among them. */
 const view = { lines: [], rows: [], start: [], sent: new Map(), received: new Map() };

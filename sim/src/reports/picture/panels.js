@@ -13,6 +13,8 @@ function showVerdict() {
   show("verdict", `${titles[verdict]} ${rule}`);
   const where = violation?.node ? `${violation.node}: ` : "";
   show("violation", violation ? `${where}${violation.text}` : reason ?? "");
+  const verified = data.verified ? `Verified: ${data.verified.replace("\n", "; ")}. ` : "";
+  show("verified", data.checked ? `${verified}Checked: ${data.checked}.` : "");
   const omitted = data.omitted > 0 ? `The first ${data.omitted} events are left out. ` : "";
   const thinned = data.isThinned ? "The page has only some steps of the nodes; the transcript has all. " : "";
   show("facts", `${omitted}${thinned}Seed ${seed}, ended with ${data.ended}. Repeat it: ${data.command}`);

@@ -2,6 +2,7 @@
 
 mod auction;
 mod cards;
+mod date;
 mod faults;
 mod scripts;
 mod services;

@@ -83,6 +83,37 @@ fn the_overview_shows_the_whole_run_and_selects_a_moment() {
     assert!(browser.errors.is_empty(), "{:?}", browser.errors);
 }
 
+#[cfg(feature = "command")]
+#[test]
+fn the_first_run_of_the_readme_opens_on_its_faults_and_elections() {
+    if !*IS_INSTALLED {
+        return;
+    }
+    let page = crate::command::scratch("first-run/page.html");
+    let folder = page.parent().expect("it is in a folder");
+    fs::create_dir_all(folder).expect("the folder can be written");
+    let mut command = crate::command::hamok_sim(crate::command::first_run());
+    command.args(["--time", "10s", "--html"]).arg(&page);
+    assert!(
+        command
+            .env_remove("DISPLAY")
+            .env_remove("WAYLAND_DISPLAY")
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+
+    let mut browser = Browser::open(&page, folder);
+    assert!(
+        text(&mut browser, "header")
+            .contains("acknowledged writes are in the data of every server")
+    );
+    assert!(text(&mut browser, "#lines").contains("is elected as the leader"));
+    assert_eq!(count(&mut browser, ".line[data-topic=disks], .line[data-topic=replication]"), 0);
+    assert!(browser.errors.is_empty(), "{:?}", browser.errors);
+}
+
 #[test]
 fn the_slider_moves_the_state() {
     let Some(mut browser) = open("slider") else { return };

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::clients::Rights;
-use hamok::{Cbor, Collection, Failure, Jobs, Lock, Map, MapEvent, Transaction};
+use hamok::{Cbor, Collection, Failure, Jobs, Lock, Map, MapEvent, RemoteMap, Transaction};
 use hamok_sim::{Application, Machine, Process, ensure};
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +38,61 @@ pub(super) fn lost_update() -> Application {
         ensure!(node.call(INVOICES.read_len()).await? == 0, "points are missing");
         Ok(())
     })
+}
+
+pub(super) fn lost_update_in_store() -> Application {
+    const BASKETS: RemoteMap<u64, u64> = RemoteMap::new("baskets");
+    service(async |node, _| {
+        let customer = node.random(0..2);
+        let items = node.retry(BASKETS.read(customer)).await?;
+        let replaced = node.retry(BASKETS.set(customer, items.unwrap_or(0) + 1)).await?;
+        assert!(replaced == items, "customer {customer} has lost an item");
+        Ok(())
+    })
+}
+
+/// A periodic task turns a bill into a job. The worker crashes after it has charged the customer.
+pub(super) fn repeated_charge_beside_periodic_task() -> Application {
+    let charges = Rc::new(Cell::new(0));
+    let (bank, at_end) = (Rc::clone(&charges), Rc::clone(&charges));
+    let main = async move |node: Process| {
+        if node.number() != 0 {
+            return;
+        }
+        node.spawn("billing", async |node| {
+            loop {
+                for bill in node.read(|view| Vec::from_iter(view.map(&POINTS).keys().flatten())) {
+                    let mut transaction = Transaction::new();
+                    transaction.add(POINTS.delete(bill));
+                    transaction.add(INVOICES.set(bill, 1));
+                    transaction.add(BONUSES.push(bill));
+                    _ = node.retry(transaction.commit()).await;
+                }
+                node.sleep(Duration::from_secs(2)).await;
+            }
+        });
+        let charge = async |_| {
+            node.sleep(Duration::from_millis(100)).await;
+            bank.set(bank.get() + 1);
+            node.sleep(Duration::from_millis(100)).await;
+            Ok::<(), Failure>(())
+        };
+        _ = node.work(&BONUSES, charge).await;
+    };
+
+    Application::new(main)
+        .script(move |script| {
+            script.run_on(Machine::Server(1), async |node| {
+                node.retry(POINTS.set(29, 1)).await.unwrap()
+            });
+            script.run_until("the bill is paid", |_| charges.get() == 1);
+            script.crash(Machine::Server(0));
+        })
+        .finally(async move |node| {
+            node.retry(INVOICES.read(29)).await?;
+            assert!(at_end.get() == 1, "bill 29 was charged twice");
+            Ok(())
+        })
 }
 
 pub(super) fn repeated_add() -> Application {

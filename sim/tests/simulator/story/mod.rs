@@ -41,6 +41,20 @@ fn a_lost_update_shows_the_write_that_was_not_seen() {
 }
 
 #[test]
+fn a_lost_update_is_explained_for_a_remote_map_too() {
+    assert_explains(bugs::lost_update_in_store, "baskets.set(", &["has not seen the write"]);
+}
+
+#[test]
+fn a_second_attempt_is_marked_and_the_sleep_of_a_periodic_task_is_not() {
+    let report =
+        Simulation::new(0).record_steps().test(bugs::repeated_charge_beside_periodic_task());
+    let text = transcript(&report);
+    let marks = |words| text.lines().any(|line| line.starts_with('*') && line.contains(words));
+    assert!(marks("attempt 2") && !marks("sleep(2s)"), "{text}");
+}
+
+#[test]
 fn a_write_that_loses_data_is_marked_among_heartbeats() {
     assert_explains(bugs::reset_at_start, "points.set(0, 0)", &["without reading it"]);
 }

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use hamok::{
-    Cbor, Emitter, Failure, Field, Jobs, Leases, Map, Queue, Record, RemoteMap, Schedule, Ticks,
-    Transaction,
+    Cbor, Emitter, Failure, Field, Jobs, Leases, Map, Queue, Record, RemoteMap, Schedule, Service,
+    Ticks, Transaction,
 };
 use hamok_sim::{Application, Machine, Process, Simulation};
 use serde::{Deserialize, Serialize};
@@ -118,6 +118,30 @@ fn the_other_collections_have_the_values_of_the_program() {
         timers[-4] is executed
         of mails, attempt 1: "bob"
         failed: no server"#;
+    assert_story(task, expected);
+}
+
+#[test]
+fn results_conditions_spans_and_dates_are_readable() {
+    const DESK: Service<u8, Seat> = Service::new(Jobs::new("desk"));
+    let task = async |node: Process| {
+        node.spawn("desk", async |node| {
+            node.serve(&DESK, async |_| Ok::<_, Failure>(Seat::Free)).await
+        });
+        _ = node.request(&DESK, 3).await;
+        tracing::info_span!("order", id = 7).in_scope(|| tracing::info!(row = 2, "sold"));
+        _ = node.system_time();
+
+        // No other call has shown the types of this map.
+        let mut transaction = Transaction::new();
+        transaction.require(SEATS.has_key((1, "a".to_owned())));
+        transaction.add(LINE.clear());
+        node.call(transaction.commit()).await.map(drop)
+    };
+    let expected = r#"→ Free
+        INFO order{id=7}: sold row=2
+        reads the date → 18934559
+        seats.has_key((1, "a")) does not hold"#;
     assert_story(task, expected);
 }
 
