@@ -44,6 +44,16 @@ impl Generator<'_> {
         }
         value
     }
+
+    /// Returns a new value, or sometimes the one that the key was last seen with.
+    pub(super) fn value_for(&mut self, name: &'static str, key: &str) -> String {
+        let last = self.last_values.get(name, key);
+        if self.repeats() && !last.is_empty() { last } else { self.value(0) }
+    }
+
+    pub(super) fn repeats(&mut self) -> bool {
+        self.load.repeats > 0 && self.rng.chance(self.load.repeats)
+    }
 }
 
 impl<O> Drawn<O> {

@@ -189,6 +189,11 @@ fn call(map: &TextMap, operation: &MapOperation) -> ClientCall {
     typed(transaction.commit(), AnyTicket::Transaction)
 }
 
+/// `update_if_by` also fails after a write of the same value, so it equals `update_if` only for these keys.
+fn has_unique_values(key: &str) -> bool {
+    key.ends_with(['1', '3', '5', '7', '9'])
+}
+
 impl Generator<'_> {
     fn map_write(&mut self, map: &'static str) -> MapOperation {
         let key = self.key();
@@ -196,7 +201,7 @@ impl Generator<'_> {
             let length = usize::try_from(self.knobs.max_entry_bytes).expect("it is small");
             return MapOperation::Set { key, value: "x".repeat(length) };
         }
-        let value = self.value(0);
+        let value = if has_unique_values(&key) { self.value(0) } else { self.value_for(map, &key) };
         let expected = self.last_values.get(map, &key);
         match self.rng.between(0, 99) {
             0..30 => MapOperation::Set { key, value },
@@ -214,6 +219,10 @@ impl Generator<'_> {
             return None;
         }
         let (key, value) = (self.key(), self.value(0));
+        if !has_unique_values(&key) {
+            return None;
+        }
+
         let mut expected = String::new();
         let map = TextMap::new(NAMES[0]);
         let call = map.update_if_by(self.node?.map(&map), &key, &value, |found| {
@@ -240,17 +249,28 @@ impl Generator<'_> {
     fn bulk_write(&mut self) -> MapOperation {
         let keys = self.bulk_keys();
         let key = keys[0].clone();
-        let entries = |generator: &mut Self| {
-            keys.iter().zip(0..).map(|(key, part)| (key.clone(), generator.value(part))).collect()
-        };
         match self.rng.between(0, 99) {
-            0..25 => MapOperation::SetAll { entries: entries(self) },
-            25..45 => MapOperation::InsertAll { entries: entries(self) },
+            0..25 => MapOperation::SetAll { entries: self.entries_of(keys) },
+            25..45 => MapOperation::InsertAll { entries: self.entries_of(keys) },
             45..60 => MapOperation::RemoveAll { keys },
             60..75 => MapOperation::DeleteAll { keys },
             75..85 => MapOperation::Clear,
             _ => MapOperation::Set { key, value: self.value(0) },
         }
+    }
+
+    /// A key that occurs twice often has the same value twice.
+    fn entries_of(&mut self, keys: Vec<String>) -> Vec<(String, String)> {
+        let mut entries: Vec<(String, String)> = Vec::new();
+        for (key, part) in keys.into_iter().zip(0..) {
+            let earlier = entries.iter().find(|(other, _)| *other == key);
+            let value = match earlier {
+                Some((_, value)) if self.rng.chance(500_000) => value.clone(),
+                Some(_) | None => self.value(part),
+            };
+            entries.push((key, value));
+        }
+        entries
     }
 
     fn bulk_read(&mut self) -> MapOperation {
@@ -265,10 +285,14 @@ impl Generator<'_> {
         format!("k{}", self.rng.between(1, self.load.keys))
     }
 
-    /// Returns one to three different keys in any order.
+    /// Returns one to three different keys in any order. Sometimes one of them follows again.
     fn bulk_keys(&mut self) -> Vec<String> {
         let (first, count) = (self.rng.between(0, 2), self.rng.between(1, 3));
-        (0..count).map(|step| format!("b{}", (first + step) % 3)).collect()
+        let mut keys = Vec::from_iter((0..count).map(|step| format!("b{}", (first + step) % 3)));
+        if self.repeats() {
+            keys.push(self.rng.pick(&keys).clone());
+        }
+        keys
     }
 }
 

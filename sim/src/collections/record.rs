@@ -179,7 +179,7 @@ fn call(record: &TextRecord, operation: &RecordOperation) -> ClientCall {
 impl Generator<'_> {
     fn record_write(&mut self, record: &'static str) -> RecordOperation {
         let field = (*self.rng.pick(&FIELDS)).to_owned();
-        let value = self.value(0);
+        let value = self.value_for(record, &field);
         let expected = self.last_values.get(record, &field);
         match self.rng.between(0, 99) {
             0..26 => RecordOperation::Set { field, value },

@@ -15,10 +15,11 @@
 //! | `limits.rs` | small limits of its servers during faults |
 //! | `operator.rs`, `mistakes.rs`, `recovery.rs` | the actions of its operator |
 //! | `verdict.rs`, `calm.rs` | what must hold after its faults |
+//! | `zeros.rs` | zeros in a log, from a power cut or from damage |
 //! | `store.rs`, `failing_store.rs` | the external store, and what must hold while it fails |
 //! | `causes.rs` | what explains a problem that a server logs |
 //! | `clients/`, `fleet_plan.rs` | the profiles `clients` and `rights`: a deployment whose servers have clients |
-//! | `neighbours/` | a small group in which the fault of one user never ends |
+//! | `neighbours/` | a small group in which the fault of one user never ends, or its waiters give up |
 //! | `evenings/` | the profile `evenings`: players in homes, over several matches |
 //! | `programs/`, `port.rs` | the functions of a user's application, and the port for its clients |
 //! | `run.rs`, `report.rs`, `swarms.rs` | the report of one run, and of many |
@@ -90,6 +91,8 @@ mod swarms;
 mod verdict;
 mod workload;
 mod world;
+#[cfg(feature = "command")]
+mod zeros;
 
 pub use self::faults::Cut;
 pub use self::homes::{Advertised, HomeId, Resident, Router};

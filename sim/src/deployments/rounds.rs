@@ -18,6 +18,14 @@ enum Procedure {
     Guests,
 }
 
+/// Whether the servers must work.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Health {
+    Recovered,
+    /// After a mistake, they may report a problem instead.
+    Doubtful,
+}
+
 /// Two guests need a relay to reach each other.
 const GUESTS: usize = 2;
 
@@ -49,11 +57,19 @@ impl Deployment<'_> {
         self.check_problems();
         self.end_causes();
 
-        self.end_with_loss();
+        let health = self.end_with_loss();
 
         if self.rng.chance(200_000) {
             neighbours::run(self.world, &mut self.rng, &[User::Member]);
         }
+        if self.rng.chance(300_000) {
+            neighbours::run_crowds(self.world, &mut self.rng, &[User::Member]);
+        }
+
+        if health == Health::Recovered {
+            self.cut_power_in_long_write();
+        }
+        self.check_zeroed_sectors();
     }
 
     fn found(&mut self) {
@@ -110,59 +126,63 @@ impl Deployment<'_> {
     }
 
     /// Some runs end with the loss of a majority, or with another mistake.
-    fn end_with_loss(&mut self) {
+    fn end_with_loss(&mut self) -> Health {
         let is_lobby = self.plan.seeds == Seeds::Invitation;
         let can_recover =
             !is_lobby && self.plan.has_disks && self.plan.dialect != Dialect::FirstRelease;
 
         if is_lobby && self.rng.chance(600_000) {
-            self.recover_lobby();
+            self.recover_lobby()
         } else if can_recover && self.rng.chance(150_000) {
-            self.recover_group();
+            self.recover_group()
         } else if self.plan.seeds == Seeds::FirstThree || self.rng.chance(300_000) {
-            self.survive_mistake();
+            self.survive_mistake()
+        } else {
+            Health::Recovered
         }
     }
 
-    fn recover_lobby(&mut self) {
-        if self.begins(Procedure::LosePlayers) {
-            self.lose_players();
-            self.check_recovery();
-            self.continue_after_recovery();
+    fn recover_lobby(&mut self) -> Health {
+        if !self.begins(Procedure::LosePlayers) {
+            return Health::Recovered;
         }
+        self.lose_players();
+        self.check_recovery();
+        self.continue_after_recovery()
     }
 
-    fn recover_group(&mut self) {
-        if self.begins(Procedure::Recovery) {
-            self.recover_from_one();
-            self.choose_faults();
-            self.start_one_at_a_time();
-            self.suffer();
-            self.check_recovery();
-            self.continue_after_recovery();
+    fn recover_group(&mut self) -> Health {
+        if !self.begins(Procedure::Recovery) {
+            return Health::Recovered;
         }
+        self.recover_from_one();
+        self.choose_faults();
+        self.start_one_at_a_time();
+        self.suffer();
+        self.check_recovery();
+        self.continue_after_recovery()
     }
 
-    fn continue_after_recovery(&mut self) {
+    fn continue_after_recovery(&mut self) -> Health {
         if self.rng.chance(500_000) {
             self.change();
         }
-        if self.rng.chance(200_000) {
-            self.end_with_loss();
-        }
+        if self.rng.chance(200_000) { self.end_with_loss() } else { Health::Recovered }
     }
 
-    fn survive_mistake(&mut self) {
+    fn survive_mistake(&mut self) -> Health {
         self.choose_faults();
         if !self.rng.chance(300_000) {
             self.faults = 0;
         }
 
-        if self.begins(Procedure::Mistake) {
-            self.make_mistake();
-            self.suffer();
-            self.check_reports();
+        if !self.begins(Procedure::Mistake) {
+            return Health::Recovered;
         }
+        self.make_mistake();
+        self.suffer();
+        self.check_reports();
+        Health::Doubtful
     }
 
     fn begins(&mut self, procedure: Procedure) -> bool {

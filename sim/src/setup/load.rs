@@ -44,6 +44,9 @@ pub struct Load {
     pub quiet: u32,
     /// Seconds that begin a burst: all clients write without a pause.
     pub burst: u32,
+    /// Writes of the value that their key probably has, and bulk operations that name a key twice.
+    #[serde(default)]
+    pub repeats: u32,
 }
 
 impl Load {
@@ -66,6 +69,7 @@ impl Load {
             longest_value: LONGEST_VALUE,
             quiet: 20_000,
             burst: 20_000,
+            repeats: REPEATS,
         }
     }
 
@@ -89,6 +93,7 @@ impl Load {
             quiet: *rng.pick(&[0, 20_000, 60_000]),
             burst: *rng.pick(&[0, 20_000, 60_000]),
             longest_value: LONGEST_VALUE,
+            repeats: REPEATS,
         };
         made.with_long_values(rng)
     }
@@ -105,3 +110,5 @@ impl Load {
 
 /// The default maximum length of a long value.
 const LONGEST_VALUE: u64 = 400;
+/// The other values are unique, so that the checkers can find their writers.
+const REPEATS: u32 = 150_000;

@@ -1,14 +1,16 @@
 //! A task that uses a remote map in a plain store, and perhaps one in a store with a row.
 //!
-//! In each round, it makes a sequence of calls on a new key. Their results must be exact, unless an operation on that key
-//! of the plain store has run after a later one. Even then, they must not contain a value that no call has written to the key.
+//! In each round, it makes a sequence of calls on a new key and its twin. Their results must be exact, unless an operation on
+//! those keys of the plain store has run after a later one. Even then, they must not contain a value of another sequence.
 //!
 //! The stores may refuse some of the keys. Like an operator, the task gives up a change if a problem of its node names the
 //! map. LV requires that all changes end.
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok::{Call, Codec, Collection, NodeId, Postcard, ProblemKind, RemoteMap, Reply, Ticket};
+use hamok::{
+    Call, Codec, Collection, Failure, NodeId, Postcard, ProblemKind, RemoteMap, Reply, Request,
+};
 
 use super::context::Context;
 use super::rounds::{Rounds, Task};
@@ -21,7 +23,8 @@ pub(super) const ROUNDS: Rounds = Rounds::new(Stream::PlainStore);
 
 /// Each value names its key, and the step that writes it.
 type Value = (u64, u8);
-type Found = Option<Value>;
+/// The values in a result.
+type Found = Vec<Value>;
 type Far = RemoteMap<u64, Value>;
 
 const MAPS: [Far; 2] = [Far::new(PLAIN), Far::new(WITH_ROW)];
@@ -29,6 +32,8 @@ const MAPS: [Far; 2] = [Far::new(PLAIN), Far::new(WITH_ROW)];
 const GIVE_UP: u64 = u64::MAX;
 /// The number of rounds after which a call without a reply is forgotten.
 const LONGEST_WAIT: u64 = 20;
+/// The distance between a key and its twin.
+const TWIN: u64 = 1 << 32;
 
 #[derive(Default)]
 pub(super) struct StoreCalls {
@@ -43,10 +48,16 @@ struct Caller {
     begun: u64,
     key: u64,
     is_plain: bool,
-    /// The remaining calls, and their exact results.
-    steps: VecDeque<(Call<Found>, Found)>,
+    /// The remaining calls.
+    steps: VecDeque<(Request, Expected)>,
     token: u64,
-    sent: Option<(Ticket<Found>, Found)>,
+    sent: Option<Expected>,
+}
+
+/// The exact result of a call.
+struct Expected {
+    decode: Box<dyn FnOnce(Reply) -> Result<Found, Failure> + Send + Sync>,
+    values: Found,
 }
 
 impl Task for StoreCalls {
@@ -118,19 +129,24 @@ impl Task for StoreCalls {
         }
 
         let caller = self.nodes.get_mut(&node).expect("each node has a task");
-        let Some((ticket, expected)) = caller.sent.take_if(|_| token == caller.token) else {
+        let Some(Expected { decode, values: expected }) =
+            caller.sent.take_if(|_| token == caller.token)
+        else {
             return;
         };
         // The checkers AN and RM judge the failures. The value of the key is not known after one.
-        let Ok(found) = ticket.redeem(reply) else { return };
+        let Ok(found) = decode(reply) else { return };
         if found == expected {
             return caller.send(context, node);
         }
 
         let key = caller.key;
-        let encoded = <Postcard as Codec<u64>>::encode(&key).expect("a number can be encoded");
-        let is_written = found.is_none_or(|(owner, _)| owner == key);
-        if !is_written || !caller.is_plain || !context.is_disturbed_in_plain_store(&encoded) {
+        let is_disturbed = [key, key + TWIN].iter().any(|key| {
+            let encoded = <Postcard as Codec<u64>>::encode(key).expect("a number can be encoded");
+            context.is_disturbed_in_plain_store(&encoded)
+        });
+        let is_written = found.iter().all(|(owner, _)| *owner == key);
+        if !is_written || !caller.is_plain || !is_disturbed {
             let text =
                 format!("a call on key {key} has returned {found:?} instead of {expected:?}");
             context.judge(PLAIN_RUNS, Some(node), Err(text));
@@ -140,12 +156,12 @@ impl Task for StoreCalls {
 
 impl Caller {
     fn send(&mut self, context: &mut Context<'_>, node: NodeId) {
-        let Some((call, expected)) = self.steps.pop_front().filter(|_| !context.is_quiet()) else {
+        let Some((request, expected)) = self.steps.pop_front().filter(|_| !context.is_quiet())
+        else {
             return;
         };
-        let (request, ticket) = call.into_parts().expect("numbers can be encoded");
         self.token += 1;
-        self.sent = Some((ticket, expected));
+        self.sent = Some(expected);
         context.request_here(ROUNDS.client_of(node), self.token, node, request);
     }
 }
@@ -171,14 +187,41 @@ fn draw_map(context: &mut Context<'_>, node: NodeId, key: u64) -> Far {
     map
 }
 
-fn sequence(map: &Far, key: u64) -> VecDeque<(Call<Found>, Found)> {
-    let value = |step: u8| (key, step);
+/// Half of the sequences name a key twice, write what a key has, or change only one of two keys.
+fn sequence(map: &Far, key: u64) -> VecDeque<(Request, Expected)> {
+    let twin = key + TWIN;
+    let [one, two, three] = [1, 2, 3].map(|step| (key, step));
+    let single = |call: Call<Option<Value>>, values: &[Value]| step(call, Vec::from_iter, values);
+    let bulk = |call: Call<Vec<(u64, Value)>>, values: &[Value]| {
+        step(call, |entries| entries.into_iter().map(|(_, value)| value).collect(), values)
+    };
+
+    if key.is_multiple_of(2) {
+        return VecDeque::from([
+            single(map.insert(key, one), &[]),
+            single(map.set(key, two), &[one]),
+            single(map.insert(key, three), &[two]),
+            single(map.read(key), &[two]),
+            single(map.remove(key), &[two]),
+            single(map.read(key), &[]),
+        ]);
+    }
     VecDeque::from([
-        (map.insert(key, value(1)), None),
-        (map.set(key, value(2)), Some(value(1))),
-        (map.insert(key, value(3)), Some(value(2))),
-        (map.read(key), Some(value(2))),
-        (map.remove(key), Some(value(2))),
-        (map.read(key), None),
+        bulk(map.set_all([(key, one), (key, one)]), &[one]),
+        bulk(map.insert_all([(key, two), (twin, two)]), &[one]),
+        bulk(map.set_all([(key, three), (twin, two)]), &[one, two]),
+        bulk(map.remove_all([key, key]), &[three]),
+        bulk(map.remove_all([key, twin]), &[two]),
+        single(map.read(twin), &[]),
     ])
+}
+
+fn step<R: 'static>(
+    call: Call<R>,
+    values_in: fn(R) -> Found,
+    values: &[Value],
+) -> (Request, Expected) {
+    let (request, ticket) = call.into_parts().expect("numbers can be encoded");
+    let decode = Box::new(move |reply| ticket.redeem(reply).map(values_in));
+    (request, Expected { decode, values: values.to_vec() })
 }

@@ -15,6 +15,7 @@ use hamok::{
 };
 
 use super::plain_store::PlainTable;
+use super::staging;
 use super::store_faults::{BAD_KEY, KeyFault, LARGE_BATCH, StoreFaults, operations_of};
 use crate::collections::{PLAIN, fence_of};
 use crate::observation::{Invariant, Violation};
@@ -44,6 +45,8 @@ pub(crate) struct ExternalStore {
 struct Table {
     row: Option<RemoteRow>,
     entries: BTreeMap<Bytes, Bytes>,
+    /// How a store that is built on `StagedEntries` would have differed.
+    difference: Option<String>,
 }
 
 /// The delivery of one call and its answer.
@@ -120,6 +123,12 @@ impl ExternalStore {
             return Err(format!("the store refuses no key of this change: {call}"));
         }
         Ok(())
+    }
+
+    /// Checks the batches of a call's map.
+    pub(super) fn check_staging(&self, call: &RemoteCall) -> Result<(), String> {
+        let table = self.tables.get(call.map());
+        table.and_then(|table| table.difference.clone()).map_or(Ok(()), Err)
     }
 
     /// Returns the result of a call whose whole transaction fails.
@@ -302,6 +311,8 @@ impl Table {
     ) -> RemoteOutcome {
         use RemoteOperation::{Delete, Remove, RemoveIf};
 
+        let before = self.entries.clone();
+        let mut executed = Vec::new();
         let (mut outcomes, mut bytes) = (Vec::new(), 0);
         for (index, operation) in batch.operations().iter().take(count) {
             let is_removal = matches!(operation, Remove(_) | RemoveIf { .. } | Delete(_));
@@ -311,6 +322,7 @@ impl Table {
                 None => {
                     let answer = self.run(operation);
                     bytes += answer.size();
+                    executed.push((operation, answer.clone()));
                     RemoteOutcome::Done(answer)
                 }
             };
@@ -319,6 +331,9 @@ impl Table {
                 break;
             }
         }
+
+        self.difference =
+            self.difference.take().or(staging::difference(before, &executed, &self.entries));
         RemoteOutcome::of_batch(outcomes.iter().map(|(index, outcome)| (*index, outcome)))
     }
 

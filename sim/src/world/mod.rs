@@ -12,9 +12,8 @@
 //! - What the simulator knows: `members.rs`, `administration.rs`, `applied.rs`, `tails.rs` and `promises.rs`.
 //! - What it records: `trace_hash.rs`, `counts.rs`, `recorder.rs`, `records.rs` and `activity.rs`.
 //! - The whole: `state.rs` is the world, `events.rs` its queue, and `fault.rs` a fault that lasts.
-//! - Beside the nodes: `external_store.rs`, `plain_store.rs`, `store_calls.rs` and `store_faults.rs` serve remote maps,
-//!   `backups/` takes and restores
-//!   backups, and `steady_load.rs` writes without pauses.
+//! - Beside the nodes: `external_store.rs`, `plain_store.rs`, `store_calls.rs`, `staging.rs` and `store_faults.rs` serve
+//!   remote maps, `backups/` takes and restores backups, and `steady_load.rs` writes without pauses.
 
 mod activity;
 mod administration;
@@ -41,6 +40,7 @@ mod recorder;
 mod records;
 mod replays;
 pub(crate) mod sectors;
+mod staging;
 mod state;
 mod steady_load;
 mod step;

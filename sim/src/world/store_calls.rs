@@ -5,6 +5,7 @@ use hamok::{NodeId, RemoteAction, RemoteAnswer, RemoteCall, RemoteOutcome, Remot
 use super::events::SimEvent;
 use super::external_store::{CallDelivery, LONGEST_DELAY, check_verdicts};
 use super::plain_store::{PLAIN_RUNS, Run};
+use super::staging::STAGED;
 use super::state::World;
 use super::store_faults::{LARGE_BATCH, StoreOutage};
 use crate::collections::{PLAIN, fence_of};
@@ -129,7 +130,9 @@ impl World {
         let plain = self.external_store.plain.check(call, result, run);
         if self.plan.checks("RM") {
             let failure = self.external_store.check_failure(call);
+            let staging = self.external_store.check_staging(call);
             self.report(check_verdicts(id, call));
+            self.report(staging.map_err(|text| STAGED.violated(Some(id), text)));
             self.report(plain.map_err(|text| PLAIN_RUNS.violated(Some(id), text)));
             self.report(failure.map_err(|text| BAD_KEYS_ONLY.violated(Some(id), text)));
         }

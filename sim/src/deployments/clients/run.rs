@@ -63,6 +63,13 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
     if deployment.rng.chance(300_000) {
         neighbours::run(deployment.world, &mut deployment.rng, &[User::Limited, User::Trusted]);
     }
+    if deployment.rng.chance(600_000) {
+        neighbours::run_crowds(
+            deployment.world,
+            &mut deployment.rng,
+            &[User::Limited, User::Trusted],
+        );
+    }
 }
 
 impl Deployment<'_> {

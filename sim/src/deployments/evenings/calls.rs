@@ -139,6 +139,7 @@ impl Evening<'_> {
                 let text = format!("player {n} still runs after {:?}", pending.call);
                 self.world.require(!self.world.has_node(pid), DEPARTURES, text);
                 self.players[n].contents = Contents::Free;
+                self.game.departed.insert(n);
             }
             Call::SetClosed(is_closed) => {
                 self.game.rules = pending.rules.map(|rules| Rules { is_closed, ..rules });

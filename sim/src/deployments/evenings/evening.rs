@@ -60,6 +60,8 @@ pub(super) struct Match {
     pub(super) has_asked: bool,
     /// The players that have tried to leave, or that another one has tried to remove.
     pub(super) dismissed: BTreeSet<NodeId>,
+    /// The players whose call to leave has succeeded.
+    pub(super) departed: BTreeSet<usize>,
     pub(super) origins: BTreeMap<Option<GroupId>, Origin>,
 }
 

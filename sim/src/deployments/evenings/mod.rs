@@ -10,12 +10,14 @@
 //! | `advice.rs` | when the advice of a status is true, and how a player follows it |
 //! | `rules.rs`, `watch.rs`, `verdict.rs` | the rules: those that always hold, and those of a settled lobby |
 //! | `splits.rs` | presses during long outages, and when a player may lose its data |
+//! | `halves.rs` | exactly half of the voters leave or recover |
 //! | `versions.rs` | when a lobby switches its format version |
 
 mod actions;
 mod advice;
 mod calls;
 mod evening;
+mod halves;
 mod reach;
 mod rules;
 mod splits;
@@ -38,11 +40,20 @@ use crate::setup::{Rng, Stream};
 
 pub(super) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
     let mut evening = Evening::new(world, rng.fork(), setup);
-    for number in 0..*rng.pick(&[2, 2, 2, 3]) {
+    let matches = *rng.pick(&[2, 2, 2, 3]);
+    for number in 0..matches {
         let choices = rng.fork();
         if evening.world.happens(Stream::OperatorDrill, 0, format_args!("Match")) {
             evening.play(number, choices);
         }
+    }
+
+    if evening.may_have_two_voters()
+        && evening.world.happens(Stream::OperatorDrill, 1, format_args!("Halves"))
+    {
+        evening.host(matches, rng.fork());
+        evening.gather(rng.fork());
+        evening.halve(rng.fork());
     }
 }
 

@@ -11,6 +11,8 @@ pub(super) struct Contents {
     bytes: Vec<u8>,
     /// The number of bytes at the start that are durable.
     synced: usize,
+    /// Its length at each sync while it was the log, in ascending order.
+    syncs_as_log: Vec<usize>,
     /// The bytes before a truncation that is not durable. The system may have written all of them.
     before_truncation: Option<Vec<u8>>,
     /// What failed syncs have not written, by sector. Linux does not try again.
@@ -63,6 +65,7 @@ impl Contents {
         }
         self.bytes.resize(length, 0);
         self.synced = self.synced.min(length);
+        self.syncs_as_log.retain(|synced| *synced <= length);
 
         for gap in self.gaps.values_mut() {
             gap.bytes.end = gap.bytes.end.min(length);
@@ -74,6 +77,13 @@ impl Contents {
         self.synced = self.bytes.len();
         self.before_truncation = None;
         self.gaps.retain(|_, gap| !gap.is_dirty);
+    }
+
+    pub(super) fn sync_as_log(&mut self) {
+        self.sync();
+        if self.syncs_as_log.last() != Some(&self.synced) {
+            self.syncs_as_log.push(self.synced);
+        }
     }
 
     pub(super) fn fail_to_sync(&mut self) {
@@ -96,7 +106,7 @@ impl Contents {
     ///
     /// If the bytes reach the disk in any order, it may lose any of their sectors instead.
     pub(super) fn power_cut(&mut self, order: Order, rng: &mut Rng) {
-        let Self { mut bytes, synced, before_truncation, gaps } = std::mem::take(self);
+        let Self { mut bytes, synced, before_truncation, gaps, .. } = std::mem::take(self);
         let length = bytes.len();
         let torn = rng.between(synced as u64, length as u64) as usize;
         let kept = *rng.pick(&[synced, torn, torn, length]);
@@ -133,6 +143,35 @@ impl Contents {
         self.bytes[start..start + SECTOR].fill(0);
         self.sync();
         true
+    }
+
+    /// Writes the unsynced sectors, except for an early one. Returns false if too few are unsynced.
+    pub(super) fn lose_early_sector(&mut self, rng: &mut Rng) -> bool {
+        if self.unsynced_bytes() < 3 * SECTOR {
+            return false;
+        }
+
+        let latest = self.synced + self.unsynced_bytes() / 2;
+        let lost = rng.between(self.synced as u64, latest as u64) as usize;
+        let sector = lost - lost % SECTOR;
+        self.bytes[sector.max(self.synced)..sector + SECTOR].fill(0);
+        self.sync();
+        true
+    }
+
+    /// Returns its bytes with zeroed sectors, behind which an append has begun after a sync, and was synced itself.
+    pub(super) fn with_zeroed_sectors(&self, rng: &mut Rng) -> Option<Vec<u8>> {
+        // Few appends behind the zeros are the hardest to find.
+        let (_, followed) = self.syncs_as_log.split_last()?;
+        let appends = rng.magnitude(1, followed.len().max(1) as u64) as usize;
+        let sectors = *followed.get(followed.len().checked_sub(appends)?)? / SECTOR;
+        let first = sectors.checked_sub(*rng.pick(&[1, 1, 2, 3]))?;
+
+        let mut bytes = self.bytes.clone();
+        let zeroed = &mut bytes[first * SECTOR..(first + 1 + rng.below(sectors - first)) * SECTOR];
+        let has_data = zeroed.iter().any(|byte| *byte != 0);
+        zeroed.fill(0);
+        has_data.then_some(bytes)
     }
 
     /// Returns false if the file is empty.

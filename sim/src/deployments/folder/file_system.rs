@@ -69,6 +69,7 @@ impl FileSystem {
                 self.opened(File::Log).fail_to_sync();
                 return Err(io::Error::other("input/output error"));
             }
+            Operation::Sync(File::Log) => self.opened(File::Log).sync_as_log(),
             Operation::Sync(file) => self.opened(file).sync(),
             Operation::Close(file) => drop(self.handles.remove(&file)),
             Operation::Rename { from, to } => self.rename(from, Some(to))?,

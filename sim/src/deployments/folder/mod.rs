@@ -146,6 +146,21 @@ impl Folder {
         log.leave_gap() && lacks_marks
     }
 
+    /// Writes the unsynced end of the log, except for an early sector. A power cut must follow. Returns false if the end is
+    /// too short, or if the log has no marks, so that it need not survive that.
+    pub(crate) fn lose_early_sector(&mut self) -> bool {
+        let Some(log) = self.files.contents_mut(File::Log) else { return false };
+        log.order_of_log() == Order::Any && log.lose_early_sector(&mut self.rng)
+    }
+
+    /// Returns a copy whose log has zeroed sectors with synced appends behind them, if the log is long enough.
+    pub(crate) fn copy_with_zeroed_sectors(&self, rng: &mut Rng) -> Option<Self> {
+        let bytes = self.files.contents(File::Log)?.with_zeroed_sectors(rng)?;
+        let mut copy = self.copy(rng.raw());
+        *copy.files.contents_mut(File::Log)? = Contents::durable(bytes);
+        Some(copy)
+    }
+
     /// Returns a durable copy of the files, which no process uses.
     pub(crate) fn copy(&self, seed: u64) -> Self {
         Self { files: self.files.copy(), is_copy: true, ..Self::new(seed, self.timing.clone()) }

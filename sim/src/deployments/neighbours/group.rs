@@ -151,6 +151,21 @@ impl Group {
         self.close(self.users[number].link);
     }
 
+    /// Refuses the token of a client for this time, and runs until it has connected again.
+    pub(super) fn suspend(&mut self, client: Process, time: Duration) {
+        let Process::Client(number) = client else { return };
+        let rights = self.users[number].rights.clone();
+        self.refuse(client);
+        self.run_for(time);
+
+        self.users[number].rights = rights;
+        let (last_link, end) = (self.last_link, self.now() + time);
+        while self.users[number].link <= last_link && self.now() < end {
+            self.run_for(self.round);
+        }
+        self.run_for(Duration::from_secs(1));
+    }
+
     /// Ends a client at once, as a crash does.
     pub(super) fn kill(&mut self, client: Process) {
         let Process::Client(number) = client else { unreachable!("the members stay") };
@@ -188,6 +203,14 @@ impl Group {
             while let Some(number) = self.members.iter().position(|member| member.has_work(now)) {
                 if number == 0 { self.step_host() } else { self.step_follower(number) }
             }
+        }
+    }
+
+    /// Runs for at most this time.
+    pub(super) fn run_until(&mut self, time: Duration, holds: impl Fn() -> bool) {
+        let end = self.now() + time;
+        while !holds() && self.now() < end {
+            self.run_for(self.round);
         }
     }
 

@@ -8,8 +8,12 @@
 //! | `group.rs` | the members and clients, and what they cost |
 //! | `tasks.rs`, `unruly.rs` | the workers and the other users; the unruly user |
 //! | `rules.rs`, `rest.rs` | the rules, and those that are judged when only waiting remains |
+//! | `crowd.rs`, `lines.rs`, `repeats.rs` | waiters that give up, what they wait for, and updates that change nothing |
 
+mod crowd;
 mod group;
+mod lines;
+mod repeats;
 mod rest;
 mod rules;
 mod scene;
@@ -36,6 +40,14 @@ use crate::setup::Rng;
 /// Draws a situation whose unruly user is of one of these kinds, and judges it.
 pub(super) fn run(world: &mut World, rng: &mut Rng, users: &[User]) {
     let (_, violations) = play(Plan::draw(rng, users));
+    for violation in violations {
+        world.judge(Err(violation));
+    }
+}
+
+/// Lets a user of one of these kinds fill each line of waiters, and judges what becomes of them.
+pub(super) fn run_crowds(world: &mut World, rng: &mut Rng, users: &[User]) {
+    let (_, violations) = crowd::play(Plan::draw(rng, users), rng);
     for violation in violations {
         world.judge(Err(violation));
     }

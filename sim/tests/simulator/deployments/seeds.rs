@@ -24,6 +24,20 @@ fn a_seed_repeats_exactly_however_much_is_traced_and_recorded() {
 }
 
 #[test]
+fn both_kinds_of_zeros_occur_in_logs() {
+    let mut missing = vec!["with zeroed sectors", "loses an early sector of a long write"];
+    for seed in 0..30 {
+        let run = simulate(simulation(ServerProfile::Deployments, seed, u64::MAX), false);
+        assert!(run.report.passed(), "{}", run.report);
+        missing.retain(|event| !run.trace.contains(event));
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("no deployment contains {missing:?}");
+}
+
+#[test]
 fn another_seed_gives_another_run() {
     let hash =
         |seed| simulate(simulation(ServerProfile::Deployments, seed, 100), false).report.trace_hash;

@@ -1,0 +1,183 @@
+//! More waiters than places, of which some in the middle give up or expire. `lines.rs` has what they wait for.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::Duration;
+
+use hamok::clients::Rights;
+use hamok_app::AppNode;
+
+use super::group::{Group, Process};
+use super::lines::{self, Line};
+use super::repeats;
+use super::rules::TURNS;
+use super::scene::{Plan, Scene, User};
+use super::tasks::BOUND;
+use crate::observation::Violation;
+use crate::setup::Rng;
+
+/// The waiters of one line.
+pub(super) struct Crowd {
+    pub(super) scene: Rc<Scene>,
+    pub(super) line: Line,
+    pub(super) size: u64,
+    /// The number of permits, or of requests that run at once.
+    pub(super) places: u32,
+    /// What the waiters have got, such as their values.
+    pub(super) received: RefCell<Vec<u64>>,
+    /// The patient waiters that have not had their turn.
+    waiting: Cell<u64>,
+    has_quit: Cell<u64>,
+    pub(super) is_over: Cell<bool>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Temper {
+    Patient,
+    /// It drops its future after this time.
+    GivesUp(Duration),
+    /// Its call has this deadline, if such a call can have one. Otherwise it gives up.
+    Expires(Duration),
+}
+
+/// The line of a crowd is blocked for this time.
+pub(super) const OPENS_AT: Duration = Duration::from_secs(2);
+
+/// Returns how many waiters of each line have ended without their turn.
+pub(super) fn play(plan: Plan, rng: &mut Rng) -> (Vec<(Line, u64)>, Vec<Violation>) {
+    let mut group = Group::new(plan);
+    let scene = Rc::new(Scene::new(plan, group.clock()));
+    let user = match plan.user {
+        User::Member => Process::Member(2),
+        User::Limited => group.connect(lines::rights(plan)),
+        User::Trusted => group.connect(Rights::trusted("eve")),
+    };
+
+    let mut quitters = Vec::new();
+    for line in Line::ALL {
+        let crowd = Rc::new(Crowd {
+            scene: Rc::clone(&scene),
+            line,
+            size: *rng.pick(&[20, 20, 60]),
+            places: *rng.pick(&[1, 3, 64]),
+            received: RefCell::default(),
+            waiting: Cell::new(0),
+            has_quit: Cell::new(0),
+            is_over: Cell::new(false),
+        });
+        crowd.run(&mut group, user, rng);
+        quitters.push((line, crowd.has_quit.get()));
+    }
+
+    repeats::run(&mut group, user, &scene, rng);
+    (quitters, scene.violations.take())
+}
+
+impl Crowd {
+    fn run(self: &Rc<Self>, group: &mut Group, user: Process, rng: &mut Rng) {
+        group.spawn(Process::HOST, |node| lines::open_late(node, Rc::clone(self)));
+        group.run_for(HEAD_START);
+        for number in 0..self.size {
+            let temper = self.draw_temper(number, rng);
+            self.waiting.update(|count| count + u64::from(temper == Temper::Patient));
+            group.spawn(user, |node| Rc::clone(self).wait(node, number, temper));
+        }
+        group.run_for(self.line.blocked_for());
+
+        // The line may be long, but it must move.
+        let mut before = u64::MAX;
+        while (1..before).contains(&self.waiting.get()) {
+            before = self.waiting.get();
+            group.run_until(BOUND, || self.waiting.get() < before);
+        }
+        let waiting = self.waiting.get();
+        self.require(waiting == 0, &format!("{waiting} waiters have had no turn for {BOUND:?}"));
+
+        group.run_for(Duration::from_secs(1));
+        if self.line == Line::Values {
+            // The process may have taken values for waiters that have given up.
+            group.suspend(user, REFUSAL_TIME);
+        }
+        group.spawn(user, |node| lines::take_rest(node, Rc::clone(self)));
+        group.run_until(5 * BOUND, || self.is_over.get());
+        self.require(self.is_over.get(), "the rest of the line does not end");
+
+        let (host, own) = (group.node(Process::HOST).clone(), group.node(user).clone());
+        group.run_until(BOUND, || lines::remains(&host, &own, self).is_none());
+        if let Some(remains) = lines::remains(&host, &own, self) {
+            self.require(false, &format!("the end has {remains}"));
+        }
+    }
+
+    /// The first and the last waiters are patient.
+    fn draw_temper(&self, number: u64, rng: &mut Rng) -> Temper {
+        if !(2..self.size - 3).contains(&number) {
+            return Temper::Patient;
+        }
+
+        // Some give up at the moment of their turn.
+        let opens = self.line.blocked_for().as_millis() as u64;
+        let early = Duration::from_millis(rng.between(opens / 4, opens / 2));
+        let late = Duration::from_millis(opens.saturating_sub(50) + rng.magnitude(1, 400));
+        *rng.pick(&[
+            Temper::Patient,
+            Temper::GivesUp(early),
+            Temper::GivesUp(late),
+            Temper::Expires(early),
+        ])
+    }
+
+    async fn wait(self: Rc<Self>, node: AppNode, number: u64, temper: Temper) {
+        let turn = lines::await_turn(&node, &self, number, temper);
+        let ending = match temper {
+            Temper::Patient => Some(turn.await),
+            Temper::Expires(_) if self.line.has_deadlines() => Some(turn.await),
+            Temper::GivesUp(time) | Temper::Expires(time) => node.timeout(time, turn).await,
+        };
+
+        match ending {
+            Some(Ok(true)) => {
+                self.waiting.update(|count| count - u64::from(temper == Temper::Patient))
+            }
+            Some(Ok(false)) | None => self.has_quit.update(|count| count + 1),
+            Some(Err(error)) => self.require(false, &format!("waiter {number} fails with {error}")),
+        }
+    }
+
+    pub(super) fn require(&self, holds: bool, text: &str) {
+        let Self { line, size, places, .. } = self;
+        self.scene.require(
+            holds,
+            TURNS,
+            format_args!("of {size} waiters for {places} × {line:?}, {text}"),
+        );
+    }
+}
+
+/// The first member blocks the line before the waiters come.
+pub(super) const HEAD_START: Duration = Duration::from_millis(200);
+/// A client reports a refusal to its calls after ten seconds.
+const REFUSAL_TIME: Duration = Duration::from_secs(15);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::setup::{Draws, Stream};
+
+    #[test]
+    fn waiters_of_each_kind_of_user_give_up_in_each_line() {
+        for user in [User::Member, User::Trusted, User::Limited] {
+            let mut missing = Line::ALL.to_vec();
+            for seed in 0..10 {
+                let mut rng = Draws::new(seed, &[]).rng(Stream::OperatorDrill, 0, 0);
+                let (quitters, violations) = play(Plan::draw(&mut rng, &[user]), &mut rng);
+                assert!(violations.is_empty(), "seed {seed}: {violations:?}");
+                missing.retain(|line| quitters.contains(&(*line, 0)));
+                if missing.is_empty() {
+                    break;
+                }
+            }
+            assert_eq!(missing, [], "{user:?}");
+        }
+    }
+}
