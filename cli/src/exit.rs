@@ -1,6 +1,7 @@
 //! Exit codes.
 
-use std::io;
+use std::ffi::OsStr;
+use std::io::{self, ErrorKind};
 
 use hamok::{NameTooLong, Refusal, ValueError, ViewError};
 use hamok_tokio::admin::{AdminError, FileFault, Rejection};
@@ -70,6 +71,13 @@ impl Code {
 }
 
 impl Failure {
+    /// Has the codes with which a shell reports that.
+    pub(crate) fn not_started(program: &OsStr, error: &io::Error) -> Self {
+        let is_missing = error.kind() == ErrorKind::NotFound;
+        let code = if is_missing { Code::NoProgram } else { Code::NotExecutable };
+        code.with(format!("cannot run {program:?}: {error}"))
+    }
+
     /// Names the stream that has failed.
     pub(crate) fn at(self, stream: &str) -> Self {
         self.code.with(format!("{stream}: {}", self.text))

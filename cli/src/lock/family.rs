@@ -1,19 +1,17 @@
-//! Finds the processes that a command has started, and signals them.
+//! Decides which processes belong to a command, and which of them get a signal.
 //!
 //! On Linux, `lock` is a subreaper: a descendant whose parent ends becomes a child of `lock`. So the tree in `/proc`
 //! contains all of them. Elsewhere, only the process groups of the command are known.
 
-use std::{fmt, fs, process};
+use rustix::process::Pid;
 
-use rustix::io::Errno;
-use rustix::process::{Pid, Signal, getpid};
-use rustix::process::{kill_process, kill_process_group, test_kill_process_group};
+use super::tree::{self, Kind, Process, group_exists};
 
 /// The processes that belong to a command. Their descendants belong to it, too.
 pub(super) struct Family {
     /// The command, and the other processes that remain members when their parent ends.
     processes: Vec<Pid>,
-    /// The groups that contain no other processes.
+    /// The groups that contain no other processes. That of the watchdog is last.
     groups: Vec<Pid>,
     watchdog: Pid,
     /// The group of `lock`, which may contain its caller.
@@ -21,28 +19,10 @@ pub(super) struct Family {
     includes_daemons: bool,
 }
 
-#[derive(Default)]
 pub(super) struct Found {
-    pub(super) members: Vec<Member>,
+    pub(super) members: Vec<Process>,
     /// The orphans in another session that are no members.
-    pub(super) daemons: Vec<Member>,
-}
-
-#[derive(Clone)]
-pub(super) enum Member {
-    Process(Process),
-    Group(Pid),
-}
-
-#[derive(Clone)]
-pub(super) struct Process {
-    pub(super) id: Pid,
-    pub(super) parent: Option<Pid>,
-    pub(super) group: Option<Pid>,
-    session: Option<Pid>,
-    name: String,
-    /// It has ended, and its parent has not collected it.
-    is_zombie: bool,
+    pub(super) daemons: Vec<Process>,
 }
 
 impl Family {
@@ -58,42 +38,33 @@ impl Family {
 
     /// Returns the members that run. `is_orphan` selects the descendants that `lock` has adopted.
     pub(super) fn find(&self, is_orphan: impl Fn(&Process) -> bool) -> Found {
-        let Some(mut others) = processes() else {
-            let exists = |group: &Pid| test_kill_process_group(*group) != Err(Errno::SRCH);
-            let members = self.groups.iter().copied().filter(exists).map(Member::Group).collect();
-            return Found { members, daemons: Vec::new() };
-        };
-        let session = own_session();
-        others.retain(|process| process.id != self.watchdog);
+        if let Some(all) = tree::processes(&self.processes) {
+            return self.select(all, is_orphan);
+        }
+        let members = self.groups.iter().copied().filter_map(Process::group).collect();
+        Found { members, daemons: Vec::new() }
+    }
 
-        let is_root = |process: &mut Process| {
+    fn select(&self, mut others: Vec<Process>, is_orphan: impl Fn(&Process) -> bool) -> Found {
+        others.retain(|process| process.id != self.watchdog && process.kind != Kind::Zombie);
+        let members = extract_with_descendants(&mut others, |process| {
             self.processes.contains(&process.id)
                 || process.group.is_some_and(|group| self.groups.contains(&group))
-                || is_orphan(process) && (self.includes_daemons || process.session == session)
-        };
-        let mut members: Vec<Process> = others.extract_if(.., is_root).collect();
-        let mut next = 0;
-        while let Some(parent) = members.get(next).map(|member| member.id) {
-            members.extend(others.extract_if(.., |process| process.parent == Some(parent)));
-            next += 1;
-        }
+                || is_orphan(process) && (self.includes_daemons || !process.is_detached)
+        });
 
         others.retain(is_orphan);
-        Found { members: running(members), daemons: running(others) }
+        Found { members, daemons: others }
     }
 
     /// Keeps processes as members after a signal has ended their parents.
-    pub(super) fn keep(&mut self, members: &[Member]) {
-        for member in members {
-            let Member::Process(process) = member else { continue };
-            if !self.processes.contains(&process.id) {
-                self.processes.push(process.id);
+    pub(super) fn keep(&mut self, members: &[Process]) {
+        for Process { id, group, .. } in members {
+            if !self.processes.contains(id) {
+                self.processes.push(*id);
             }
-            if process.group == Some(process.id)
-                && process.group != self.outer_group
-                && !self.groups.contains(&process.id)
-            {
-                self.groups.insert(0, process.id);
+            if *group == Some(*id) && *group != self.outer_group && !self.groups.contains(id) {
+                self.groups.insert(0, *id);
             }
         }
     }
@@ -105,111 +76,86 @@ impl Family {
 
     /// The same holds for the id of an empty group.
     pub(super) fn forget_empty_groups(&mut self) {
-        let processes = &self.processes;
-        self.groups.retain(|group| {
-            processes.contains(group) || test_kill_process_group(*group) != Err(Errno::SRCH)
-        });
+        self.groups.retain(|group| self.processes.contains(group) || group_exists(*group));
     }
 }
 
-impl Member {
-    /// Sends a signal, and continues the member if it is stopped.
-    pub(super) fn send(&self, signal: Signal) -> Result<(), Errno> {
-        let send = |signal| match self {
-            Self::Process(process) => kill_process(process.id, signal),
-            Self::Group(group) => kill_process_group(*group, signal),
+/// Leaves out the descendants of a nested `lock`, which passes a signal on itself. Its watchdog reveals it.
+pub(super) fn recipients(
+    mut members: Vec<Process>,
+    is_watchdog: impl Fn(&Process) -> bool,
+) -> Vec<Process> {
+    let mut nested = Vec::new();
+    for member in members.iter().filter(|member| is_watchdog(member)) {
+        nested.extend(member.parent.filter(|parent| members.iter().any(|it| it.id == *parent)));
+    }
+    extract_with_descendants(&mut members, |it| it.parent.is_some_and(|id| nested.contains(&id)));
+    members
+}
+
+fn extract_with_descendants(
+    all: &mut Vec<Process>,
+    is_root: impl Fn(&Process) -> bool,
+) -> Vec<Process> {
+    let mut extracted: Vec<Process> = all.extract_if(.., |process| is_root(process)).collect();
+    let mut next = 0;
+    while let Some(parent) = extracted.get(next).map(|process| process.id) {
+        extracted.extend(all.extract_if(.., |process| process.parent == Some(parent)));
+        next += 1;
+    }
+    extracted
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LOCK: i32 = 10;
+
+    fn pid(id: i32) -> Pid {
+        Pid::from_raw(id).unwrap()
+    }
+
+    /// Takes the id, the parent and the group of each. A group above 90 is in another session.
+    fn table(rows: &[(i32, i32, i32)]) -> Vec<Process> {
+        let process = |&(id, parent, group)| Process {
+            id: pid(id),
+            parent: Some(pid(parent)),
+            group: Some(pid(group)),
+            is_detached: group > 90,
+            kind: Kind::Hidden,
         };
-        send(signal)?;
-        let _ = send(Signal::CONT);
-        Ok(())
+        rows.iter().map(process).collect()
     }
 
-    pub(super) fn id(&self) -> Pid {
-        match self {
-            Self::Process(process) => process.id,
-            Self::Group(group) => *group,
-        }
+    fn ids(processes: &[Process]) -> Vec<i32> {
+        processes.iter().map(|process| process.id.as_raw_pid()).collect()
     }
 
-    pub(super) fn is_in_other_session(&self) -> bool {
-        matches!(self, Self::Process(process) if process.session != own_session())
+    #[test]
+    fn a_process_in_another_session_is_a_member_until_its_parent_ends_by_itself() {
+        let mut family = Family::new(pid(11), Some(pid(LOCK)), false);
+        family.add_command(pid(12));
+        let is_orphan = |process: &Process| process.parent == Some(pid(LOCK));
+
+        let all = table(&[(11, LOCK, 11), (12, LOCK, 11), (91, 12, 91), (92, LOCK, 92), (7, 2, 7)]);
+        let found = family.select(all, is_orphan);
+        assert_eq!((ids(&found.members), ids(&found.daemons)), (vec![12, 91], vec![92]));
+
+        let later = table(&[(91, LOCK, 91), (93, LOCK, 91)]);
+        assert_eq!(ids(&family.select(later.clone(), is_orphan).daemons), [91, 93]);
+        family.keep(&found.members);
+        assert_eq!(ids(&family.select(later, is_orphan).members), [91, 93]);
     }
 
-    pub(super) fn group(&self) -> Option<Pid> {
-        match self {
-            Self::Process(process) => process.group,
-            Self::Group(group) => Some(*group),
-        }
+    #[test]
+    fn a_nested_lock_gets_a_signal_in_place_of_its_descendants() {
+        let members =
+            table(&[(12, LOCK, 11), (13, 12, 11), (14, 13, 14), (15, 13, 14), (16, 15, 16)]);
+        assert_eq!(ids(&recipients(members, |it| it.id == pid(14))), [12, 13]);
+
+        // The nested `lock` was killed, so this one has adopted its watchdog and its command.
+        let members = table(&[(14, LOCK, 14), (15, LOCK, 14)]);
+        assert_eq!(ids(&recipients(members, |it| it.id == pid(14))), [14, 15]);
     }
 }
-
-impl fmt::Display for Member {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Process(Process { id, name, .. }) => write!(f, "{name:?} (process {id})"),
-            Self::Group(group) => write!(f, "the process group {group}"),
-        }
-    }
-}
-
-/// Parses the id of a process. It refuses 1, since a signal to that group would reach all processes.
-pub(super) fn parse_id(text: &str) -> Option<Pid> {
-    Pid::from_raw(text.parse().ok().filter(|id| *id > 1)?)
-}
-
-/// Whether the processes can be listed. `/proc` may belong to another namespace, whose ids mean other processes.
-pub(super) fn has_tree() -> bool {
-    let own = fs::read_link("/proc/self");
-    cfg!(target_os = "linux") && own.is_ok_and(|own| own.as_os_str() == &*process::id().to_string())
-}
-
-/// Returns the children of the main thread, without reading the whole tree.
-pub(super) fn children() -> Vec<Pid> {
-    let id = process::id();
-    let text = fs::read_to_string(format!("/proc/{id}/task/{id}/children")).unwrap_or_default();
-    text.split(' ').filter_map(parse_id).collect()
-}
-
-pub(super) fn processes() -> Option<Vec<Process>> {
-    if !has_tree() {
-        return None;
-    }
-
-    let mut processes = Vec::new();
-    for entry in fs::read_dir("/proc").ok()?.flatten() {
-        processes.extend(entry.file_name().to_str().and_then(parse_id).and_then(read_process));
-    }
-    Some(processes)
-}
-
-fn own_session() -> Option<Pid> {
-    read_process(getpid())?.session
-}
-
-fn running(processes: Vec<Process>) -> Vec<Member> {
-    processes.into_iter().filter(|process| !process.is_zombie).map(Member::Process).collect()
-}
-
-fn read_process(id: Pid) -> Option<Process> {
-    let bytes = fs::read(format!("/proc/{id}/stat")).ok()?;
-
-    // The form is `ID (PROGRAM) STATE PARENT GROUP SESSION …`, and the program can have any name.
-    let line = String::from_utf8_lossy(&bytes);
-    let (name, rest) = line.split_once('(')?.1.rsplit_once(") ")?;
-    let fields: Vec<&str> = rest.split(' ').collect();
-    let id_at = |position: usize| Pid::from_raw(fields.get(position)?.parse().ok()?);
-
-    // The first thread of a process can end before the others.
-    let is_zombie = fields[0] == "Z" && fields.get(THREADS_FIELD) == Some(&"1");
-    Some(Process {
-        id,
-        parent: id_at(1),
-        group: id_at(2),
-        session: id_at(3),
-        name: name.into(),
-        is_zombie,
-    })
-}
-
-/// The position of the number of threads, counted from the state.
-const THREADS_FIELD: usize = 17;

@@ -1,35 +1,39 @@
 //! `lock`: runs a command while this process holds a lock.
 //!
-//! `unix.rs` and `windows.rs` start and end the command, and report an `outcome.rs`. On Unix, `family.rs` finds its
-//! descendants, `terminal.rs` shares the terminal, and `watchdog.rs` survives `lock`. `holder.rs` is the subcommand
-//! `holder`.
+//! `request.rs` waits for the lock. `supervisor.rs` then decides what happens to the command, and `unix.rs` or
+//! `windows.rs` carries that out. On Unix, `starter.rs` starts it, `family.rs` finds its descendants in the `tree.rs`,
+//! `terminal.rs` shares the terminal, and `watchdog.rs` survives `lock`. `holder.rs` is the subcommand `holder`.
 
 #[cfg(unix)]
 mod family;
 mod holder;
-mod outcome;
 #[cfg_attr(unix, path = "unix.rs")]
 #[cfg_attr(windows, path = "windows.rs")]
 mod processes;
+mod request;
+#[cfg(unix)]
+mod starter;
+mod supervisor;
 #[cfg(unix)]
 mod terminal;
+#[cfg(unix)]
+mod tree;
 #[cfg(unix)]
 mod watchdog;
 
 use std::ffi::OsString;
-use std::process::{self, Command, ExitStatus};
+use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
-use hamok::{Cbor, Fence};
 use hamok_tokio::LockGuard;
 use tokio::time::{sleep, timeout};
 
 pub(crate) use self::holder::Holder;
-use self::outcome::{Ending, Remains, not_started};
+use self::processes::Processes;
 #[cfg(unix)]
 pub(crate) use self::processes::run_helper;
-use self::processes::{POLL_INTERVAL, Processes};
+use self::supervisor::{POLL_INTERVAL, Step, Supervisor};
 use crate::arguments::time;
 use crate::connection::{Connection, Servers};
 use crate::console::{Console, note};
@@ -45,12 +49,15 @@ pub(crate) struct Lock {
     /// Wait up to this time for the lock: seconds, or such as 500ms or 10min [default: without a limit]
     #[arg(long, value_name = "TIME", value_parser = time)]
     wait: Option<Duration>,
-    /// The exit code if the lock is still held after --wait [default: 5, as for a refused token]
+    /// The exit code if somebody holds the lock, and --wait has passed [default: 5, as for a refused token]
     #[arg(long, short = 'E', value_name = "CODE", requires = "wait")]
     conflict_exit_code: Option<u8>,
     /// On Linux: what to do with a process that has left the session and the parent, as after `setsid`
     #[arg(long, value_name = "ACTION", value_enum, default_value_t)]
     daemons: Daemons,
+    /// Who gets a signal that `lock` passes on. A lost lock always ends all descendants
+    #[arg(long, value_name = "WHOM", value_enum, default_value_t)]
+    forward_to: ForwardTo,
     /// The program and its arguments. It gets the variables HAMOK_FENCE and HAMOK_FENCE_INDEX
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
@@ -67,20 +74,24 @@ enum Daemons {
     Wait,
 }
 
+#[derive(Clone, Copy, Default, PartialEq, ValueEnum)]
+enum ForwardTo {
+    /// The command and its descendants
+    #[default]
+    All,
+    /// Only the command, so that a script can complete its current step
+    Command,
+}
+
 enum End {
     Exited(ExitStatus),
     /// A signal has arrived before the command started.
     Interrupted(Signal),
 }
 
-/// How long the descendants may run after the command has exited. A filter of its output needs that.
-const TIME_TO_FINISH: Duration = Duration::from_secs(1);
 /// Enough for a change of the leader.
 const TIME_TO_RELEASE: Duration = Duration::from_secs(5);
-/// Each check for daemons reads the list of all processes.
 const DAEMON_INTERVAL: Duration = Duration::from_millis(200);
-/// A shorter wait could end before the group has granted a free lock.
-const SHORT_WAIT: Duration = Duration::from_secs(1);
 
 impl Lock {
     /// Returns only if the exit code is not that of the command.
@@ -93,57 +104,50 @@ impl Lock {
     }
 
     async fn run_locked(&self, console: Console, connection: &Connection) -> Result<End> {
+        let mut processes =
+            Processes::new(self.daemons != Daemons::Leave, self.forward_to == ForwardTo::Command)?;
         let mut signals = Signals::catch()?;
-        let mut processes = Processes::new(self.daemons != Daemons::Leave)?;
 
         let guard = tokio::select! {
             biased;
             signal = signals.next() => return Ok(End::Interrupted(signal)),
-            guard = self.acquire(connection) => guard?,
+            guard = request::acquire(connection, &self.name, self.wait) => guard?.ok_or_else(|| self.held())?,
         };
         let fence = guard.fence().ok_or_else(|| self.lost("was not started"))?;
-        processes
-            .spawn(console, self.command(fence))
-            .map_err(|error| not_started(&self.command[0], &error))?;
+        let variables = [
+            ("HAMOK_FENCE", fence.to_string()),
+            ("HAMOK_FENCE_INDEX", fence.index().get().to_string()),
+            (request::ANCESTORS, request::ancestors_of_command()),
+        ];
+        let spawned = processes.spawn(console, &self.command, &variables);
+        spawned.map_err(|error| Failure::not_started(&self.command[0], &error))?;
 
-        let status = self.supervise(&mut processes, &guard, &mut signals).await;
-        // The next holder must not meet a process of this one.
-        let ending = processes.end().await;
-        if status.is_some() {
-            self.release(guard).await;
+        let mut supervisor = Supervisor::new(Instant::now(), self.daemons == Daemons::Wait);
+        loop {
+            let remains = processes.poll();
+            let mut pause = POLL_INTERVAL;
+            match supervisor.step(Instant::now(), remains, guard.fence().is_some()) {
+                Step::Wait => {}
+                Step::AwaitDaemons => pause = DAEMON_INTERVAL,
+                Step::Terminate => processes.terminate(),
+                Step::Kill => processes.kill(),
+                Step::Exit => break,
+            }
+            tokio::select! {
+                signal = signals.next() => processes.forward(signal),
+                () = sleep(pause) => {}
+            }
         }
 
-        status.map(End::Exited).ok_or_else(|| {
-            self.lost(match ending {
-                Ending::Complete => "has been ended",
-                Ending::NotPermitted => "had to stop, and has exited",
-                Ending::Incomplete => "must stop, but some of its processes still run",
-            })
-        })
-    }
-
-    async fn acquire(&self, connection: &Connection) -> Result<LockGuard> {
-        let lock: hamok::Lock<String, Cbor> = hamok::Lock::named(self.name.clone())?;
-        let client = &connection.client;
-        let Some(wait) = self.wait else { return Ok(client.lock(&lock, description()).await?) };
-
-        let mut guard = None;
-        if wait < SHORT_WAIT {
-            guard = connection.in_time(client.try_lock(&lock, description())).await??;
+        let have_all_ended = processes.finish();
+        match processes.status {
+            Some(status) if !supervisor.has_lost_lock => {
+                self.release(guard).await;
+                Ok(End::Exited(status))
+            }
+            Some(_) if have_all_ended => Err(self.lost("had to stop, and has exited")),
+            Some(_) | None => Err(self.lost("must stop, but some of its processes still run")),
         }
-        if guard.is_none() && !wait.is_zero() {
-            guard = timeout(wait, client.lock(&lock, description())).await.ok().transpose()?;
-        }
-        if let Some(guard) = guard {
-            return Ok(guard);
-        }
-
-        // A script must be able to distinguish a held lock from a group that does not work.
-        connection.call(hamok::sync()).await?;
-        Err(self.conflict_exit_code.map_or(Code::Refused, Code::Chosen).with(format!(
-            "the lock {:?} is held; the command was not started; `hamok holder` shows the holder",
-            self.name
-        )))
     }
 
     async fn release(&self, guard: LockGuard) {
@@ -156,47 +160,11 @@ impl Lock {
         }
     }
 
-    fn command(&self, fence: Fence) -> Command {
-        let mut command = Command::new(&self.command[0]);
-        command.args(&self.command[1..]);
-        command.env("HAMOK_FENCE", fence.to_string());
-        command.env("HAMOK_FENCE_INDEX", fence.index().get().to_string());
-        command
-    }
-
-    /// Passes signals on, until the command and its descendants have had their time. Returns `None` if the lock is lost.
-    async fn supervise(
-        &self,
-        processes: &mut Processes,
-        guard: &LockGuard,
-        signals: &mut Signals,
-    ) -> Option<ExitStatus> {
-        let status = loop {
-            let status = processes.poll();
-            // This check comes second, so that it covers the last moment of the command.
-            guard.fence()?;
-            match status {
-                Some(status) => break status,
-                None => forward_for(POLL_INTERVAL, processes, signals).await,
-            }
-        };
-
-        let deadline = Instant::now() + TIME_TO_FINISH;
-        loop {
-            processes.poll();
-            let remains = processes.remains();
-            if remains == Remains::Daemons && self.daemons == Daemons::Wait {
-                guard.fence()?;
-                forward_for(DAEMON_INTERVAL, processes, signals).await;
-            } else if remains == Remains::Nothing
-                || Instant::now() >= deadline
-                || guard.fence().is_none()
-            {
-                return Some(status);
-            } else {
-                forward_for(POLL_INTERVAL, processes, signals).await;
-            }
-        }
+    fn held(&self) -> Failure {
+        self.conflict_exit_code.map_or(Code::Refused, Code::Chosen).with(format!(
+            "the lock {:?} is held; the command was not started; `hamok holder` shows the holder",
+            self.name
+        ))
     }
 
     fn lost(&self, consequence: &str) -> Failure {
@@ -206,23 +174,4 @@ impl Lock {
             self.name
         ))
     }
-}
-
-/// Waits for this time, or until it has passed a signal on.
-async fn forward_for(time: Duration, processes: &mut Processes, signals: &mut Signals) {
-    tokio::select! {
-        signal = signals.next() => processes.forward(signal),
-        () = sleep(time) => {}
-    }
-}
-
-/// Returns the value of the request, which `holder` shows.
-fn description() -> String {
-    #[cfg(unix)]
-    let host = nix::unistd::gethostname().ok();
-    #[cfg(windows)]
-    let host = std::env::var_os("COMPUTERNAME");
-
-    let place = host.map(|host| format!(" on {}", host.display())).unwrap_or_default();
-    format!("hamok lock, process {}{place}", process::id())
 }

@@ -15,7 +15,7 @@ use rustix::process::{kill_current_process_group, kill_process_group, test_kill_
 use rustix::termios::{tcgetpgrp, tcsetpgrp};
 use signal_hook::consts::{SIGTSTP, SIGTTIN, SIGTTOU};
 
-use super::family::has_tree;
+use super::tree::has_tree;
 use crate::console::is_pipe;
 
 /// The process group in which the command starts.

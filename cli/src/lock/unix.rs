@@ -1,24 +1,23 @@
 //! The command of `lock` and its descendants.
 
 use std::ffi::OsString;
-use std::fs::File;
+use std::io;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::process::{self, Command, ExitStatus};
-use std::time::{Duration, Instant};
-use std::{env, io};
+use std::process::{self, ExitStatus};
+use std::sync::Arc;
 
 use rustix::io::Errno;
-use rustix::process::{Pid, Signal as OsSignal, WaitOptions};
-use rustix::process::{getpid, kill_current_process_group, test_kill_process_group, wait};
+use rustix::process::{
+    Pid, Signal as OsSignal, WaitOptions, getpid, kill_current_process_group, wait,
+};
 use serde_json::Value;
-use tokio::time::sleep;
 
-use super::family::{self, Family, Found, Member, Process, has_tree};
-use super::outcome::{Ending, Remains, not_started};
-use super::terminal::{Place, Requests, Terminal};
-use super::terminal::{in_background, move_to_foreground, own_group};
-pub(super) use super::watchdog::POLL_INTERVAL;
-use super::watchdog::{self, GRACE, Ids, Watchdog};
+use super::family::{Family, Found, recipients};
+use super::starter;
+use super::supervisor::Remains;
+use super::terminal::{Place, Requests, Terminal, in_background, own_group};
+use super::tree::{self, Kind, Process, group_exists, has_tree};
+use super::watchdog::{self, Ids, Watchdog, is_watchdog};
 use crate::console::{Console, note};
 use crate::exit::{Code, Failure, Result};
 use crate::signals::Signal;
@@ -31,20 +30,24 @@ pub(super) struct Processes {
     terminal: Option<Terminal>,
     place: Place,
     command: Option<Pid>,
-    status: Option<ExitStatus>,
+    /// The status of the command, once it has exited.
+    pub(super) status: Option<ExitStatus>,
+    signals_only_command: bool,
+    /// Once the processes must end: those that `lock` may signal.
+    ended: Option<Vec<Process>>,
+    /// Whether the last SIGKILL was refused for all processes.
+    is_out_of_reach: bool,
     /// The SIGINTs that `lock` has sent to the watchdog, and that it has not reported yet.
     sent_to_watchdog: usize,
     /// Whether `lock` has sent SIGINT to its own group, and has not received it yet.
     has_passed_on: bool,
 }
 
-/// The first argument of the process that takes the terminal, and then becomes the command.
-const STARTER: &str = "lock-start";
-/// A killed process with much memory, or one that waits for a disk, does not end at once.
-const TIME_TO_DIE: Duration = Duration::from_secs(10);
-
 impl Processes {
-    pub(super) fn new(includes_daemons: bool) -> Result<Self> {
+    pub(super) fn new(includes_daemons: bool, signals_only_command: bool) -> Result<Self> {
+        // If the caller ignores this signal, the system would discard the status of each child.
+        signal_hook::flag::register(signal_hook::consts::SIGCHLD, Arc::default())?;
+
         let watchdog = Watchdog::start(includes_daemons)
             .map_err(|error| Failure::from(error).at("cannot start the watchdog"))?;
         Ok(Self {
@@ -55,22 +58,36 @@ impl Processes {
             place: Place::WithWatchdog,
             command: None,
             status: None,
+            signals_only_command,
+            ended: None,
+            is_out_of_reach: false,
             sent_to_watchdog: 0,
             has_passed_on: false,
         })
     }
 
-    pub(super) fn spawn(&mut self, console: Console, mut command: Command) -> io::Result<()> {
+    pub(super) fn spawn(
+        &mut self,
+        console: Console,
+        words: &[OsString],
+        variables: &[(&str, String)],
+    ) -> io::Result<()> {
         // Without it, only the descendants that have left their group and their parent are missed.
         #[cfg(target_os = "linux")]
         let _ = rustix::process::set_child_subreaper(Some(getpid()));
-        let all = family::processes().unwrap_or_default();
+        let all = tree::processes(&[]).unwrap_or_default();
         self.strangers = all.iter().filter(|it| is_child(it)).map(|it| it.id).collect();
+
+        let mut command = starter::own_program()?;
+        command
+            .args([starter::NAME, &console.json.to_string()])
+            .args(words)
+            .envs(variables.to_vec());
 
         self.terminal = Terminal::open(Requests::catch()?);
         self.place = self.terminal.as_ref().map_or(Place::WithWatchdog, Terminal::place);
         match self.place {
-            Place::OwnGroup => command = with_starter(console, &command)?,
+            Place::OwnGroup => _ = command.process_group(0),
             Place::WithLock => {}
             Place::WithWatchdog => {
                 command.process_group(self.watchdog.id.as_raw_pid());
@@ -87,29 +104,28 @@ impl Processes {
         if let (Place::OwnGroup, Some(terminal)) = (self.place, &mut self.terminal) {
             terminal.is_taken_by(id);
         }
-        self.poll();
         Ok(())
     }
 
-    /// Is called regularly. Returns the status of the command once it has exited.
-    pub(super) fn poll(&mut self) -> Option<ExitStatus> {
+    /// Is called regularly, and at once after the start.
+    pub(super) fn poll(&mut self) -> Remains {
         self.collect();
         self.family.forget_empty_groups();
         let interrupts = self.watchdog.interrupts();
         self.pass_on_interrupt(interrupts);
+        self.follow_group();
 
-        let command = self.command.expect("the command has started");
-        let has_own_group = self.place == Place::OwnGroup || leads_group(command);
-        let group = if has_own_group { command } else { self.watchdog.id };
-        let mut orphans = if has_tree() { family::children() } else { Vec::new() };
-        orphans.retain(|id| !self.strangers.contains(id));
-        self.watchdog.send(&Ids { command, group, orphans });
-
-        if let Some(terminal) = &mut self.terminal {
-            let shares_group = self.place == Place::WithLock && !has_own_group;
-            terminal.poll(own_group().filter(|_| shares_group).unwrap_or(group));
+        if self.status.is_none() && self.ended.is_none() {
+            return Remains::Command;
         }
-        self.status
+        let members = self.members();
+        match self.status {
+            _ if self.is_out_of_reach => Remains::OutOfReach,
+            None => Remains::Command,
+            Some(_) if members.is_empty() => Remains::Nothing,
+            Some(_) if members.iter().any(|member| member.is_detached) => Remains::Daemons,
+            Some(_) => Remains::Others,
+        }
     }
 
     pub(super) fn forward(&mut self, signal: Signal) {
@@ -118,75 +134,93 @@ impl Processes {
             return;
         }
 
-        for member in self.find().members {
+        let recipients = self.recipients();
+        for member in &recipients {
             // The terminal has signalled the whole group of `lock`.
-            if !(signal.is_from_terminal && member.group() == own_group()) {
+            if !(signal.is_from_terminal && member.group == own_group()) {
                 let _ = member.send(os_signal);
             }
         }
-        // Without the tree, the members are groups, and one of them contains the watchdog.
-        if os_signal == OsSignal::INT && !has_tree() {
+        // One of the groups contains the watchdog.
+        if os_signal == OsSignal::INT && recipients.iter().any(|it| it.kind == Kind::Group) {
             self.sent_to_watchdog += 1;
         }
     }
 
-    /// Returns what still runs after the command has exited.
-    pub(super) fn remains(&mut self) -> Remains {
-        self.leave_group();
-        let members = self.find().members;
-        if members.iter().any(Member::is_in_other_session) {
-            Remains::Daemons
-        } else if members.is_empty() {
-            Remains::Nothing
-        } else {
-            Remains::Others
-        }
+    pub(super) fn terminate(&mut self) {
+        self.ended = Some(Vec::new());
+        let members = recipients(self.members(), is_watchdog);
+        self.end(members, OsSignal::TERM);
     }
 
-    /// Ends all processes that still run, and reports them.
-    pub(super) async fn end(mut self) -> Ending {
-        self.leave_group();
-        let mut signalled: Vec<Member> = Vec::new();
-        let mut ending = Ending::Complete;
-        let begun = Instant::now();
+    pub(super) fn kill(&mut self) {
+        let members = self.members();
+        self.is_out_of_reach = !members.is_empty() && !self.end(members, OsSignal::KILL);
+    }
 
-        let mut signal = Some(OsSignal::TERM);
-        let found = loop {
-            let found = self.find();
-            self.family.keep(&found.members);
-
-            let mut can_end = signal != Some(OsSignal::KILL);
-            for member in &found.members {
-                match signal.map(|signal| member.send(signal)) {
-                    Some(Ok(())) => {
-                        can_end = true;
-                        if !signalled.iter().any(|it| it.id() == member.id()) {
-                            signalled.push(member.clone());
-                        }
-                    }
-                    Some(Err(Errno::PERM)) => ending = Ending::NotPermitted,
-                    Some(Err(_)) => can_end = true,
-                    None => {}
-                }
-            }
-            if found.members.is_empty() || !can_end || begun.elapsed() > GRACE + TIME_TO_DIE {
-                break found;
-            }
-
-            sleep(POLL_INTERVAL).await;
-            self.poll();
-            signal = (begun.elapsed() > GRACE).then_some(OsSignal::KILL);
-        };
-
-        let interrupts = self.watchdog.dismiss();
-        self.pass_on_interrupt(interrupts);
+    /// Reports what was ended and what remains. Returns whether all members have ended.
+    pub(super) fn finish(&mut self) -> bool {
+        let found = self.find();
+        self.dismiss_watchdog();
         self.collect();
         self.return_terminal();
 
-        signalled.retain(|it| !found.members.iter().any(|member| member.id() == it.id()));
-        signalled.retain(|it| !matches!(it, Member::Process(it) if Some(it.id) == self.command));
-        in_background(|| report(&signalled, &found));
-        if found.members.is_empty() { ending } else { Ending::Incomplete }
+        let mut ended = self.ended.take().unwrap_or_default();
+        ended.retain(|it| !found.members.iter().any(|member| member.id == it.id));
+        ended.retain(|it| it.kind == Kind::Group || Some(it.id) != self.command);
+        in_background(|| report(&ended, &found));
+        found.members.is_empty()
+    }
+
+    /// Returns false if the system refuses the signal for all of these members.
+    fn end(&mut self, members: Vec<Process>, signal: OsSignal) -> bool {
+        let ended = self.ended.get_or_insert_default();
+        let mut is_permitted = false;
+        for member in members {
+            let result = member.send(signal);
+            is_permitted |= result != Err(Errno::PERM);
+            if result.is_ok() && !ended.iter().any(|it| it.id == member.id) {
+                ended.push(member);
+            }
+        }
+        is_permitted
+    }
+
+    /// Tells the watchdog and the terminal in which group the command is now.
+    fn follow_group(&mut self) {
+        let command = self.command.expect("the command has started");
+        let has_own_group = self.place == Place::OwnGroup || group_exists(command);
+        let group = if has_own_group { command } else { self.watchdog.id };
+        let mut orphans = tree::children();
+        orphans.retain(|id| !self.strangers.contains(id));
+        self.watchdog.send(&Ids { command, group, orphans });
+
+        if let Some(terminal) = &mut self.terminal {
+            let shares_group = self.place == Place::WithLock && !has_own_group;
+            terminal.poll(own_group().filter(|_| shares_group).unwrap_or(group));
+        }
+    }
+
+    /// Returns who gets a signal that is passed on.
+    fn recipients(&mut self) -> Vec<Process> {
+        if self.signals_only_command && self.status.is_none() {
+            return self.command.and_then(Process::read).into_iter().collect();
+        }
+        recipients(self.find().members, is_watchdog)
+    }
+
+    /// Returns the members after the command has exited, or once it must end.
+    fn members(&mut self) -> Vec<Process> {
+        // Without the tree, a group only shows that its processes have ended once the watchdog has left it.
+        if !has_tree() {
+            self.dismiss_watchdog();
+        }
+
+        let members = self.find().members;
+        if self.ended.is_some() {
+            self.family.keep(&members);
+        }
+        members
     }
 
     fn find(&mut self) -> Found {
@@ -236,19 +270,16 @@ impl Processes {
         let Some(foreground) = self.terminal.as_ref().and_then(Terminal::borrower) else { return };
 
         self.has_passed_on = kill_current_process_group(OsSignal::INT).is_ok();
-        for member in self.find().members {
-            if member.group() != Some(foreground) {
+        for member in self.recipients() {
+            if member.group != Some(foreground) {
                 let _ = member.send(OsSignal::INT);
             }
         }
     }
 
-    /// Without the tree, a group only shows that its processes have ended once the watchdog has left it.
-    fn leave_group(&mut self) {
-        if !has_tree() {
-            let interrupts = self.watchdog.dismiss();
-            self.pass_on_interrupt(interrupts);
-        }
+    fn dismiss_watchdog(&mut self) {
+        let interrupts = self.watchdog.dismiss();
+        self.pass_on_interrupt(interrupts);
     }
 
     fn return_terminal(&mut self) {
@@ -281,43 +312,27 @@ pub(crate) fn run_helper(words: &[OsString]) -> Option<Code> {
                 Err(error) => Failure::from(error),
             }
         }
-        [_, name, json, program, arguments @ ..] if name == STARTER => {
+        [_, name, json, program, arguments @ ..] if name == starter::NAME => {
             console.json = json == "true";
-            if let Ok(device) = File::open("/dev/tty") {
-                move_to_foreground(&device, getpid());
-            }
-            not_started(program, &Command::new(program).args(arguments).exec())
+            starter::run(program, arguments)
         }
         _ => return None,
     };
     Some(console.fail(&failure))
 }
 
-/// A group exists only once its leader runs, so `lock` could not give it the terminal in time.
-fn with_starter(console: Console, command: &Command) -> io::Result<Command> {
-    let mut starter = Command::new(env::current_exe()?);
-    starter.args([STARTER, &console.json.to_string()]).process_group(0);
-    starter.arg(command.get_program()).args(command.get_args());
-    starter.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    Ok(starter)
-}
-
 fn is_child(process: &Process) -> bool {
     process.parent == Some(getpid())
 }
 
-fn leads_group(id: Pid) -> bool {
-    test_kill_process_group(id) != Err(Errno::SRCH)
-}
-
-fn report(ended: &[Member], found: &Found) {
+fn report(ended: &[Process], found: &Found) {
     for (members, text) in [
         (ended, "note: ended what the command had left running"),
         (&found.members, "warning: cannot end what may now run beside the next holder"),
         (&found.daemons, "note: a daemon continues without the lock (see --daemons)"),
     ] {
         if !members.is_empty() {
-            let names: Vec<String> = members.iter().map(Member::to_string).collect();
+            let names: Vec<String> = members.iter().map(Process::to_string).collect();
             note(format_args!("{text}: {}", names.join(", ")));
         }
     }

@@ -11,17 +11,20 @@ use std::io::{self, Read, Write, stdin};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{env, thread};
 
 use rustix::process::{Pid, Signal, getpid, kill_process, setpgid};
 use rustix::termios::tcgetpgrp;
 use signal_hook::consts::SIGINT;
 
-use super::family::{Family, Member, Process, parse_id};
+use super::family::{Family, recipients};
+use super::starter::own_program;
+use super::supervisor::{POLL_INTERVAL, Remains, Step, Supervisor};
 use super::terminal::{move_to_foreground, own_group, resume};
+use super::tree::{Process, parse_id};
 use crate::signals::ENDING;
 
 /// The side of `lock`.
@@ -42,16 +45,12 @@ pub(super) struct Ids {
 
 /// The first argument of the watchdog.
 pub(super) const NAME: &str = "lock-watchdog";
-/// The time between SIGTERM and SIGKILL. By default, a guard ends about 7 s before its lock passes on.
-pub(super) const GRACE: Duration = Duration::from_secs(2);
-/// How often the state of the command is checked.
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const TIME_TO_EXIT: Duration = Duration::from_secs(1);
 
 impl Watchdog {
     pub(super) fn start(includes_daemons: bool) -> io::Result<Self> {
         let (mut socket, other) = UnixStream::pair()?;
-        let child = Command::new(env::current_exe()?)
+        let child = own_program()?
             .args([NAME.into(), Pid::as_raw(own_group()).to_string(), includes_daemons.to_string()])
             .process_group(0)
             .stdin(OwnedFd::from(other))
@@ -98,6 +97,10 @@ impl Ids {
         let mut ids = line.split(' ').filter_map(parse_id);
         Some(Self { command: ids.next()?, group: ids.next()?, orphans: ids.collect() })
     }
+}
+
+pub(super) fn is_watchdog(process: &Process) -> bool {
+    process.has_first_argument(NAME)
 }
 
 /// Runs the watchdog, with the arguments after its [`NAME`].
@@ -150,27 +153,26 @@ fn join(group: Pid) {
 }
 
 fn end(mut family: Family, orphans: &[Pid]) {
-    let mut find = || {
-        let mut members = family.find(|process: &Process| orphans.contains(&process.id)).members;
+    let mut supervisor = Supervisor::new(Instant::now(), false);
+    loop {
+        let mut members = family.find(|process| orphans.contains(&process.id)).members;
         family.keep(&members);
-        // A signal to its own group ends the watchdog, too.
-        members.sort_by_key(|it| matches!(it, Member::Group(group) if Some(*group) == own_group()));
-        members
-    };
+        // Without the tree, a signal to its own group ends the watchdog, too.
+        members.sort_by_key(|member| Some(member.id) == own_group());
 
-    for member in find() {
-        let _ = member.send(Signal::TERM);
-    }
-    let deadline = Instant::now() + GRACE;
-    while Instant::now() < deadline && !find().is_empty() {
-        thread::sleep(POLL_INTERVAL);
-    }
-
-    // A process can start another one until it is killed.
-    while Instant::now() < deadline + GRACE {
-        if find().iter().filter(|member| member.send(Signal::KILL).is_ok()).count() == 0 {
-            return;
+        let remains = if members.is_empty() { Remains::Nothing } else { Remains::Command };
+        match supervisor.step(Instant::now(), remains, false) {
+            Step::Wait | Step::AwaitDaemons => {}
+            Step::Terminate => send(&recipients(members, is_watchdog), Signal::TERM),
+            Step::Kill => send(&members, Signal::KILL),
+            Step::Exit => return,
         }
         thread::sleep(POLL_INTERVAL);
+    }
+}
+
+fn send(members: &[Process], signal: Signal) {
+    for member in members {
+        let _ = member.send(signal);
     }
 }
