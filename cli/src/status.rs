@@ -55,6 +55,7 @@ pub(crate) fn leader(status: &GroupStatus) -> Option<String> {
 
 pub(crate) fn show(console: Console, status: &GroupStatus, voters: usize) -> Result {
     let members = status.members.iter().map(|member| {
+        let release = status.releases.iter().find(|(id, _)| *id == member.id).map(|(_, release)| release);
         json!({
             "id": member.id.to_string(),
             "address": member.address,
@@ -63,6 +64,8 @@ pub(crate) fn show(console: Console, status: &GroupStatus, voters: usize) -> Res
             "lag": member.lag,
             "clients": status.clients.iter().find(|(id, _)| *id == member.id).map(|(_, count)| count),
             "missing_seconds": member.missing_for.map(|time| time.as_secs()),
+            "release": release.map(|release| &release.name),
+            "newest_version": release.map(|release| release.newest_version),
         })
     });
     let members: Vec<Value> = members.collect();
@@ -90,6 +93,7 @@ pub(crate) fn show(console: Console, status: &GroupStatus, voters: usize) -> Res
     });
     let mut columns = vec!["address", "role", "state", "lag", "missing_seconds", "id"];
     columns.extend((!status.clients.is_empty()).then_some("clients"));
+    columns.extend(["release", "newest_version"]);
     let mut fields = for_text(all.clone());
     if !problems.is_empty() {
         fields["problem"] = Value::Null;

@@ -152,6 +152,7 @@ pub use crate::lobby::{
     Invitation, InvitationError, LobbyError, LobbyKey, LobbyPhase, LobbyPlayer, LobbyRefusal,
     LobbySplit, LobbyStatus, Quit, RecoverError, Ticket, TicketError,
 };
+pub use crate::machine::identity::card::Release;
 pub use crate::machine::io::{Access, Cause, Command, Connection, Level, Lookup};
 pub use crate::machine::members::MemberReport;
 pub use crate::machine::network::FOR_OPERATORS;

@@ -62,6 +62,8 @@ pub struct Settings {
     pub stream_bytes: u64,
     /// Whether the adapter serves [operators](crate::Output::Operator). Advice then names the command `hamok`.
     pub serves_operators: bool,
+    /// Whether it tells the other members its [release](crate::Release), which their operators then see.
+    pub shows_release: bool,
     /// The limits for [clients](hamok::manual::clients), if the adapter has a port for them.
     pub clients: Option<GatewaySettings>,
     /// The memory for the [history](hamok::Node::keep_history) of the latest changes. By default, a server that
@@ -139,6 +141,7 @@ impl Settings {
             waiting_bytes: hamok_app::Settings::WAITING_BYTES,
             stream_bytes: hamok_app::Settings::STREAM_BYTES,
             serves_operators: false,
+            shows_release: false,
             clients: None,
             history_bytes: None,
             client_address: None,

@@ -213,7 +213,7 @@ impl Driver {
         #[cfg(not(feature = "clients"))]
         let client_tls = None;
         let monitor = Monitor::new(start.address, start.folder, start.tls, client_tls);
-        self.work.observers = Some((Report::default(), monitor));
+        self.work.observers = Some((Report::new(&self.server), monitor));
         tokio::spawn(operators::run(admin.clone(), self.cluster.clone(), start.visits));
         // Without a handle, the node stops.
         drop(start.started.send(Ok(Ok((handle, admin)))));

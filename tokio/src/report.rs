@@ -1,9 +1,11 @@
 //! Writes events to the log of the program.
 //!
-//! At the level `INFO`, there is a line when a node starts, and when the leader or the members
+//! At the level `INFO`, there is a line when a node starts, and when the leader, the members or the version of the group
 //! change. `WARN` shows what may need attention. Changes of collections are never logged.
 
-use hamok::{Event, NodeId};
+use std::mem;
+
+use hamok::{Configuration, Event, NodeId};
 use hamok_app::panics::contain;
 use hamok_server::{Level, Server};
 
@@ -18,15 +20,23 @@ pub(crate) fn log(level: Level, text: &dyn std::fmt::Display, problem: Option<&s
 }
 
 /// Writes events to the log, without repetitions.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Report {
     /// The members in the last line about them.
     members: Vec<String>,
+    /// The format version and the schema version of the group, if the node has one.
+    versions: Option<(u8, u32)>,
     /// The last warning.
     warning: String,
 }
 
 impl Report {
+    pub(crate) fn new(server: &Server) -> Self {
+        let status = server.runner().map(|runner| runner.node().status());
+        let versions = status.and_then(|status| versions_of(&status.configuration));
+        Self { members: Vec::new(), versions, warning: String::new() }
+    }
+
     #[expect(clippy::wildcard_enum_match_arm, reason = "most events only help to debug")]
     pub(crate) fn on_event(&mut self, event: &Event, server: &Server) {
         let name = |id: NodeId| server.address_of(id).map_or_else(|| id.to_string(), Into::into);
@@ -44,6 +54,7 @@ impl Report {
                     tracing::info!(members = members.join(" "), "members changed");
                     self.members = members;
                 }
+                self.on_versions(configuration);
             }
             Event::PeerUnresponsive { peer } => {
                 tracing::warn!(member = name(peer.id), "a member does not respond");
@@ -76,4 +87,18 @@ impl Report {
             _ => tracing::debug!("{event}"),
         }
     }
+
+    fn on_versions(&mut self, configuration: &Configuration) {
+        let former = mem::replace(&mut self.versions, versions_of(configuration));
+        if let (Some(former), Some((format_version, schema_version))) = (former, self.versions)
+            && former != (format_version, schema_version)
+        {
+            tracing::info!(format_version, schema_version, "the group has switched its version");
+        }
+    }
+}
+
+fn versions_of(configuration: &Configuration) -> Option<(u8, u32)> {
+    configuration.peers().next()?;
+    Some((configuration.version(), configuration.schema_version()))
 }

@@ -86,6 +86,7 @@ impl Builder {
         (settings.has_disk, settings.has_remote_store) = (folder.is_some(), remote_store.is_some());
         settings.is_in_memory = folder.is_none();
         (settings.pid, settings.serves_operators) = (std::process::id(), true);
+        settings.shows_release = self.lobby.is_none();
 
         let ((ended, ending), (closing, closed)) =
             (watch::channel(None), std::sync::mpsc::channel());

@@ -182,6 +182,7 @@ fn the_json_fields_of_commands_on_groups_remain() -> Result {
 /// The name and the type of each metric, and its label with the values that a healthy server has.
 const METRICS: &str = "
     hamok_apply_lag_entries gauge
+    hamok_build_info gauge
     hamok_call_seconds histogram outcome done
     hamok_client_calls_total counter
     hamok_client_denied_total counter
@@ -202,12 +203,14 @@ const METRICS: &str = "
     hamok_dropped_messages_total counter
     hamok_elections_total counter
     hamok_entries_total counter
+    hamok_format_version gauge
     hamok_has_leader gauge
     hamok_job_result_bytes gauge
     hamok_limit_usage_ratio gauge limit max_snapshot_bytes max_uncommitted_bytes max_sessions
     hamok_limit_usage_ratio gauge limit max_pending_requests max_pending_bytes state_limit
     hamok_log_bytes gauge
     hamok_members gauge state ready not_ready missing
+    hamok_newest_format_version gauge
     hamok_problem gauge severity error warning
     hamok_problem gauge problem no_leader waiting majority_lost member_missing member_not_ready
     hamok_problem gauge problem members_changing removed removed_server server_not_joined too_few_servers

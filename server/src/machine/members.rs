@@ -6,7 +6,7 @@ use hamok::{Configuration, Peer};
 
 use crate::address::NO_ADDRESS;
 use crate::machine::finding::Finding;
-use crate::machine::identity::card::Card;
+use crate::machine::identity::card::{Card, Release};
 use crate::machine::identity::own::Own;
 
 /// What a server has found out about a member of its group.
@@ -27,6 +27,8 @@ pub struct MemberReport {
     pub max_snapshot_bytes: Option<u64>,
     /// The number of its clients. `None` if it serves none, or does not reply.
     pub clients: Option<u64>,
+    /// Its release. `None` if it does not reply, or does not [show](crate::Settings::shows_release) it.
+    pub release: Option<Release>,
     /// The problems that it reports about itself.
     pub(crate) findings: Vec<Finding>,
     pub(crate) token_digest: Option<u32>,
@@ -56,6 +58,7 @@ pub(crate) fn reports<'a>(
             index: progress.map(|progress| progress.index),
             max_snapshot_bytes: condition.map(|condition| condition.max_snapshot_bytes),
             clients: condition.and_then(|condition| condition.clients),
+            release: card.and_then(|card| card.profile.as_ref()?.release.clone()),
             findings: condition.map_or_else(Vec::new, |condition| condition.findings.clone()),
             token_digest: card.and_then(|card| card.profile.as_ref()?.token_digest),
         }

@@ -11,7 +11,7 @@ use crate::address::{self, MAX_ADDRESS_BYTES, NO_ADDRESS};
 use crate::disk::{File, Job};
 use crate::error::Error;
 use crate::lobby::{Lobby, addresses};
-use crate::machine::identity::card::{Profile, fingerprint};
+use crate::machine::identity::card::{Profile, Release, fingerprint};
 use crate::machine::identity::own::Own;
 use crate::machine::identity::seats::{inherited_id, may_still_run};
 use crate::machine::identity::survey::Survey;
@@ -172,6 +172,7 @@ impl Claim {
         };
         folder.describe(&node);
         folder.network.own.newest_version = Some(config.newest_version);
+        folder.network.release = folder.settings.shows_release.then(|| Release::own(&config));
 
         let seeds = Seeds {
             addresses: settings.seeds.clone(),

@@ -57,6 +57,8 @@ pub use self::local::{Admin, MemberAction};
 pub use self::protocol::{decode_status, reencode_request};
 pub use self::recovery::{Loss, Recovery, Survivor};
 pub use self::restoration::Restoration;
+pub use hamok_server::Release;
+
 pub use crate::health::group::{
     CollectionSize, GroupStatus, Health, MemberState, MemberStatus, StateSize,
 };

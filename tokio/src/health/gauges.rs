@@ -72,6 +72,21 @@ pub(super) fn of_group(group: &GroupStatus) {
     gauge!("hamok_spare_voters").set(group.may_fail as f64);
 }
 
+pub(super) fn of_versions(status: &Status, config: &Config) {
+    describe_gauge!("hamok_build_info", "Always 1. Its label has the release of hamok.");
+    gauge!("hamok_build_info", "release" => env!("CARGO_PKG_VERSION")).set(1);
+    set(
+        "hamok_format_version",
+        "The format version of the group.",
+        status.configuration.version().into(),
+    );
+    set(
+        "hamok_newest_format_version",
+        "The newest format version that this node allows.",
+        config.newest_version.into(),
+    );
+}
+
 pub(super) fn of_limits(status: &Status, config: &Config) {
     let load = &status.load;
     set("hamok_state_bytes", "The size of the latest snapshot.", load.state_bytes);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hamok::{GroupId, Index, NodeId, Peer, ProblemKind, Severity, Status, Term};
 use hamok_server::health::{Finding, highest_state_limit, is_changing, spare_voters};
-use hamok_server::{MemberReport, Server};
+use hamok_server::{MemberReport, Release, Server};
 use serde::{Deserialize, Serialize};
 
 /// The state of a group, as one server finds it.
@@ -47,6 +47,9 @@ pub struct GroupStatus {
     /// The members that serve [clients](hamok::manual::clients), and how many each of them has.
     #[serde(default)]
     pub clients: Vec<(NodeId, u64)>,
+    /// The releases of the members that answer. Servers up to version 0.1.4 neither show nor pass on a release.
+    #[serde(default)]
+    pub releases: Vec<(NodeId, Release)>,
 }
 
 /// The size of the state, and its limit.
@@ -170,6 +173,10 @@ impl GroupStatus {
             }),
             largest: Vec::new(),
             clients: reports.iter().filter_map(|it| Some((it.peer.id, it.clients?))).collect(),
+            releases: reports
+                .iter()
+                .filter_map(|it| Some((it.peer.id, it.release.clone()?)))
+                .collect(),
         }
     }
 

@@ -94,6 +94,7 @@ impl Monitor {
         let group = GroupStatus::new(server, &status, &server.members());
         gauges::of_node(&status);
         gauges::of_limits(&status, &runner.settings().config);
+        gauges::of_versions(&status, &runner.settings().config);
         gauges::of_group(&group);
         server.clients().into_iter().for_each(gauges::of_clients);
         gauges::of_problems(&group.problems, &self.address);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use hamok::{GroupId, Incarnation, NodeId, Peer};
+use hamok::{Config, GroupId, Incarnation, NodeId, Peer};
 use serde::{Deserialize, Serialize};
 
 use crate::address::NO_ADDRESS;
@@ -78,6 +78,20 @@ pub(crate) struct Profile {
     /// In a lobby: the recoveries that have led to its group. Follows after the digest. Releases up to 0.1.4 send none.
     #[serde(skip)]
     pub(crate) cuts: Vec<Cut>,
+    /// In a reply. Follows after the cuts. Releases up to 0.1.4 send none.
+    #[serde(skip)]
+    pub(crate) release: Option<Release>,
+}
+
+/// The release of hamok that a server runs.
+// Sent to members and operators, so its fields are fixed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Release {
+    /// Its number, such as `0.1.5`.
+    pub name: String,
+    /// The [newest format version](hamok::Config::newest_version) to which the server lets its group switch.
+    pub newest_version: u8,
 }
 
 /// Where a recovery has left a group. No survivor had a later term or index.
@@ -109,6 +123,12 @@ pub(crate) struct Condition {
     pub(crate) findings: Vec<Finding>,
     /// `None` if it has no port for clients.
     pub(crate) clients: Option<u64>,
+}
+
+impl Release {
+    pub(crate) fn own(config: &Config) -> Self {
+        Self { name: env!("CARGO_PKG_VERSION").into(), newest_version: config.newest_version }
+    }
 }
 
 impl Card {

@@ -13,7 +13,7 @@ use super::link::FEATURES;
 use super::shared::Network;
 use super::sockets::{Socket, TooLong, write_frame};
 use crate::address::MAX_ADDRESS_BYTES;
-use crate::machine::identity::card::{Card, Profile, Progress, fnv1a};
+use crate::machine::identity::card::{Card, Profile, Progress, Release, fnv1a};
 use crate::machine::identity::survey::Reason;
 use crate::machine::io::Cause;
 
@@ -33,6 +33,8 @@ const HAS_CHECKSUM: u64 = 4;
 const HAS_TRUNKS: u64 = 8;
 /// The sender of an introduction asks for a trunk.
 const WANTS_TRUNK: u64 = 16;
+/// The reply to an operator has the release of each member, and its size is limited.
+const MAX_RELEASE_BYTES: usize = 64;
 
 /// What the node that opened the connection sends.
 #[derive(Debug, Serialize, Deserialize)]
@@ -249,7 +251,8 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
     let mut frame = postcard::to_extend(&fields, start).expect("it is plain data");
     if let Some(profile) = profile {
         // A field is also sent if a later one is.
-        let sends_digest = profile.token_digest.is_some() || !profile.cuts.is_empty();
+        let sends_cuts = !profile.cuts.is_empty() || profile.release.is_some();
+        let sends_digest = profile.token_digest.is_some() || sends_cuts;
         let sends_vacated = profile.has_trunks || sends_digest;
         if profile.client_address.is_some() || sends_vacated {
             frame = postcard::to_extend(&profile.client_address, frame).expect("it is plain data");
@@ -260,8 +263,11 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
         if sends_digest {
             frame = postcard::to_extend(&profile.token_digest, frame).expect("it is plain data");
         }
-        if !profile.cuts.is_empty() {
+        if sends_cuts {
             frame = postcard::to_extend(&profile.cuts, frame).expect("it is plain data");
+        }
+        if let Some(release) = &profile.release {
+            frame = postcard::to_extend(release, frame).expect("it is plain data");
         }
     }
 
@@ -318,7 +324,10 @@ fn decode<T: for<'a> Deserialize<'a>>(frame: &[u8]) -> Result<Decoded<T>, Handsh
             profile.vacated = vacated;
             let (token_digest, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
             profile.token_digest = token_digest;
-            profile.cuts = postcard::from_bytes(rest).unwrap_or_default();
+            let (cuts, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+            profile.cuts = cuts;
+            let release = postcard::from_bytes::<Release>(rest).ok();
+            profile.release = release.filter(|release| release.name.len() <= MAX_RELEASE_BYTES);
 
             profile.has_trunks = features & HAS_TRUNKS != 0;
             extension.wants_trunk = features & WANTS_TRUNK != 0;
@@ -458,6 +467,20 @@ mod tests {
             assert!(frame.starts_with(released));
             let profile = decode::<()>(&frame).expect("it is valid").extension.profile;
             assert_eq!(profile.expect("it was sent").client_address.is_some(), arrives);
+        }
+    }
+
+    #[test]
+    fn a_release_arrives_without_the_fields_before_it_unless_its_name_is_too_long() {
+        for (name, arrives) in [("0.1.5".to_owned(), true), ("1".repeat(65), false)] {
+            let release = Some(Release { name, newest_version: 7 });
+            let profile = Some(Profile { release: release.clone(), ..Profile::default() });
+            let frame = encode(&(), Extension { profile, ..Extension::default() });
+            let expected = Profile { release: release.filter(|_| arrives), ..Profile::default() };
+            assert_eq!(
+                decode::<()>(&frame).expect("it is valid").extension.profile,
+                Some(expected)
+            );
         }
     }
 

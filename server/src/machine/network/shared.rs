@@ -11,7 +11,7 @@ use super::routes::Routes;
 use super::sockets::{Sockets, tunnel_to};
 use crate::address::{NO_ADDRESS, can_be_dialed};
 use crate::machine::context::{Context, SLICE};
-use crate::machine::identity::card::{Card, Profile, Progress};
+use crate::machine::identity::card::{Card, Profile, Progress, Release};
 use crate::machine::identity::own::Own;
 
 /// What the state machines of the network share.
@@ -26,6 +26,7 @@ pub(crate) struct Network {
     pub(crate) invited: Vec<String>,
     pub(crate) cluster: String,
     pub(crate) token_digest: Option<u32>,
+    pub(crate) release: Option<Release>,
     pub(crate) addresses: Addresses,
     pub(crate) players: Players,
     pub(crate) bypass: Bypass,
@@ -60,6 +61,7 @@ impl Network {
             invited: Vec::new(),
             cluster,
             token_digest: None,
+            release: None,
             addresses: Addresses::default(),
             players: Players::default(),
             bypass: Bypass::default(),
@@ -100,6 +102,7 @@ impl Network {
             profile.condition.clone_from(&self.own.condition);
             profile.vacated = self.vacated();
             profile.token_digest = self.token_digest;
+            profile.release.clone_from(&self.release);
         }
         card
     }
