@@ -3,12 +3,15 @@
 // The streams of Node.js block on a terminal, buffer without a limit for a pipe, and emit the error of a
 // write to the application. An asynchronous `fs.write` that blocks would keep the process from exiting. So
 // the lines go directly to the descriptor, without blocking, and wait here while it is full.
+//
+// A worker thread must use its streams, since its parent decides where they lead. They never block.
 
 import { constants, readFileSync, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
+import { isMainThread } from 'node:worker_threads';
 import type { ConsoleLevel } from '../logging.js';
 
-/** In a worker thread, it has no handle. Neither has that of a file. */
+/** That of a file has no handle. */
 type Stream = NodeJS.WriteStream & { _handle?: { setBlocking?(isBlocking: boolean): void } };
 
 // The limits are those of `tokio/src/stderr_log.rs`.
@@ -24,6 +27,7 @@ const outputs = new Map<number, Output>();
 export function writeLog(level: ConsoleLevel, parts: unknown[]): void {
   const output = outputOf(level === 'error' || level === 'warn' ? 2 : 1);
   const { stream } = output;
+  if (!isMainThread) return output.passToParent(() => console[level](...parts));
   if (!output.canBypassStream()) return console[level](...parts);
 
   stream.write = (chunk: string | Uint8Array): boolean => {
@@ -91,9 +95,20 @@ class Output {
   canBypassStream(): boolean {
     // A test or a process manager may collect the output by replacing this method.
     if (Object.hasOwn(this.stream, 'write')) return false;
-    // A worker cannot unblock a terminal, and the console of Windows needs another encoding.
-    const needsStream = !this.stream._handle || process.platform === 'win32';
-    return !(needsStream && isatty(this.descriptor));
+    // The console of Windows needs another encoding.
+    return !(process.platform === 'win32' && isatty(this.descriptor));
+  }
+
+  /** The stream of a worker buffers without a limit while its parent does not read. */
+  passToParent(write: () => void): void {
+    if (this.stream.writableLength > MAX_BYTES) {
+      this.dropped++;
+      return;
+    }
+
+    write();
+    const report = this.#takeReport();
+    if (report) this.stream.write(report);
   }
 
   add(line: Buffer): void {
@@ -131,7 +146,8 @@ class Output {
         if (written === 0) return false;
         this.#isWithinLine = written < this.#rest.length;
         this.#rest = this.#isWithinLine ? this.#rest.subarray(written) : undefined;
-        if (!this.#rest && this.#lines.length === 0) this.#reportDropped();
+        const report = !this.#rest && this.#lines.length === 0 && this.#takeReport();
+        if (report) this.add(report);
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code === 'EAGAIN') return false;
         this.#rest = undefined;
@@ -150,11 +166,11 @@ class Output {
   }
 
   /** The line has the total, since it may be dropped itself. */
-  #reportDropped(): void {
-    if (this.dropped === this.#reported) return;
+  #takeReport(): Buffer | undefined {
+    if (this.dropped === this.#reported) return undefined;
     this.#reported = this.dropped;
     const text = `hamok: dropped log lines that could not be written; total=${this.dropped}\n`;
-    this.add(Buffer.from(text));
+    return Buffer.from(text);
   }
 
   /** Other processes may share the mode of the descriptor, so it is only changed if needed, and for one write. */

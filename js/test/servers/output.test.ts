@@ -54,10 +54,25 @@ scenario('a closed pipe only fails the writes of the application', ['bash'], asy
   assert.equal(ownError, 'EPIPE');
 });
 
+const WORKER = `worker = new worker_threads.Worker('./noisy.mjs', { stdout: true, stderr: true })`;
+
+scenario('the parent of a worker gets the lines in its streams', ['bash'], async (world) => {
+  const program = `${WORKER}; worker.stdout.resume(); worker.stderr.pipe(fs.createWriteStream('file'))`;
+  const { dropped, printed } = await run(world, `$NODE -e "${program}" &>direct; [ ! -s direct ]; cat file`);
+  assert.equal(printed.match(/^x{1000}$/gm)?.length, 2000 - dropped);
+  assert.match(printed, /the last words/);
+});
+
+scenario('a worker drops lines if its parent does not read them', ['bash'], async (world) => {
+  const wait = `setInterval(() => fs.existsSync('report') && fs.statSync('report').size && process.exit(), 50)`;
+  const { dropped } = await run(world, `$NODE -e "${WORKER}; ${wait}"`);
+  assert.ok(dropped > 500 && dropped < 1100, `${dropped}`);
+});
+
 scenario('a closed pipe does not end a server in a worker', ['bash'], async (world) => {
   const program = `new worker_threads.Worker('./noisy.mjs')`;
-  const { dropped } = await run(world, `exec 6>pipe 5<&-; $NODE -e "${program}" >&6 2>&6`);
-  assert.ok(dropped > 2000, `${dropped}`);
+  const handlers = `for (const it of [process.stdout, process.stderr]) it.on('error', () => {})`;
+  await run(world, `exec 6>pipe 5<&-; $NODE -e "${handlers}; ${program}" >&6 2>&6`);
 });
 
 scenario(
