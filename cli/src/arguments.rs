@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 
 use crate::exit::{Code, Result};
+use crate::text::BYTE_ORDER_MARK;
 
 #[derive(Args)]
 pub(crate) struct TokenFile {
@@ -98,6 +99,29 @@ pub(crate) fn is_address(text: &str) -> bool {
         let is_cut = text.parse::<Ipv6Addr>().is_ok() && host.parse::<Ipv6Addr>().is_err();
         !host.contains('/') && port.parse::<u16>().is_ok() && !is_cut
     })
+}
+
+/// Splits a list at commas, spaces and line breaks.
+///
+/// A part between commas without an address remains as an empty one, since it may come from an unset variable.
+pub(crate) fn address_list(text: &str) -> Vec<&str> {
+    let mut addresses = Vec::new();
+    for part in text.trim_start_matches(BYTE_ORDER_MARK).split(',') {
+        let mut words = part.split_whitespace();
+        addresses.push(words.next().unwrap_or_default());
+        addresses.extend(words);
+    }
+    addresses
+}
+
+/// Returns the addresses of a flag that may be repeated.
+pub(crate) fn addresses_of(flag: &str, lists: &[String]) -> Result<Vec<String>> {
+    let mut addresses = Vec::new();
+    for address in lists.iter().flat_map(|list| address_list(list)) {
+        require_address(address).map_err(|failure| failure.at(flag))?;
+        addresses.push(address.to_owned());
+    }
+    Ok(addresses)
 }
 
 pub(crate) fn require_address(text: &str) -> Result<()> {

@@ -6,8 +6,8 @@ use std::{env, process};
 use clap::{ArgMatches, Command, CommandFactory, FromArgMatches};
 
 use crate::arguments::{is_address, is_host};
-use crate::console::note;
-use crate::exit::{Code, Result};
+use crate::console::{LogFormat, note};
+use crate::exit::{Code, Failure, Result};
 use crate::subcommands::Arguments;
 use crate::{help, serve};
 
@@ -31,9 +31,11 @@ pub(crate) fn parse() -> Result<Arguments> {
     let words: Vec<OsString> = env::args_os().collect();
     let parsed = definition().try_get_matches_from(with_address(words.clone())?);
     refuse_secrets(&words, &parsed.as_ref().map(data_in).unwrap_or_default())?;
-    if subcommand(&words) == Some("serve".as_ref()) {
+    if is_serve() {
         refuse_secret_variables()?;
-        warn_of_unknown_variables();
+        if let Err(error) = &parsed {
+            return Err(error_of_serve(error));
+        }
     }
 
     let matches = parsed.unwrap_or_else(|error| exit_with(&error));
@@ -42,6 +44,40 @@ pub(crate) fn parse() -> Result<Arguments> {
         warn_of_dash(&words, given);
     }
     Ok(Arguments::from_arg_matches(&matches).unwrap_or_else(|error| exit_with(&error)))
+}
+
+pub(crate) fn is_serve() -> bool {
+    subcommand(&env::args_os().collect::<Vec<_>>()) == Some("serve".as_ref())
+}
+
+pub(crate) fn serve_definition() -> Command {
+    serve::add_variables(
+        Arguments::command().find_subcommand("serve").expect("it is a subcommand").clone(),
+    )
+}
+
+/// Returns the error of a server for its log. Exits if that log is text, or if the arguments ask for help.
+fn error_of_serve(error: &clap::Error) -> Failure {
+    let serve = serve_definition();
+    let warnings = serve::warnings(&serve);
+    let rendered = error.render().to_string();
+    let (reason, usage) = rendered.split_once("\n\n").unwrap_or((&rendered, ""));
+    let reason = serve::name_variables(&serve, reason);
+
+    if error.use_stderr() && serve::given_log_format() == LogFormat::Json {
+        let reason =
+            reason.trim_start_matches("error: ").split_whitespace().collect::<Vec<_>>().join(" ");
+        return Code::Usage.with([vec![reason], warnings].concat().join("; "));
+    }
+
+    for warning in warnings {
+        note(format_args!("warning: {warning}"));
+    }
+    if !error.use_stderr() {
+        error.exit();
+    }
+    note(format!("{reason}\n\n{usage}").trim_end());
+    process::exit(error.exit_code())
 }
 
 fn exit_with(error: &clap::Error) -> ! {
@@ -171,15 +207,6 @@ fn refuse_secret_variables() -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// This is no error, since Kubernetes defines such variables for a service named `hamok-serve`.
-fn warn_of_unknown_variables() {
-    let all = definition();
-    let serve = all.find_subcommand("serve").expect("it is a subcommand");
-    for name in serve::unknown_variables(serve) {
-        note(format_args!("warning: no flag has the variable {name}; see `hamok serve --help`"));
-    }
 }
 
 fn is_secret(text: &str) -> bool {

@@ -3,7 +3,7 @@
 use hamok_tokio::admin::{Client, GroupStatus, Health};
 use pollster::block_on;
 
-use crate::arguments::{Access, require_address};
+use crate::arguments::{Access, address_list, require_address};
 use crate::exit::{Code, Failure, Result};
 use crate::files::Files;
 
@@ -31,7 +31,7 @@ pub(crate) fn client(addresses: &str, access: &Access) -> Result<Client> {
 
 impl Candidates {
     pub(crate) fn new(addresses: &str, access: &Access) -> Result<Self> {
-        let addresses: Vec<&str> = addresses.split(',').map(str::trim).collect();
+        let addresses = address_list(addresses);
         addresses.iter().try_for_each(|address| require_address(address))?;
         let tls = match (&access.ca, &access.cert, &access.key) {
             (None, None, None) => None,

@@ -11,7 +11,7 @@ use hamok::{Call, Collection};
 use hamok_tokio::{Client, ConnectError};
 use tokio::time::sleep;
 
-use crate::arguments::{TokenFile, positive_time, require_address};
+use crate::arguments::{TokenFile, address_list, positive_time, require_address};
 use crate::exit::{Code, Failure, Result};
 use crate::files::Files;
 use crate::tokens::first_token;
@@ -71,8 +71,8 @@ impl Connection {
 
     /// Connects for reads, which need no session. For changes, use [`Self::run`].
     pub(crate) async fn open(servers: &Servers) -> Result<Self> {
-        let addresses = servers.addresses.split(',');
-        for address in addresses.clone() {
+        let addresses = address_list(&servers.addresses);
+        for address in &addresses {
             // The library checks URLs.
             if !address.contains("://") {
                 require_address(address)?;

@@ -27,7 +27,7 @@ pub(crate) struct Console {
 pub(crate) struct LogOptions {
     /// The least severe lines in the log
     #[arg(long, value_name = "LEVEL", default_value = "info", ignore_case = true, value_parser = level())]
-    log_level: Level,
+    pub(crate) log_level: Level,
     /// The form of the lines
     #[arg(long, value_name = "FORMAT", value_enum, default_value = "text")]
     pub(crate) log_format: LogFormat,

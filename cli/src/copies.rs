@@ -10,7 +10,7 @@ use hamok_tokio::admin::{
 use pollster::block_on;
 use serde_json::{Value, json};
 
-use crate::arguments::{Access, is_address, is_stream};
+use crate::arguments::{Access, addresses_of, is_address, is_stream};
 use crate::connect::client;
 use crate::console::{Console, from_input, list, table};
 use crate::contents::{FIELDS, describe};
@@ -27,7 +27,7 @@ pub(crate) fn backup(
     local: bool,
     access: &Access,
 ) -> Result {
-    let address = source.to_str().filter(|text| is_address(text));
+    let address = source.to_str().filter(|text| is_address(text.trim()));
     if local && address.is_none() {
         return Err(Code::Usage.with("--local needs the address of a server"));
     }
@@ -143,13 +143,8 @@ pub(crate) fn recover(
     uses_damaged: bool,
 ) -> Result {
     let without: Vec<_> = without.iter().map(String::as_str).collect();
-    for folder in folders.iter().filter(|folder| folder.join("log.damaged").exists()) {
-        console.note(format!(
-            "{} has a file log.damaged, which is not used. If it may be the newest data, copy it to a file \
-             `log` in a new folder, and pass that folder and --damaged, too.",
-            folder.display()
-        ));
-    }
+    let reused = &addresses_of("--reused", reused)?;
+    advise_on_damaged_files(console, folders, reused, &without);
 
     let plan = if uses_damaged {
         Recovery::plan_with_damaged(folders, reused)?
@@ -190,6 +185,53 @@ pub(crate) fn recover(
     }
     let group = plan.execute()?;
     finish(console, &group, &group.folder, &sources, &without)
+}
+
+/// A server that has tried to rejoin has only its file `log.damaged`, which may have later changes than all logs.
+fn advise_on_damaged_files(
+    console: Console,
+    folders: &[PathBuf],
+    reused: &[String],
+    without: &[&str],
+) {
+    let quoted = |path: &Path| shell_word(&path.to_string_lossy());
+    let mut words: Vec<String> = folders.iter().map(|folder| quoted(folder)).collect();
+    let mut copies = String::new();
+    for folder in folders {
+        let (file, copy) = (folder.join("log.damaged"), folder.join("from-damaged"));
+        if file.exists() && !folders.contains(&copy) {
+            console
+                .note(format!("{} has a file log.damaged, which is not used.", folder.display()));
+            copies += &format!(
+                "  mkdir -p {} && cp {} {}\n",
+                quoted(&copy),
+                quoted(&file),
+                quoted(&copy.join("log"))
+            );
+            words.push(quoted(&copy));
+        }
+    }
+    if copies.is_empty() {
+        return;
+    }
+
+    words.extend(reused.iter().map(|address| format!("--reused={}", shell_word(address))));
+    words.extend(without.iter().map(|name| format!("--without={}", shell_word(name))));
+    console.note(format!(
+        "Such a file may have later changes than all logs. To use it, too, run this instead:\n\n\
+         {copies}  hamok recover --damaged {}\n",
+        words.join(" ")
+    ));
+}
+
+/// Quotes a text for a POSIX shell, if it needs that.
+fn shell_word(text: &str) -> String {
+    let is_plain = text.chars().all(|it| it.is_ascii_alphanumeric() || "/._-:".contains(it));
+    if is_plain && !text.is_empty() {
+        text.into()
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
 }
 
 fn with_advice_for_damage(error: AdminError) -> Failure {

@@ -2,7 +2,7 @@
 //!
 //! `import` also reads *plain* lines, as `get` prints them. They lack some fields, and their data is CBOR.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, BufReader, ErrorKind, Read};
 
 use hamok::backup::Contents;
@@ -34,6 +34,8 @@ pub(crate) struct Dumped {
     pub(crate) owned: usize,
     /// Describes the first line whose JSON is stored with a change.
     pub(crate) remark: Option<String>,
+    /// The first unknown fields of its lines.
+    pub(crate) ignored: BTreeSet<String>,
     types: Types,
 }
 
@@ -42,6 +44,8 @@ pub(crate) struct Item {
     pub(crate) key: Vec<u8>,
     pub(crate) value: Vec<u8>,
     pub(crate) time_left: Option<Ticks>,
+    /// Whether no server accepts its key or its value. It then lacks both.
+    pub(crate) is_too_large: bool,
     /// The JSON of a key without `key_hex`.
     printed_key: Option<Box<RawValue>>,
     /// Whether the line has no `value_hex`.
@@ -77,6 +81,10 @@ struct Types {
 
 /// A value needs two digits per byte, and its JSON up to six characters.
 const MAX_LINE_BYTES: usize = 8 * MAX_VALUE_BYTES + (1 << 20);
+/// The fields of a dump that an import does not need.
+const UNUSED_FIELDS: [&str; 2] = ["index", "job"];
+const MAX_IGNORED_FIELDS: usize = 10;
+const IS_ARRAY: &str = "it is not an object, but an array, which `jq -c '.[]'` converts";
 
 impl Item {
     pub(crate) fn given_key(&self) -> GivenKey {
@@ -114,28 +122,36 @@ impl Line<'_> {
 }
 
 impl Dumped {
-    /// Returns the bytes of a key or a value.
-    fn bytes_of(&mut self, role: Role, line: &Line<'_>, number: usize) -> Result<Vec<u8>> {
+    /// Returns the bytes of a key or a value, or `None` if its JSON is too large.
+    fn bytes_of(&mut self, role: Role, line: &Line<'_>, number: usize) -> Result<Option<Vec<u8>>> {
         let (field, digits, printed, known) = match role {
             Role::Key => ("key", &line.key_hex, line.key, &self.types.key),
             Role::Value => ("value", &line.value_hex, line.value, &self.types.value),
         };
         let printed = match (digits, printed) {
-            (Some(digits), _) => return from_hex(field, digits, known, printed),
+            (Some(digits), _) => return from_hex(field, digits, known, printed).map(Some),
             (None, Some(printed)) => printed,
-            (None, None) if role == Role::Key && self.kind == "queue" => return Ok(Vec::new()),
+            (None, None) if role == Role::Key && self.kind == "queue" => {
+                return Ok(Some(Vec::new()));
+            }
             (None, None) => return Err(foreign(&format!("the line has no `{field}`"))),
         };
 
-        let checked = check_json(role, field, printed.get()).map_err(|mistake| match mistake {
-            Mistake::Invalid(error) => Code::BadFile.with(format!("{field}: {error}")),
-            Mistake::Number(change) => Code::BadFile.with(format!("{change}; make it a string")),
-        })?;
+        let checked = match check_json(role, field, printed.get()) {
+            Ok(checked) => checked,
+            Err(Mistake::TooLarge) => return Ok(None),
+            Err(Mistake::Invalid(error)) => {
+                return Err(Code::BadFile.with(format!("{field}: {error}")));
+            }
+            Err(Mistake::Number(change)) => {
+                return Err(Code::BadFile.with(format!("{change}; make it a string")));
+            }
+        };
         let repetition = || "an object repeats a name; only its last value is kept".to_owned();
         if let Some(change) = checked.repeats_name.then(repetition).or(checked.respelled) {
             self.remark.get_or_insert_with(|| format!("line {number}: {change}"));
         }
-        Ok(Data::of_value(checked.value).0)
+        Ok(Some(checked.data.0))
     }
 }
 
@@ -198,6 +214,7 @@ fn next_line(source: &mut impl BufRead) -> io::Result<Option<String>> {
     match source.fill_buf()?.first() {
         None => return Ok(None),
         // A wrong file may have no line break at all.
+        Some(b'[') => return Err(invalid(IS_ARRAY)),
         Some(first) if first.is_ascii_graphic() && *first != b'{' => {
             return Err(invalid("it is not an object"));
         }
@@ -213,8 +230,7 @@ fn add(dump: &mut Dump, number: usize, text: &str, default_name: Option<&str>) -
     if text.is_empty() {
         return Ok(());
     }
-    let line: Line<'_> = serde_json::from_str(text)
-        .map_err(|error| foreign(&error.to_string().replace("line 1 column", "column")))?;
+    let (line, ignored) = parse(text)?;
     let Some(name) = line.collection.as_deref().or(default_name) else {
         return Err(foreign("the line has no `collection`, so pass --collection"));
     };
@@ -227,6 +243,7 @@ fn add(dump: &mut Dump, number: usize, text: &str, default_name: Option<&str>) -
         items: Vec::new(),
         owned: 0,
         remark: None,
+        ignored: BTreeSet::new(),
         types: Types::new(kind, shape.as_ref()),
     });
     if collection.kind != kind || collection.shape != shape {
@@ -235,12 +252,25 @@ fn add(dump: &mut Dump, number: usize, text: &str, default_name: Option<&str>) -
         );
     }
 
+    let room = MAX_IGNORED_FIELDS - collection.ignored.len();
+    let new_fields: Vec<String> =
+        ignored.difference(&collection.ignored).take(room).cloned().collect();
+    collection.ignored.extend(new_fields);
+
+    let key = collection.bytes_of(Role::Key, &line, number)?;
+    let bytes = key.zip(collection.bytes_of(Role::Value, &line, number)?);
+    let is_too_large = bytes.is_none();
+    let (key, value) = bytes.unwrap_or_default();
     let item = Item {
         line: number,
-        key: collection.bytes_of(Role::Key, &line, number)?,
-        value: collection.bytes_of(Role::Value, &line, number)?,
+        key,
+        value,
         time_left: line.ticks_left.map(Ticks::new),
-        printed_key: line.key.filter(|_| line.key_hex.is_none()).map(RawValue::to_owned),
+        is_too_large,
+        printed_key: line
+            .key
+            .filter(|_| line.key_hex.is_none() && !is_too_large)
+            .map(RawValue::to_owned),
         has_printed_value: line.value_hex.is_none(),
     };
     if line.owned {
@@ -249,6 +279,37 @@ fn add(dump: &mut Dump, number: usize, text: &str, default_name: Option<&str>) -
         collection.items.push(item);
     }
     Ok(())
+}
+
+/// Returns a line with the names of its first unknown fields.
+fn parse(text: &str) -> Result<(Line<'_>, BTreeSet<String>)> {
+    if text.starts_with('[') {
+        return Err(foreign(IS_ARRAY));
+    }
+
+    let mut ignored = BTreeSet::new();
+    let mut parser = serde_json::Deserializer::from_str(text);
+    let line = serde_ignored::deserialize(&mut parser, |path| {
+        let name = path.to_string();
+        if !UNUSED_FIELDS.contains(&&*name) && ignored.len() < MAX_IGNORED_FIELDS {
+            ignored.insert(name);
+        }
+    });
+
+    match line.and_then(|line| parser.end().map(|()| line)) {
+        Ok(line) => Ok((line, ignored)),
+        Err(error) => {
+            let advice = if error.is_eof() {
+                "; if the file is indented JSON, `jq -c .` converts it"
+            } else {
+                ""
+            };
+            Err(foreign(&format!(
+                "{}{advice}",
+                error.to_string().replace("line 1 column", "column")
+            )))
+        }
+    }
 }
 
 /// Distinguishes `null` from a missing field.
@@ -267,8 +328,9 @@ fn from_hex(
 ) -> Result<Vec<u8>> {
     let bytes =
         hex::decode(digits).map_err(|error| Code::BadFile.with(format!("{field}_hex: {error}")))?;
-    // The deepest values exceed the limit of the parser, and are not compared.
-    if let Some(shown) = printed.and_then(|text| text.get().parse().ok())
+    // The deepest values exceed the limit of the parser, and are not compared. No server accepts the largest.
+    if bytes.len() <= MAX_VALUE_BYTES
+        && let Some(shown) = printed.and_then(|text| text.get().parse().ok())
         && decode(known, &bytes).is_some_and(|stored| !is_alike(&stored, &shown))
     {
         return Err(Code::BadFile.with(format!(

@@ -2,13 +2,14 @@
 
 use cbor4ii::core::Value as Item;
 use cbor4ii::core::dec::Decode;
-use cbor4ii::core::enc::Encode;
 use cbor4ii::core::types::Bytes;
-use cbor4ii::core::utils::{BufWriter, SliceReader};
+use cbor4ii::core::utils::SliceReader;
 use hamok::describe::Type;
 use hamok::{Cbor, Codec, EncodeError, Map, Shape, TupleCodec, ValueError};
+use serde::de::DeserializeSeed;
 use serde_json::Value;
 
+use crate::cbor::{Converter, encode};
 use crate::readable::decode;
 
 /// A key or a value in CBOR.
@@ -26,12 +27,9 @@ pub(crate) enum Encoded {}
 pub(crate) const OTHER_TYPES: &str = "the collection has other types than CBOR; read it with `hamok dump`, \
     or create one with the codec `Cbor` in Rust, such as `Map<String, u64, Cbor>`";
 
-/// The greatest whole number that JavaScript writes as an integer.
-const MAX_SAFE_INTEGER: f64 = ((1_u64 << 53) - 1) as f64;
-
 impl Data {
     pub(crate) fn of_text(text: &str) -> Self {
-        Self::of_value(text.into())
+        Self(encode(&text))
     }
 
     pub(crate) fn of_bytes(bytes: &[u8]) -> Self {
@@ -39,7 +37,9 @@ impl Data {
     }
 
     pub(crate) fn of_value(value: Value) -> Self {
-        Self(encode(&item(value)))
+        let mut converter = Converter::new(usize::MAX);
+        converter.deserialize(value).expect("it has no limit");
+        Self(converter.bytes)
     }
 
     /// Returns the byte string, if the data is nothing else.
@@ -77,12 +77,6 @@ impl Data {
     }
 }
 
-pub(crate) fn encode(item: &impl Encode) -> Vec<u8> {
-    let mut bytes = BufWriter::new(Vec::new());
-    item.encode(&mut bytes).expect("it is written to memory");
-    bytes.into_inner()
-}
-
 #[expect(clippy::wildcard_enum_match_arm, reason = "the enum is not exhaustive")]
 fn is_json(item: &Item) -> bool {
     match item {
@@ -93,30 +87,6 @@ fn is_json(item: &Item) -> bool {
             entries.iter().all(|(name, field)| matches!(name, Item::Text(_)) && is_json(field))
         }
         _ => false,
-    }
-}
-
-/// Converts a value as the default codec of TypeScript does, since the group compares bytes.
-fn item(value: Value) -> Item {
-    match value {
-        Value::Null => Item::Null,
-        Value::Bool(flag) => Item::Bool(flag),
-        Value::String(text) => Item::Text(text),
-        Value::Number(number) => match (number.as_i128(), number.as_f64().unwrap_or(f64::NAN)) {
-            (Some(whole), _) => Item::Integer(whole),
-            (None, float) if float.fract() == 0.0 && float.abs() <= MAX_SAFE_INTEGER => {
-                Item::Integer(float as i128)
-            }
-            (None, float) => Item::Float(float),
-        },
-        Value::Array(values) => Item::Array(values.into_iter().map(item).collect()),
-        Value::Object(fields) => {
-            let mut fields: Vec<_> = fields.into_iter().collect();
-            fields.sort_by(|one, other| one.0.encode_utf16().cmp(other.0.encode_utf16()));
-            Item::Map(
-                fields.into_iter().map(|(name, field)| (Item::Text(name), item(field))).collect(),
-            )
-        }
     }
 }
 

@@ -75,6 +75,15 @@ pub(crate) async fn import(console: Console, options: &Import) -> Result {
     for remark in dump.values().filter_map(|dumped| dumped.remark.as_ref()) {
         console.note(format_args!("note: {remark}"));
     }
+    for (name, Dumped { ignored, .. }) in
+        dump.iter().filter(|(_, dumped)| !dumped.ignored.is_empty())
+    {
+        console.note(format_args!(
+            "warning: the lines of {name:?} have fields that are ignored: {:?}; an entry only expires by the field \
+             `ticks_left`, and a second has 20 ticks in `hamok serve`",
+            Vec::from_iter(ignored)
+        ));
+    }
     if options.replace {
         let names = dump.iter().filter(|(_, dumped)| KINDS.contains(&&*dumped.kind));
         let names: Vec<_> = names.map(|(name, _)| name).collect();
@@ -291,6 +300,11 @@ impl Transfer<'_> {
         let mut most = BATCH_ITEMS;
         while !self.rest.is_empty() {
             progress.set_position((total - self.rest.len()) as u64);
+            if self.rest[0].is_too_large {
+                self.leave_out_large()?;
+                continue;
+            }
+
             let batch = first_batch(self.rest, most);
             match self.execute(collection, batch.iter().map(&call).collect()).await? {
                 Ok(results) => {
@@ -303,10 +317,7 @@ impl Transfer<'_> {
                 Err(failure) if exceeds_limit(&failure) && batch.len() > 1 => {
                     most = batch.len() / 2
                 }
-                // A queue must have no gap.
-                Err(failure) if exceeds_limit(&failure) && self.dumped.kind != "queue" => {
-                    self.leave_out(1, "the item exceeds `max_entry_bytes` of the servers");
-                }
+                Err(failure) if exceeds_limit(&failure) => self.leave_out_large()?,
                 Err(failure) => return Err(failure.into()),
             }
         }
@@ -356,6 +367,16 @@ impl Transfer<'_> {
         self.rest = &self.rest[1..];
     }
 
+    fn leave_out_large(&mut self) -> Result<()> {
+        let reason = "the item exceeds `max_entry_bytes` of the servers";
+        // A queue must have no gap.
+        if self.dumped.kind == "queue" {
+            return Err(Code::Refused.with(reason));
+        }
+        self.leave_out(1, reason);
+        Ok(())
+    }
+
     fn leave_out(&mut self, count: usize, reason: &str) {
         self.report.skip(count, reason, self.rest.first().map(|item| item.line));
         self.report.is_incomplete = true;
@@ -396,7 +417,7 @@ fn first_batch(items: &[Item], most: usize) -> &[Item] {
     let mut bytes = 0;
     for (count, item) in items.iter().enumerate() {
         bytes += item.key.len() + item.value.len();
-        if count == most || bytes > BATCH_BYTES {
+        if count == most || item.is_too_large || bytes > BATCH_BYTES {
             return &items[..count.max(1)];
         }
     }

@@ -1,10 +1,13 @@
 //! Reads keys and values from arguments and the standard input, and reports whatever changes on the way.
 
 use std::io::{ErrorKind, stdin};
+use std::iter;
 
 use clap::Args;
+use serde::de::DeserializeSeed;
 use serde_json::Value;
 
+use crate::cbor::Converter;
 use crate::console::note;
 use crate::encoded::Data;
 use crate::exit::{Code, Failure, Result};
@@ -41,7 +44,7 @@ pub(crate) enum Role {
 
 /// JSON whose numbers keep their values.
 pub(crate) struct Checked {
-    pub(crate) value: Value,
+    pub(crate) data: Data,
     /// Describes a number that is stored with other digits.
     pub(crate) respelled: Option<String>,
     pub(crate) repeats_name: bool,
@@ -52,6 +55,8 @@ pub(crate) enum Mistake {
     Invalid(serde_json::Error),
     /// The text describes the number that would lose its value.
     Number(String),
+    /// Its CBOR exceeds [`MAX_VALUE_BYTES`].
+    TooLarge,
 }
 
 impl Syntax {
@@ -64,9 +69,10 @@ impl Syntax {
         if self.hex {
             return Ok(GivenKey { data: from_hex(what, text)?, printed: None });
         }
-        let value = self.argument(Role::Key, what, text)?;
-        let printed = (!self.takes_strings()).then(|| value.clone());
-        Ok(GivenKey { data: Data::of_value(value), printed })
+        let data = self.argument(Role::Key, what, text)?;
+        let printed =
+            text.trim_start_matches(BYTE_ORDER_MARK).parse().unwrap_or_else(|_| text.into());
+        Ok(GivenKey { data, printed: (!self.takes_strings()).then_some(printed) })
     }
 
     /// Encodes a value, or the standard input for `-`.
@@ -78,7 +84,7 @@ impl Syntax {
         } else if self.hex {
             from_hex(what, text)
         } else {
-            self.argument(Role::Value, what, text).map(Data::of_value)
+            self.argument(Role::Value, what, text)
         }
     }
 
@@ -97,7 +103,7 @@ impl Syntax {
             if error.kind() != ErrorKind::FileTooLarge {
                 return Failure::from(error);
             }
-            Code::Refused.with(format!("{INPUT}: {error}; no server accepts a value above 16 MiB"))
+            Code::Refused.with(format!("{INPUT}: {error}; {NO_LARGER_VALUE}"))
         })?;
 
         if binary.bytes {
@@ -117,14 +123,14 @@ impl Syntax {
         } else if self.hex {
             from_hex(INPUT, text.trim())
         } else {
-            json(Role::Value, INPUT, &text).map(Data::of_value)
+            json(Role::Value, INPUT, &text)
         }
     }
 
     /// An argument is a string unless it is JSON, or begins like JSON.
-    fn argument(self, role: Role, what: &str, text: &str) -> Result<Value> {
+    fn argument(self, role: Role, what: &str, text: &str) -> Result<Data> {
         if self.takes_strings() {
-            return Ok(text.into());
+            return Ok(Data::of_text(text));
         }
         let content = text.trim_start_matches(BYTE_ORDER_MARK);
         if content.trim_start().starts_with(['[', '{', '"']) || content.parse::<Value>().is_ok() {
@@ -136,7 +142,7 @@ impl Syntax {
                 "warning: the {what} is taken as a string, but {doubt}; pass --string if you mean that"
             ));
         }
-        Ok(text.into())
+        Ok(Data::of_text(text))
     }
 }
 
@@ -166,18 +172,17 @@ fn doubt_about(text: &str) -> Option<&'static str> {
     }
 }
 
-fn json(role: Role, what: &str, text: &str) -> Result<Value> {
-    let checked = check_json(role, what, text).map_err(|mistake| {
-        Code::Usage.with(match mistake {
-            Mistake::Invalid(error) => format!(
-                "the {what} is not valid JSON: {error}; JSON needs double quotes, and has no comments and \
-                 no NaN; for a string, pass --string"
-            ),
-            Mistake::Number(change) => format!(
-                "{change}; write that number, or keep the digits in a string: pass --string, or put them in \
-                 double quotes within JSON"
-            ),
-        })
+fn json(role: Role, what: &str, text: &str) -> Result<Data> {
+    let checked = check_json(role, what, text).map_err(|mistake| match mistake {
+        Mistake::Invalid(error) => Code::Usage.with(format!(
+            "the {what} is not valid JSON: {error}; JSON needs double quotes, and has no comments and \
+             no NaN; for a string, pass --string"
+        )),
+        Mistake::Number(change) => Code::Usage.with(format!(
+            "{change}; write that number, or keep the digits in a string: pass --string, or put them in \
+             double quotes within JSON"
+        )),
+        Mistake::TooLarge => Code::Refused.with(format!("the {what} is too large; {NO_LARGER_VALUE}")),
     })?;
 
     if let Some(change) = checked.respelled {
@@ -188,7 +193,7 @@ fn json(role: Role, what: &str, text: &str) -> Result<Value> {
             "warning: an object in the {what} repeats a name; only its last value is kept"
         ));
     }
-    Ok(checked.value)
+    Ok(checked.data)
 }
 
 pub(crate) fn check_json(
@@ -196,11 +201,21 @@ pub(crate) fn check_json(
     what: &str,
     text: &str,
 ) -> std::result::Result<Checked, Mistake> {
-    let value: Value = text.parse().map_err(Mistake::Invalid)?;
-    let written = Written::scan(text);
+    let mut converter = Converter::new(MAX_VALUE_BYTES);
+    let mut parser = serde_json::Deserializer::from_str(text);
+    if let Err(error) = converter.deserialize(&mut parser).and_then(|()| parser.end()) {
+        return Err(if converter.is_too_large {
+            Mistake::TooLarge
+        } else {
+            Mistake::Invalid(error)
+        });
+    }
 
     let mut respelled = None;
-    for number in written.numbers {
+    // An integer with fewer than 19 digits is stored as it is written.
+    let is_plain =
+        |number: &&str| number.len() < 19 && number.bytes().all(|byte| byte.is_ascii_digit());
+    for number in numbers_in(text).filter(|number| !is_plain(number)) {
         let stored = stored_number(number);
         if stored == number {
             continue;
@@ -212,51 +227,36 @@ pub(crate) fn check_json(
             return Err(Mistake::Number(change));
         }
         // Within an array or an object, 1.10 is certainly meant as a number.
-        if respelled.is_none() && (value.is_number() || !is_equal) {
+        if respelled.is_none() && (number == text.trim() || !is_equal) {
             respelled = Some(format!("{number} in the {what} is taken as the number {stored}"));
         }
     }
-    Ok(Checked { repeats_name: written.fields > count_fields(&value), value, respelled })
+    Ok(Checked { data: Data(converter.bytes), repeats_name: converter.repeats_name, respelled })
 }
 
-/// What a parsed value does not show of its JSON text.
-#[derive(Default)]
-struct Written<'a> {
-    numbers: Vec<&'a str>,
-    fields: usize,
-}
-
-impl<'a> Written<'a> {
-    /// The text must be valid JSON.
-    fn scan(text: &'a str) -> Self {
-        let mut written = Self::default();
-        let mut is_in_string = false;
-        let mut rest = text.as_bytes();
-        while let Some(first) = rest.first() {
-            let mut length = 1;
-            match first {
+/// Returns the numbers of a text as they are written. It must be valid JSON.
+fn numbers_in(text: &str) -> impl Iterator<Item = &str> {
+    let bytes = text.as_bytes();
+    let mut position = 0;
+    let mut is_in_string = false;
+    iter::from_fn(move || {
+        loop {
+            let start = position;
+            position += 1;
+            match bytes.get(start)? {
                 b'"' => is_in_string = !is_in_string,
-                b'\\' => length = 2,
-                b':' if !is_in_string => written.fields += 1,
+                b'\\' => position += 1,
                 b'-' | b'0'..=b'9' if !is_in_string => {
-                    length =
-                        rest.iter().take_while(|byte| b"0123456789+-.eE".contains(byte)).count();
-                    written.numbers.push(&text[text.len() - rest.len()..][..length]);
+                    position += bytes[position..]
+                        .iter()
+                        .take_while(|byte| b"0123456789+-.eE".contains(byte))
+                        .count();
+                    return Some(&text[start..position]);
                 }
                 _ => {}
             }
-            rest = &rest[length..];
         }
-        written
-    }
-}
-
-fn count_fields(value: &Value) -> usize {
-    match value {
-        Value::Array(values) => values.iter().map(count_fields).sum(),
-        Value::Object(fields) => fields.values().map(|field| 1 + count_fields(field)).sum(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => 0,
-    }
+    })
 }
 
 /// Returns what `get` prints for a number.
@@ -280,6 +280,7 @@ fn is_printed_float(number: &str) -> bool {
 }
 
 const INPUT: &str = "standard input";
+const NO_LARGER_VALUE: &str = "no server accepts a value above 16 MiB";
 /// The highest `--max-entry-bytes` of a server.
 pub(crate) const MAX_VALUE_BYTES: usize = 16 << 20;
 /// Leaves room for UTF-16, escapes and spaces.

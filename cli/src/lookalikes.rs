@@ -10,8 +10,9 @@ use cbor4ii::core::utils::BufWriter;
 use hamok::{Collection, NotExecuted};
 use serde_json::{Map as Object, Value};
 
+use crate::cbor::encode;
 use crate::connection::{Connection, Outcome};
-use crate::encoded::{Data, DataMap, encode};
+use crate::encoded::{Data, DataMap};
 use crate::exit::{Code, Result};
 use crate::readable::{ANY_KEYS_TAG, DATE_TAG, SET_TAG};
 

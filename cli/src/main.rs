@@ -2,6 +2,7 @@
 
 mod allocator;
 mod arguments;
+mod cbor;
 mod command_line;
 mod connect;
 mod connection;
@@ -36,8 +37,8 @@ use std::env;
 use std::process::ExitCode;
 
 use crate::arguments::is_stream;
-use crate::console::Console;
-use crate::exit::Result;
+use crate::console::{Console, LogFormat, LogOptions};
+use crate::exit::{Code, Failure, Result};
 use crate::subcommands::{Arguments, Command};
 
 fn main() -> ExitCode {
@@ -55,7 +56,7 @@ fn main() -> ExitCode {
                 yes: false,
                 pipes_backup: has("backup") && has("-"),
             };
-            return ExitCode::from(console.fail(&failure).number());
+            return ExitCode::from(refuse(console, failure).number());
         }
     };
 
@@ -65,11 +66,24 @@ fn main() -> ExitCode {
     ExitCode::from(result.unwrap_or_else(|failure| console.fail(&failure)).number())
 }
 
+/// Reports wrong arguments. A collector may only accept JSON from a server.
+fn refuse(console: Console, failure: Failure) -> Code {
+    if !command_line::is_serve() || serve::given_log_format() == LogFormat::Text {
+        return console.fail(&failure);
+    }
+    let options = LogOptions { log_format: LogFormat::Json, ..LogOptions::default() };
+    serve::with_log(console, options, || Err(failure))
+        .unwrap_or_else(|failure| console.fail(&failure))
+}
+
 fn dispatch(console: Console, command: Command) -> Result {
     match command {
-        Command::Serve(options) => {
-            serve::with_log(console, options.log, || run(serve::serve(&options)))
-        }
+        Command::Serve(options) => serve::with_log(console, options.log, || {
+            let flags = command_line::serve_definition();
+            let result = run(serve::serve(&options, &serve::warnings(&flags)));
+            result
+                .map_err(|failure| failure.code.with(serve::name_variables(&flags, &failure.text)))
+        }),
         Command::Data(command) => run(command.run(console)),
         Command::Lock(lock) => run(lock.run(console)),
         Command::Holder(holder) => run(holder.run(console)),

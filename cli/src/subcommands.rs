@@ -63,7 +63,15 @@ pub(crate) enum Command {
     /// To end a process, it sends SIGTERM, and SIGKILL 2 s later. It warns of a process that it may not signal.
     ///
     /// It passes SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1 and SIGUSR2 on, and keeps the lock until the command exits.
+    /// It signals each descendant once, and leaves those of a nested `lock` to that process. If the command passes
+    /// signals on itself, as `timeout` does, or should complete its current step, pass --forward-to command.
+    ///
     /// While it waits for the lock, such a signal withdraws its request, and the code is 128 plus the signal.
+    ///
+    /// It says for whom it waits: on a terminal, or if an ancestor holds the lock. For that, it passes
+    /// HAMOK_LOCK_ANCESTORS to the command.
+    ///
+    /// If the group is too slow to reply within --wait, `lock` waits for that reply as --timeout says, and then exits with 4.
     ///
     /// If it is killed, its second process `hamok lock-watchdog` ends the command and its descendants. The lock passes
     /// on after the time of its lease.
@@ -134,6 +142,8 @@ pub(crate) enum Command {
     /// A line needs only a key and a value: {"key": "ada", "value": 7}. They are stored like those of `set`. key_hex and
     /// value_hex give their CBOR instead.
     ///
+    /// ticks_left lets an entry expire. In `hamok serve`, a second has 20 ticks. Unknown fields are ignored, with a warning.
+    ///
     /// --collection or the field collection names the map. With "kind": "queue", a line needs no key.
     ///
     /// It checks the whole file first, and holds its keys and values in memory. A line may have 129 MiB.
@@ -203,13 +213,13 @@ pub(crate) enum Command {
     ///
     /// `inspect`, `dump` and `backup` read such a file.
     ///
-    /// To recover from a file log.damaged, copy it to a file log in a new folder.
+    /// It does not use a file log.damaged, but prints the commands that do.
     Recover {
         /// All surviving data folders
         #[arg(required = true)]
         folders: Vec<PathBuf>,
         /// The addresses of members at which an unrelated program now answers, separated by commas
-        #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
+        #[arg(long, value_name = "ADDRESSES")]
         reused: Vec<String>,
         /// Leave this collection out. Repeat it for several
         ///
@@ -291,7 +301,9 @@ impl Command {
     pub(crate) fn check_addresses(&self) -> Result<()> {
         match self {
             Self::Backup { source, local, .. } => match source.to_str() {
-                Some(text) if !is_address(text) && !text.contains('/') && !source.exists() => {
+                Some(text)
+                    if !is_address(text.trim()) && !text.contains('/') && !source.exists() =>
+                {
                     if *local || is_host(text) {
                         return require_address(text);
                     }
@@ -303,10 +315,7 @@ impl Command {
             },
             Self::Inspect { path } | Self::Dump { path, .. } => refuse_address(path),
             Self::Restore { file, .. } => refuse_address(file),
-            Self::Recover { folders, reused, .. } => {
-                reused.iter().try_for_each(|it| require_address(it))?;
-                folders.iter().try_for_each(|it| refuse_address(it))
-            }
+            Self::Recover { folders, .. } => folders.iter().try_for_each(|it| refuse_address(it)),
             Self::Completion { .. } | Self::Man { .. } => Ok(()),
             // They check their address when they connect.
             Self::Serve(_)

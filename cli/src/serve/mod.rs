@@ -15,7 +15,9 @@ mod variables;
 
 use std::future::ready;
 use std::io::ErrorKind;
+use std::path;
 
+use hamok::Config;
 use hamok_tokio::{Builder, ClientPort, Node, PortCertificate, Rights, StartError, StopError, Tls};
 use tokio::sync::watch;
 
@@ -23,8 +25,10 @@ pub(crate) use self::log::with_log;
 pub(crate) use self::options::Serve;
 use self::reloading::{Reloader, Watch};
 use self::signals::{Signal, Signals};
-pub(crate) use self::variables::{PREFIX, add_variables, unknown_variables};
-use crate::arguments::require_address;
+pub(crate) use self::variables::{
+    PREFIX, add_variables, given_log_format, name_variables, warnings,
+};
+use crate::arguments::{addresses_of, require_address};
 use crate::exit::{Code, Failure, Result};
 use crate::files::Files;
 use crate::probes::Probes;
@@ -40,12 +44,15 @@ const NEEDS_TLS: &str =
 const AFTER_DAMAGE: &str = "if other servers have a majority, start this one with their --seeds and \
     --on-damage rejoin; otherwise run `hamok recover --damaged` with all folders, or restore a backup";
 
-pub(crate) async fn serve(options: &Serve) -> Result {
-    let Serve { address, listen, seeds, clients, http, .. } = options;
-    let optional = [listen, http, &options.advertise_clients].into_iter().flatten();
-    for address in [address, clients].into_iter().chain(seeds).chain(optional) {
-        require_address(address)?;
+/// Takes the warnings about the command line, which must follow the first line of the log.
+pub(crate) async fn serve(options: &Serve, warnings: &[String]) -> Result {
+    log_start(options);
+    for warning in warnings {
+        tracing::warn!("{warning}");
     }
+
+    let seeds = addresses_of("--seeds", &options.seeds)?;
+    check_addresses(options)?;
 
     tokio::spawn(allocator::return_free_memory());
 
@@ -58,12 +65,12 @@ pub(crate) async fn serve(options: &Serve) -> Result {
 
     // Until here, Ctrl-C ends a read that waits for a pipe.
     let signals = Signals::new()?;
-    let probes = match http {
+    let probes = match &options.http {
         Some(http) => Some(Probes::start(http).await?),
         None => None,
     };
     let port = client_port(options, tokens.subscribe(), tls.clone(), certificate);
-    let builder = options.settings.apply(member(options, tls), port);
+    let builder = options.settings.apply(member(options, tls).seeds(seeds), port);
     let node = builder.start().await.map_err(|error| not_started(error, options))?;
 
     // Probes and metrics must also work while the node is not ready.
@@ -79,6 +86,32 @@ pub(crate) async fn serve(options: &Serve) -> Result {
         Ok(())
     }));
     run(&node, signals, &Reloader::start(watches)?).await
+}
+
+/// An operator finds the release here during an upgrade, and the folder after a wrong mount.
+fn log_start(options: &Serve) {
+    let folder = path::absolute(&options.data).unwrap_or_else(|_| options.data.clone());
+    tracing::info!(
+        release = env!("CARGO_PKG_VERSION"),
+        newest_version = options.settings.newest_version.unwrap_or(Config::LATEST_VERSION),
+        data = if options.in_memory { "none".into() } else { folder.display().to_string() },
+        "the server starts"
+    );
+}
+
+fn check_addresses(options: &Serve) -> Result<()> {
+    for (flag, address) in [
+        ("--address", Some(&options.address)),
+        ("--listen", options.listen.as_ref()),
+        ("--clients", Some(&options.clients)),
+        ("--advertise-clients", options.advertise_clients.as_ref()),
+        ("--http", options.http.as_ref()),
+    ] {
+        address
+            .map_or(Ok(()), |address| require_address(address))
+            .map_err(|failure| failure.at(flag))?;
+    }
+    Ok(())
 }
 
 async fn run(node: &Node, mut signals: Signals, reloader: &Reloader) -> Result {
@@ -119,8 +152,8 @@ fn url(options: &Serve) -> String {
 }
 
 fn member(options: &Serve, tls: Option<Tls>) -> Builder {
-    let Serve { address, seeds, data, cluster, .. } = options;
-    let mut builder = Node::builder(address).seeds(seeds).cluster(cluster).omit_change_events();
+    let Serve { address, data, cluster, .. } = options;
+    let mut builder = Node::builder(address).cluster(cluster).omit_change_events();
     builder = if options.in_memory { builder.in_memory() } else { builder.data_dir(data) };
     builder = builder.on_damage(options.on_damage.into());
     if let Some(listen) = &options.listen {

@@ -26,7 +26,7 @@ pub(crate) struct Serve {
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) listen: Option<String>,
     /// The --address of each server of the group, separated by commas. The first start needs all of them [default: only this server]
-    #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
+    #[arg(long, value_name = "ADDRESSES")]
     pub(crate) seeds: Vec<String>,
     /// The local address for clients
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:7501")]

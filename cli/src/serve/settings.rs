@@ -60,7 +60,7 @@ pub(crate) struct Settings {
     step_budget_bytes: Option<u64>,
     /// Keep the group at this format version, so that an upgrade can be undone [default: the latest]
     #[arg(long, value_name = "VERSION", value_parser = value_parser!(u8).range(1..=i64::from(Config::LATEST_VERSION)))]
-    newest_version: Option<u8>,
+    pub(super) newest_version: Option<u8>,
     /// The version of your types, in a group that also has your own servers [default: 0]
     #[arg(long, value_name = "VERSION")]
     schema_version: Option<u32>,

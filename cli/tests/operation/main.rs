@@ -16,6 +16,7 @@ mod files;
 mod habits;
 mod import;
 mod lock;
+mod lock_in_scripts;
 #[path = "../../../tokio/tests/support/log.rs"]
 mod log;
 mod manual;
@@ -46,4 +47,6 @@ mod state;
 mod support;
 mod terminal;
 mod tokens;
+mod upgrade;
 mod values;
+mod wrong_input;
