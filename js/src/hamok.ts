@@ -18,7 +18,7 @@ import {
 import { lackOfRoom } from './collections/room.js';
 import { HamokSchedule, type HamokScheduleConfig } from './collections/schedule.js';
 import { runTransaction } from './collections/storing.js';
-import { finishUpdates } from './collections/updates/update.js';
+import { finishUpdates } from './updates/update.js';
 import { type HamokConfig, completed, requireId, settingsOf } from './config.js';
 import { asyncDispose } from './disposal.js';
 import { Driver } from './engine/driver.js';

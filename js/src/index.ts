@@ -27,7 +27,7 @@ export type { PlainRemoteMap } from './collections/plain-store.js';
 export { HamokRemoteMap, type HamokRemoteMapBuilderConfig } from './collections/remote-map.js';
 export type { RemoteChange, RemoteMap } from './collections/remote-store.js';
 export * from './collections/schedule.js';
-export type { FurtherCalls } from './collections/updates/subject.js';
+export type { FurtherCalls } from './updates/subject.js';
 export type { HamokConfig, HamokStorage } from './config.js';
 export { load } from './engine/module.js';
 export { type ErrorCode, HamokError, type Outcome, isHamokError } from './error.js';

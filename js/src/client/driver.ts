@@ -3,7 +3,7 @@
 import { utf8 } from '../bytes.js';
 import { nothing } from '../collections/collection.js';
 import { Consumers } from '../collections/consumers.js';
-import { finishUpdates } from '../collections/updates/update.js';
+import { finishUpdates } from '../updates/update.js';
 import { aborted } from '../collections/waiting.js';
 import type { ExpectedValue, Host, Receiver } from '../engine/driver.js';
 import type { Task } from '../engine/task.js';

@@ -28,7 +28,7 @@ export type * from '../collections/queue.js';
 export type { Bounds, MapPrefix, MapRange, RangePage } from '../collections/range.js';
 export type * from '../collections/record.js';
 export type * from '../collections/schedule.js';
-export type { FurtherCalls } from '../collections/updates/subject.js';
+export type { FurtherCalls } from '../updates/subject.js';
 export { type ErrorCode, HamokError, type Outcome, isHamokError } from '../error.js';
 export { type Fence, checkFence } from '../fence.js';
 export type { Call, Condition, Transaction, TransactionResult } from '../transaction.js';

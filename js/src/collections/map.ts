@@ -10,8 +10,8 @@ import { type Amount, type Limits, additionOf, sumOf } from './counters.js';
 import { MapKey } from './key.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
 import { type Bounds, MapPrefix, type MapRange, type RangeSource, rangeOf } from './range.js';
-import type { Change, FurtherCalls, Subject } from './updates/subject.js';
-import { encodeUpdated, synchronous, update } from './updates/update.js';
+import type { Change, FurtherCalls, Subject } from '../updates/subject.js';
+import { encodeUpdated, synchronous, update } from '../updates/update.js';
 
 /** The options of {@link Hamok.createMap}. */
 export interface HamokMapConfig<K, V> extends KeyedConfig<K, V>, ReadConfig {

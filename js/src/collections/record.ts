@@ -8,8 +8,8 @@ import { Call, type Condition, callOf } from '../transaction.js';
 import { codecsOf, entriesOf, fieldsOf, importOf, itemsOf, optionsOf } from './arguments.js';
 import { type BulkConfig, Collection, type CollectionConfig } from './collection.js';
 import { type ReadConfig, changeIf, nothing, same } from './collection.js';
-import type { Change, FurtherCalls, Subject } from './updates/subject.js';
-import { encodeUpdated, synchronous, update } from './updates/update.js';
+import type { Change, FurtherCalls, Subject } from '../updates/subject.js';
+import { encodeUpdated, synchronous, update } from '../updates/update.js';
 
 /** What the type of a record must be. */
 export type HamokRecordObject = object;

@@ -1,13 +1,13 @@
 // Lets trusted processes take turns at a contested key. `app/src/updates/turns.rs` has the same rules, and explains them.
 
-import { utf8 } from '../../bytes.js';
-import type { Host } from '../../engine/driver.js';
-import type { Value } from '../../engine/values.js';
-import { HamokError } from '../../error.js';
-import { run } from '../../run.js';
-import { Call, Condition } from '../../transaction.js';
-import { nothing, same } from '../collection.js';
-import { Pause, waitAtMost } from '../waiting.js';
+import { utf8 } from '../bytes.js';
+import type { Host } from '../engine/driver.js';
+import type { Value } from '../engine/values.js';
+import { HamokError } from '../error.js';
+import { run } from '../run.js';
+import { Call, Condition } from '../transaction.js';
+import { nothing, same } from '../collections/collection.js';
+import { Pause, waitAtMost } from '../collections/waiting.js';
 
 /** A request for the lock. */
 interface Turn {

@@ -1,7 +1,7 @@
 // Whether a call may change what a condition checks. In doubt, it may. `src/collections/update/overlap.rs` is its twin.
 
-import { compareBytes, isBytes } from '../../bytes.js';
-import type { Value } from '../../engine/values.js';
+import { compareBytes, isBytes } from '../bytes.js';
+import type { Value } from '../engine/values.js';
 import type { Key } from './subject.js';
 
 /** Both are requests of the form `[kind, id, method, ...arguments]`. */

@@ -1,10 +1,10 @@
 // Applies functions to one value in turn, and commits their changes with one compare-and-swap.
 // `src/collections/update/batch.rs` has the same rules, and explains them.
 
-import { compareBytes, utf8 } from '../../bytes.js';
-import { HamokError } from '../../error.js';
-import { pops } from '../../run.js';
-import { type Call, type Condition, partsOf } from '../../transaction.js';
+import { compareBytes, utf8 } from '../bytes.js';
+import { HamokError } from '../error.js';
+import { pops } from '../run.js';
+import { type Call, type Condition, partsOf } from '../transaction.js';
 import { mayChange, mayWrite } from './overlap.js';
 import type { Change, FurtherCalls, Key, State, Subject } from './subject.js';
 

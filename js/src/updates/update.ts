@@ -1,14 +1,14 @@
 // Changes a value with a function of the application. `app/src/updates/` is the twin of this folder.
 
-import { compareBytes } from '../../bytes.js';
-import type { Coder } from '../../codec.js';
-import { currentContext } from '../../context.js';
-import type { Host } from '../../engine/driver.js';
-import { HamokError } from '../../error.js';
-import { optionalSignal, requireFunction } from '../arguments.js';
-import { nothing } from '../collection.js';
-import type { SentResult } from '../storing.js';
-import { aborted, waitAtMost } from '../waiting.js';
+import { compareBytes } from '../bytes.js';
+import type { Coder } from '../codec.js';
+import { currentContext } from '../context.js';
+import type { Host } from '../engine/driver.js';
+import { HamokError } from '../error.js';
+import { optionalSignal, requireFunction } from '../collections/arguments.js';
+import { nothing } from '../collections/collection.js';
+import type { SentResult } from '../collections/storing.js';
+import { aborted, waitAtMost } from '../collections/waiting.js';
 import { type Ending, bytesOfKey } from './batch.js';
 import { Line, type Waiting } from './line.js';
 import type { Change, FurtherCalls, Subject } from './subject.js';

@@ -3,14 +3,14 @@
 // There is one difference: unless a client has read its only key, a batch that changes nothing commits its conditions. No call reads
 // several fields of a record at once.
 
-import type { Host } from '../../engine/driver.js';
-import type { Value } from '../../engine/values.js';
-import { HamokError } from '../../error.js';
-import { run } from '../../run.js';
-import { Call, callOf } from '../../transaction.js';
-import { nothing, same } from '../collection.js';
-import { type SentResult, sentResultOf } from '../storing.js';
-import { aborted } from '../waiting.js';
+import type { Host } from '../engine/driver.js';
+import type { Value } from '../engine/values.js';
+import { HamokError } from '../error.js';
+import { run } from '../run.js';
+import { Call, callOf } from '../transaction.js';
+import { nothing, same } from '../collections/collection.js';
+import { type SentResult, sentResultOf } from '../collections/storing.js';
+import { aborted } from '../collections/waiting.js';
 import { Batch, type Ending } from './batch.js';
 import type { Change, State, Subject } from './subject.js';
 import { Turns } from './turns.js';

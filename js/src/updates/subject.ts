@@ -1,7 +1,7 @@
 // What an update reads and writes: one entry of a map, or some fields of a record.
 
-import type { Value } from '../../engine/values.js';
-import type { Call, Condition } from '../../transaction.js';
+import type { Value } from '../engine/values.js';
+import type { Call, Condition } from '../transaction.js';
 
 /** What the function of an update commits with its change. Each run of the function gets empty lists. */
 export interface FurtherCalls {
