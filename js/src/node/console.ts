@@ -6,7 +6,7 @@
 //
 // A worker thread must use its streams, since its parent decides where they lead. They never block.
 
-import { constants, readFileSync, writeSync } from 'node:fs';
+import { closeSync, constants, fstatSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { isMainThread } from 'node:worker_threads';
 import type { ConsoleLevel } from '../logging.js';
@@ -101,7 +101,7 @@ class Output {
 
   /** The stream of a worker buffers without a limit while its parent does not read. */
   passToParent(write: () => void): void {
-    if (this.stream.writableLength > MAX_BYTES) {
+    if (this.stream.writableLength > MAX_BYTES || this.#isBroken()) {
       this.dropped++;
       return;
     }
@@ -109,6 +109,22 @@ class Output {
     write();
     const report = this.#takeReport();
     if (report) this.stream.write(report);
+  }
+
+  /**
+   * By default, the parent passes a line on to the descriptor, and ends if that fails. This detects a closed socket
+   * or named pipe without writing. For a pipe without a name, Node.js offers no such way.
+   */
+  #isBroken(): boolean {
+    try {
+      writeSync(this.descriptor, Buffer.alloc(0));
+      if (!fstatSync(this.descriptor).isFIFO()) return false;
+      const flags = constants.O_WRONLY | constants.O_NONBLOCK;
+      closeSync(openSync(`/proc/self/fd/${this.descriptor}`, flags));
+      return false;
+    } catch (error) {
+      return ['EPIPE', 'ENXIO', 'ENOSPC', 'EIO'].includes((error as NodeJS.ErrnoException).code!);
+    }
   }
 
   add(line: Buffer): void {

@@ -58,7 +58,10 @@ const WORKER = `worker = new worker_threads.Worker('./noisy.mjs', { stdout: true
 
 scenario('the parent of a worker gets the lines in its streams', ['bash'], async (world) => {
   const program = `${WORKER}; worker.stdout.resume(); worker.stderr.pipe(fs.createWriteStream('file'))`;
-  const { dropped, printed } = await run(world, `$NODE -e "${program}" &>direct; [ ! -s direct ]; cat file`);
+  const { dropped, printed } = await run(
+    world,
+    `$NODE -e "${program}" &>direct; [ ! -s direct ]; cat file`,
+  );
   assert.equal(printed.match(/^x{1000}$/gm)?.length, 2000 - dropped);
   assert.match(printed, /the last words/);
 });
@@ -71,8 +74,8 @@ scenario('a worker drops lines if its parent does not read them', ['bash'], asyn
 
 scenario('a closed pipe does not end a server in a worker', ['bash'], async (world) => {
   const program = `new worker_threads.Worker('./noisy.mjs')`;
-  const handlers = `for (const it of [process.stdout, process.stderr]) it.on('error', () => {})`;
-  await run(world, `exec 6>pipe 5<&-; $NODE -e "${handlers}; ${program}" >&6 2>&6`);
+  const { dropped } = await run(world, `exec 6>pipe 5<&-; $NODE -e "${program}" >&6 2>&6`);
+  assert.ok(dropped > 2000, `${dropped}`);
 });
 
 scenario(
