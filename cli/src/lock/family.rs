@@ -3,7 +3,7 @@
 //! On Linux, `lock` is a subreaper: a descendant whose parent ends becomes a child of `lock`. So the tree in `/proc`
 //! contains all of them. Elsewhere, only the process groups of the command are known.
 
-use rustix::process::Pid;
+use rustix::process::{Pid, Signal};
 
 use super::tree::{self, Kind, Process, group_exists};
 
@@ -80,16 +80,24 @@ impl Family {
     }
 }
 
-/// Leaves out the descendants of a nested `lock`, which passes a signal on itself. Its watchdog reveals it.
+/// Leaves out the processes to which a nested `lock` passes a signal on. Its watchdog reveals it.
 pub(super) fn recipients(
     mut members: Vec<Process>,
+    signal: Signal,
     is_watchdog: impl Fn(&Process) -> bool,
 ) -> Vec<Process> {
-    let mut nested = Vec::new();
-    for member in members.iter().filter(|member| is_watchdog(member)) {
-        nested.extend(member.parent.filter(|parent| members.iter().any(|it| it.id == *parent)));
-    }
-    extract_with_descendants(&mut members, |it| it.parent.is_some_and(|id| nested.contains(&id)));
+    let heeds = |lock: &Process| lock.ignored & (1 << (signal.as_raw() - 1)) == 0;
+    let has_lock =
+        |it: &&Process| members.iter().any(|lock| Some(lock.id) == it.parent && heeds(lock));
+    let watchdogs: Vec<Process> =
+        members.iter().filter(|it| is_watchdog(it)).filter(has_lock).cloned().collect();
+
+    // An older child is from a shell that has become the nested `lock`.
+    extract_with_descendants(&mut members, |it| {
+        watchdogs
+            .iter()
+            .any(|watchdog| it.parent == watchdog.parent && it.started >= watchdog.started)
+    });
     members
 }
 
@@ -119,11 +127,10 @@ mod tests {
     /// Takes the id, the parent and the group of each. A group above 90 is in another session.
     fn table(rows: &[(i32, i32, i32)]) -> Vec<Process> {
         let process = |&(id, parent, group)| Process {
-            id: pid(id),
             parent: Some(pid(parent)),
-            group: Some(pid(group)),
             is_detached: group > 90,
-            kind: Kind::Hidden,
+            started: u64::try_from(id).unwrap(),
+            ..Process::new(pid(id), Some(pid(group)), Kind::Hidden)
         };
         rows.iter().map(process).collect()
     }
@@ -149,13 +156,16 @@ mod tests {
     }
 
     #[test]
-    fn a_nested_lock_gets_a_signal_in_place_of_its_descendants() {
-        let members =
-            table(&[(12, LOCK, 11), (13, 12, 11), (14, 13, 14), (15, 13, 14), (16, 15, 16)]);
-        assert_eq!(ids(&recipients(members, |it| it.id == pid(14))), [12, 13]);
+    fn a_nested_lock_gets_a_signal_in_place_of_the_processes_to_which_it_passes_it_on() {
+        let signalled = |members| ids(&recipients(members, Signal::TERM, |it| it.id == pid(14)));
+        let mut members =
+            table(&[(12, LOCK, 11), (13, 12, 11), (14, 12, 14), (15, 12, 14), (16, 15, 16)]);
+        assert_eq!(signalled(members.clone()), [12, 13]);
+
+        members[0].ignored = 1 << 14;
+        assert_eq!(signalled(members), [12, 13, 14, 15, 16]);
 
         // The nested `lock` was killed, so this one has adopted its watchdog and its command.
-        let members = table(&[(14, LOCK, 14), (15, LOCK, 14)]);
-        assert_eq!(ids(&recipients(members, |it| it.id == pid(14))), [14, 15]);
+        assert_eq!(signalled(table(&[(14, LOCK, 14), (15, LOCK, 14)])), [14, 15]);
     }
 }

@@ -16,6 +16,10 @@ pub(super) struct Process {
     /// Whether its session is not that of `lock`.
     pub(super) is_detached: bool,
     pub(super) kind: Kind,
+    /// The time of its start, in ticks of the system.
+    pub(super) started: u64,
+    /// It has a bit for each signal that it ignores.
+    pub(super) ignored: u64,
 }
 
 #[derive(Clone, PartialEq)]
@@ -29,36 +33,43 @@ pub(super) enum Kind {
     Group,
 }
 
-/// The position of the number of threads in `/proc/ID/stat`, counted from the state.
+/// Positions in `/proc/ID/stat`, counted from the state.
 const THREADS_FIELD: usize = 17;
+const START_FIELD: usize = 19;
+const IGNORED_FIELD: usize = 30;
 
 impl Process {
+    pub(super) fn new(id: Pid, group: Option<Pid>, kind: Kind) -> Self {
+        Self { id, parent: None, group, is_detached: false, kind, started: 0, ignored: 0 }
+    }
+
     pub(super) fn group(id: Pid) -> Option<Self> {
-        let group =
-            Self { id, parent: None, group: Some(id), is_detached: false, kind: Kind::Group };
-        group_exists(id).then_some(group)
+        group_exists(id).then(|| Self::new(id, Some(id), Kind::Group))
     }
 
     pub(super) fn read(id: Pid) -> Option<Self> {
         // In a container, a group or a session outside the namespace has the id 0, which only nix accepts.
         let raw = Some(NixPid::from_raw(id.as_raw_pid()));
-        let group = Pid::from_raw(getpgid(raw).ok()?.as_raw());
-        let is_detached = getsid(raw).ok()? != getsid(None).ok()?;
+        let mut process = Self::new(id, Pid::from_raw(getpgid(raw).ok()?.as_raw()), Kind::Hidden);
+        process.is_detached = getsid(raw).ok()? != getsid(None).ok()?;
         let Ok(bytes) = fs::read(format!("/proc/{id}/stat")) else {
-            let parent = children().contains(&id).then(getpid);
-            return Some(Self { id, parent, group, is_detached, kind: Kind::Hidden });
+            process.parent = children().contains(&id).then(getpid);
+            return Some(process);
         };
 
         // The form is `ID (PROGRAM) STATE PARENT …`, and the program can have any name.
         let line = String::from_utf8_lossy(&bytes);
         let (name, rest) = line.split_once('(')?.1.rsplit_once(") ")?;
         let fields: Vec<&str> = rest.split(' ').collect();
-        let parent = Pid::from_raw(fields.get(1)?.parse().ok()?);
+        let number =
+            |position: usize| fields.get(position).and_then(|it| it.parse().ok()).unwrap_or(0);
+        process.parent = Pid::from_raw(fields.get(1)?.parse().ok()?);
+        (process.started, process.ignored) = (number(START_FIELD), number(IGNORED_FIELD));
 
         // The first thread of a process can end before the others.
-        let is_zombie = fields[0] == "Z" && fields.get(THREADS_FIELD) == Some(&"1");
-        let kind = if is_zombie { Kind::Zombie } else { Kind::Named(name.into()) };
-        Some(Self { id, parent, group, is_detached, kind })
+        let is_zombie = fields[0] == "Z" && number(THREADS_FIELD) == 1;
+        process.kind = if is_zombie { Kind::Zombie } else { Kind::Named(name.into()) };
+        Some(process)
     }
 
     /// Sends a signal, and continues the process if it is stopped.

@@ -35,6 +35,8 @@ pub(super) struct Processes {
     signals_only_command: bool,
     /// Once the processes must end: those that `lock` may signal.
     ended: Option<Vec<Process>>,
+    /// Those that have got SIGTERM from `lock`. Many programs take a second one as the order to abort.
+    terminated: Vec<Pid>,
     /// Whether the last SIGKILL was refused for all processes.
     is_out_of_reach: bool,
     /// The SIGINTs that `lock` has sent to the watchdog, and that it has not reported yet.
@@ -60,6 +62,7 @@ impl Processes {
             status: None,
             signals_only_command,
             ended: None,
+            terminated: Vec::new(),
             is_out_of_reach: false,
             sent_to_watchdog: 0,
             has_passed_on: false,
@@ -134,7 +137,15 @@ impl Processes {
             return;
         }
 
-        let recipients = self.recipients();
+        // A nested `lock` may lose its lock together with the outer one.
+        if os_signal == OsSignal::TERM && self.ended.is_some() {
+            return;
+        }
+
+        let recipients = self.recipients(os_signal);
+        if os_signal == OsSignal::TERM {
+            self.terminated = recipients.iter().map(|member| member.id).collect();
+        }
         for member in &recipients {
             // The terminal has signalled the whole group of `lock`.
             if !(signal.is_from_terminal && member.group == own_group()) {
@@ -149,7 +160,7 @@ impl Processes {
 
     pub(super) fn terminate(&mut self) {
         self.ended = Some(Vec::new());
-        let members = recipients(self.members(), is_watchdog);
+        let members = recipients(self.members(), OsSignal::TERM, is_watchdog);
         self.end(members, OsSignal::TERM);
     }
 
@@ -177,7 +188,8 @@ impl Processes {
         let ended = self.ended.get_or_insert_default();
         let mut is_permitted = false;
         for member in members {
-            let result = member.send(signal);
+            let has_it = signal == OsSignal::TERM && self.terminated.contains(&member.id);
+            let result = if has_it { Ok(()) } else { member.send(signal) };
             is_permitted |= result != Err(Errno::PERM);
             if result.is_ok() && !ended.iter().any(|it| it.id == member.id) {
                 ended.push(member);
@@ -202,11 +214,11 @@ impl Processes {
     }
 
     /// Returns who gets a signal that is passed on.
-    fn recipients(&mut self) -> Vec<Process> {
+    fn recipients(&mut self, signal: OsSignal) -> Vec<Process> {
         if self.signals_only_command && self.status.is_none() {
             return self.command.and_then(Process::read).into_iter().collect();
         }
-        recipients(self.find().members, is_watchdog)
+        recipients(self.find().members, signal, is_watchdog)
     }
 
     /// Returns the members after the command has exited, or once it must end.
@@ -270,7 +282,7 @@ impl Processes {
         let Some(foreground) = self.terminal.as_ref().and_then(Terminal::borrower) else { return };
 
         self.has_passed_on = kill_current_process_group(OsSignal::INT).is_ok();
-        for member in self.recipients() {
+        for member in self.recipients(OsSignal::INT) {
             if member.group != Some(foreground) {
                 let _ = member.send(OsSignal::INT);
             }

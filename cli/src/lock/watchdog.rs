@@ -163,7 +163,7 @@ fn end(mut family: Family, orphans: &[Pid]) {
         let remains = if members.is_empty() { Remains::Nothing } else { Remains::Command };
         match supervisor.step(Instant::now(), remains, false) {
             Step::Wait | Step::AwaitDaemons => {}
-            Step::Terminate => send(&recipients(members, is_watchdog), Signal::TERM),
+            Step::Terminate => send(&recipients(members, Signal::TERM, is_watchdog), Signal::TERM),
             Step::Kill => send(&members, Signal::KILL),
             Step::Exit => return,
         }

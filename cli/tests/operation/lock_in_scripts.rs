@@ -35,7 +35,15 @@ fn it_ends_with_its_command_although_its_caller_ignores_sigchld() {
 #[test]
 fn a_signal_arrives_once_under_nested_locks() {
     let commands = r#"prints 1 stopped hamok lock a -- hamok lock b -- hamok lock c -- bash counter
-        prints 1 stopped hamok lock a -- sh -c 'trap : TERM; hamok lock b -- bash counter'"#;
+        prints 1 stopped hamok lock a -- sh -c 'trap : TERM; hamok lock b -- bash counter'
+
+        # The child outlasts its script, so `lock` ends it.
+        echo 'trap "echo >>got" TERM; touch ready; while :; do sleep 0.05; done' >endless
+        exits 143 stopped hamok lock a -- sh -c 'bash endless; true'; prints 1 wc -l <got
+        rm got; stopped hamok lock a -- sh -c 'bash endless & exec hamok lock b -- bash counter'; prints 1 wc -l <got
+
+        rm got ready; hamok lock a -- hamok lock b -- bash endless &
+        await test -e ready; kill -STOP ${PIDS[1]}; exits 8 wait $!; prints 1 wc -l <got"#;
     with_server(&[SIGNALS, commands].concat());
 }
 
@@ -79,6 +87,15 @@ fn a_script_without_a_first_line_runs_after_an_upgrade_during_the_wait() {
         are_queued() { hamok holder l --json | grep '"waiting":2'; }
         await are_queued; rm old; touch done
         wait $in_cron; wait $at_prompt; prints 2 wc -l <ran"#,
+    );
+}
+
+#[test]
+fn a_program_for_another_processor_cannot_be_executed_and_a_closed_pipe_ends_the_command() {
+    with_server(
+        r#"cp /bin/true foreign; printf '\1\1' | dd of=foreign bs=1 seek=18 conv=notrunc
+        exits 126 hamok lock l -- ./foreign; PATH=$PWD:$PATH exits 126 hamok lock l -- foreign
+        hamok lock l -- yes | head -n 1; [ ${PIPESTATUS[0]} = 141 ]"#,
     );
 }
 
