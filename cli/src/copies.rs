@@ -16,6 +16,7 @@ use crate::console::{Console, from_input, list, table};
 use crate::contents::{FIELDS, describe};
 use crate::exit::{Code, Failure, Result};
 use crate::progress;
+use crate::unused_logs::UnusedLogs;
 
 const WHAT_ENDS: &str = "Locks, sessions, subscriptions, leases and owned entries end. Claimed jobs return \
     to their queues.\nRemote maps drop their queued operations, and wait for `adopt`.";
@@ -144,29 +145,28 @@ pub(crate) fn recover(
 ) -> Result {
     let without: Vec<_> = without.iter().map(String::as_str).collect();
     let reused = &addresses_of("--reused", reused)?;
-    advise_on_damaged_files(console, folders, reused, &without);
+    let unused = UnusedLogs { folders, reused, without: &without };
 
     let plan = if uses_damaged {
-        Recovery::plan_with_damaged(folders, reused)?
+        Recovery::plan_with_damaged(folders, reused)
     } else {
-        Recovery::plan(folders, reused).map_err(with_advice_for_damage)?
+        Recovery::plan(folders, reused)
     };
-    let plan = plan.without(&without)?;
+    let later = match &plan {
+        Ok(plan) => unused.find(console, Some(&plan.survivors()[0].outline)),
+        Err(AdminError::NoSurvivor | AdminError::NothingBeforeDamage(_)) => {
+            unused.find(console, None)
+        }
+        Err(_) => Vec::new(),
+    };
+    if plan.is_err() {
+        unused.advise(console, &later, None);
+    }
+    let plan = plan.map_err(with_advice_for_damage)?.without(&without)?;
 
     let sources: Vec<_> = plan.survivors().iter().map(describe_survivor).collect();
     console.note(table(&["file", "group", "server", "last_term", "last_index"], &sources));
-    for folder in folders.iter().filter(|folder| !folder.join("log").exists()) {
-        console.note(format!(
-            "{} has no log. If it should, check its path and mount.",
-            folder.display()
-        ));
-    }
-    for damage in plan.survivors().iter().filter_map(damage_of) {
-        console.note(damage);
-    }
-    for folder in plan.unusable() {
-        console.note(format!("{} is damaged, and none of its data can be used.", folder.display()));
-    }
+    note_flaws(console, folders, &plan);
 
     let newest = plan.survivors()[0].path.display();
     if plan.is_done() {
@@ -179,58 +179,30 @@ pub(crate) fn recover(
             possible_loss(&plan),
             what_ends(&without)
         ));
+        if !console.yes {
+            unused.advise(console, &later, None);
+        }
         console.confirm(
             "The other servers must never return with their data, and this must be the only recovery. Continue?",
         )?;
     }
     let group = plan.execute()?;
+    unused.advise(console, &later, Some(&group.folder));
     finish(console, &group, &group.folder, &sources, &without)
 }
 
-/// A server that has tried to rejoin has only its file `log.damaged`, which may have later changes than all logs.
-fn advise_on_damaged_files(
-    console: Console,
-    folders: &[PathBuf],
-    reused: &[String],
-    without: &[&str],
-) {
-    let quoted = |path: &Path| shell_word(&path.to_string_lossy());
-    let mut words: Vec<String> = folders.iter().map(|folder| quoted(folder)).collect();
-    let mut copies = String::new();
-    for folder in folders {
-        let (file, copy) = (folder.join("log.damaged"), folder.join("from-damaged"));
-        if file.exists() && !folders.contains(&copy) {
-            console
-                .note(format!("{} has a file log.damaged, which is not used.", folder.display()));
-            copies += &format!(
-                "  mkdir -p {} && cp {} {}\n",
-                quoted(&copy),
-                quoted(&file),
-                quoted(&copy.join("log"))
-            );
-            words.push(quoted(&copy));
-        }
+fn note_flaws(console: Console, folders: &[PathBuf], plan: &Recovery) {
+    for folder in folders.iter().filter(|folder| !folder.join("log").exists()) {
+        console.note(format!(
+            "{} has no log. If it should, check its path and mount.",
+            folder.display()
+        ));
     }
-    if copies.is_empty() {
-        return;
+    for damage in plan.survivors().iter().filter_map(damage_of) {
+        console.note(damage);
     }
-
-    words.extend(reused.iter().map(|address| format!("--reused={}", shell_word(address))));
-    words.extend(without.iter().map(|name| format!("--without={}", shell_word(name))));
-    console.note(format!(
-        "Such a file may have later changes than all logs. To use it, too, run this instead:\n\n\
-         {copies}  hamok recover --damaged {}\n",
-        words.join(" ")
-    ));
-}
-
-/// Quotes a text for a POSIX shell, if it needs that.
-fn shell_word(text: &str) -> String {
-    let is_plain = text.chars().all(|it| it.is_ascii_alphanumeric() || "/._-:".contains(it));
-    if is_plain && !text.is_empty() {
-        text.into()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
+    for folder in plan.unusable() {
+        console.note(format!("{} is damaged, and none of its data can be used.", folder.display()));
     }
 }
 

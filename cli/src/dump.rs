@@ -328,16 +328,24 @@ fn from_hex(
 ) -> Result<Vec<u8>> {
     let bytes =
         hex::decode(digits).map_err(|error| Code::BadFile.with(format!("{field}_hex: {error}")))?;
-    // The deepest values exceed the limit of the parser, and are not compared. No server accepts the largest.
-    if bytes.len() <= MAX_VALUE_BYTES
-        && let Some(shown) = printed.and_then(|text| text.get().parse().ok())
-        && decode(known, &bytes).is_some_and(|stored| !is_alike(&stored, &shown))
+    // No server accepts the largest values, so they are not compared.
+    if let Some(printed) = printed.filter(|_| bytes.len() <= MAX_VALUE_BYTES)
+        && decode(known, &bytes).is_some_and(|stored| is_edited(&stored, printed.get()))
     {
         return Err(Code::BadFile.with(format!(
             "`{field}` differs from `{field}_hex`; remove `{field}` to import the bytes, or, in CBOR, `{field}_hex` to import the JSON"
         )));
     }
     Ok(bytes)
+}
+
+fn is_edited(stored: &Value, printed: &str) -> bool {
+    // No filter makes a text that much longer, and its tree would fill the memory.
+    if printed.len() > 1 << 20 && printed.len() > 8 * stored.to_string().len() {
+        return true;
+    }
+    // The deepest values exceed the limit of the parser, and are not compared.
+    printed.parse().is_ok_and(|shown| !is_alike(stored, &shown))
 }
 
 /// Compares numbers as floats, since filters such as jq round them.

@@ -40,6 +40,13 @@ pub(crate) fn members(console: Console, server: &Server, change: Option<Change>)
         status.may_fail.max(0),
         may_fail.max(0),
     ));
+    if matches!(action, MemberAction::RemoveDead | MemberAction::RemoveAlive)
+        && let Some(version) = version_without(&status, member)
+    {
+        console.note(format!(
+            "The group then switches to format version {version}. That cannot be undone."
+        ));
+    }
     if may_fail < 0 {
         return Err(Code::Refused.with("the working voters would not be a majority"));
     }
@@ -56,6 +63,17 @@ pub(crate) fn members(console: Console, server: &Server, change: Option<Change>)
         "Done.",
         &json!({ "action": verb, "id": member.id.to_string(), "may_fail": may_fail }),
     )
+}
+
+/// Returns the later format version that all other members allow, if there is one.
+fn version_without(status: &GroupStatus, removed: &MemberStatus) -> Option<u8> {
+    let newest = |member: &MemberStatus| {
+        let (_, release) = status.releases.iter().find(|(id, _)| *id == member.id)?;
+        Some(release.newest_version)
+    };
+    let lowest =
+        status.members.iter().filter(|member| member.id != removed.id).map(newest).min()?;
+    lowest.filter(|version| *version > status.format_version)
 }
 
 pub(crate) fn transfer(console: Console, server: &Server, to: Option<&str>) -> Result {

@@ -80,7 +80,7 @@ pub(crate) async fn import(console: Console, options: &Import) -> Result {
     {
         console.note(format_args!(
             "warning: the lines of {name:?} have fields that are ignored: {:?}; an entry only expires by the field \
-             `ticks_left`, and a second has 20 ticks in `hamok serve`",
+             `ticks_left`, and a second has 20 ticks in `hamok serve`; for entries that are already imported, pass --replace",
             Vec::from_iter(ignored)
         ));
     }

@@ -32,6 +32,7 @@ mod subcommands;
 mod text;
 mod tls;
 mod tokens;
+mod unused_logs;
 
 use std::env;
 use std::process::ExitCode;

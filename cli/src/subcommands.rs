@@ -60,11 +60,12 @@ pub(crate) enum Command {
     /// If the group does not confirm the lock for about 8 s, `lock` ends them all at once, and exits with 8. By default,
     /// the lock passes on about 7 s later.
     ///
-    /// To end a process, it sends SIGTERM, and SIGKILL 2 s later. It warns of a process that it may not signal.
+    /// To end a process, it sends SIGTERM unless it has already passed one on to it, and SIGKILL 2 s later. It warns of a process that it may not signal.
     ///
     /// It passes SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1 and SIGUSR2 on, and keeps the lock until the command exits.
     /// It signals each descendant once, and leaves those of a nested `lock` to that process. If the command passes
-    /// signals on itself, as `timeout` does, or should complete its current step, pass --forward-to command.
+    /// signals on itself, as `timeout` does, or should complete its current step, pass --forward-to command. A shell around
+    /// such a command must then `exec` it.
     ///
     /// While it waits for the lock, such a signal withdraws its request, and the code is 128 plus the signal.
     ///
@@ -213,7 +214,7 @@ pub(crate) enum Command {
     ///
     /// `inspect`, `dump` and `backup` read such a file.
     ///
-    /// It does not use a file log.damaged, but prints the commands that do.
+    /// It does not use a file log.damaged. If that has later changes than all logs, it prints the commands that use it.
     Recover {
         /// All surviving data folders
         #[arg(required = true)]

@@ -26,6 +26,8 @@ pub(crate) struct Report {
     members: Vec<String>,
     /// The format version and the schema version of the group, if the node has one.
     versions: Option<(u8, u32)>,
+    /// Whether the node had a group at its start.
+    had_group: bool,
     /// The last warning.
     warning: String,
 }
@@ -34,7 +36,12 @@ impl Report {
     pub(crate) fn new(server: &Server) -> Self {
         let status = server.runner().map(|runner| runner.node().status());
         let versions = status.and_then(|status| versions_of(&status.configuration));
-        Self { members: Vec::new(), versions, warning: String::new() }
+        Self {
+            members: Vec::new(),
+            versions,
+            had_group: versions.is_some(),
+            warning: String::new(),
+        }
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "most events only help to debug")]
@@ -90,9 +97,12 @@ impl Report {
 
     fn on_versions(&mut self, configuration: &Configuration) {
         let former = mem::replace(&mut self.versions, versions_of(configuration));
-        if let (Some(former), Some((format_version, schema_version))) = (former, self.versions)
-            && former != (format_version, schema_version)
-        {
+        let (Some(former), Some(present)) = (former, self.versions) else { return };
+
+        // A new group begins with the first format version.
+        let is_founded = former.0 == 1 && !self.had_group;
+        if present > former && !is_founded {
+            let (format_version, schema_version) = present;
             tracing::info!(format_version, schema_version, "the group has switched its version");
         }
     }

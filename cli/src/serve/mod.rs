@@ -20,6 +20,7 @@ use std::path;
 use hamok::Config;
 use hamok_tokio::{Builder, ClientPort, Node, PortCertificate, Rights, StartError, StopError, Tls};
 use tokio::sync::watch;
+use tracing::Level;
 
 pub(crate) use self::log::with_log;
 pub(crate) use self::options::Serve;
@@ -48,7 +49,12 @@ const AFTER_DAMAGE: &str = "if other servers have a majority, start this one wit
 pub(crate) async fn serve(options: &Serve, warnings: &[String]) -> Result {
     log_start(options);
     for warning in warnings {
-        tracing::warn!("{warning}");
+        // No level hides a misspelled variable.
+        if tracing::enabled!(Level::WARN) {
+            tracing::warn!("{warning}")
+        } else {
+            tracing::error!("{warning}")
+        }
     }
 
     let seeds = addresses_of("--seeds", &options.seeds)?;
@@ -263,6 +269,7 @@ fn not_started(error: StartError, options: &Serve) -> Failure {
         StartError::Damaged { path, error } => {
             Code::BadFile.with(format!("{}: {error}; {AFTER_DAMAGE}", path.display()))
         }
+        StartError::File { .. } => Code::Failed.with(format!("{error}; check --data")),
         StartError::Restore { .. } => Code::BadFile.with(error),
         StartError::InvalidAddress { .. } | StartError::AddressTooLong { .. } => {
             Code::Usage.with(error)

@@ -35,7 +35,8 @@ pub(crate) fn name_variables(serve: &Command, text: &str) -> String {
     let mut text = text.to_owned();
     for flag in serve.get_arguments() {
         let (Some(long), Some(variable)) = (flag.get_long(), flag.get_env()) else { continue };
-        if env::var_os(variable).is_none() || value_of_flag(long).is_some() {
+        let is_own = variable.to_string_lossy().starts_with(PREFIX);
+        if !is_own || env::var_os(variable).is_none() || value_of_flag(long).is_some() {
             continue;
         }
 

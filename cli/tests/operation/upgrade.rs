@@ -7,6 +7,7 @@ fn each_server_shows_its_release_and_logs_the_switch_of_its_group() {
     let latest = format!("latest={}", hamok::Config::LATEST_VERSION);
     let commands = r#"
         release=$(hamok --version | cut -d ' ' -f 2)
+        SEEDS=127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403
         for n in 1 2 3; do start $n --newest-version 6; done; healthy 1 3
         head -n 1 1.log | grep "release=\"$release\" newest_version=6 data=\"$PWD/data/1\""
 
@@ -19,8 +20,10 @@ fn each_server_shows_its_release_and_logs_the_switch_of_its_group() {
         grep "^hamok_newest_format_version $latest" metrics; grep "^hamok_build_info{release=\"$release\"} 1" metrics
 
         switch="switched its version.*format_version=$latest"
-        exits 1 grep "$switch" 1.log 2.log 3.log
-        stop 3; start 3
+        exits 1 grep switched 1.log 2.log 3.log
+        stop 3
+        exits 5 hamok members 127.0.0.1:7401 remove 127.0.0.1:7403 2>plan; grep "switches to format version $latest" plan
+        start 3
         for n in 1 2 3; do logged $n "$switch"; done"#;
     passes("bash", &[&latest, commands].concat());
 }

@@ -13,6 +13,7 @@ fn json_above_the_limit_is_refused_without_much_memory() {
             $shape >large; exits 5 small set m k - <large 2>errors; grep '16 MiB' errors
         done
 
+        sed 's/.*/{"key":2,"value_hex":"01","value":&}/' large | exits 6 small import - --collection m
         { echo '{"key":1,"value":1}'; sed 's/.*/{"key":2,"value":&}/' large; echo '{"key":3,"value":3}'; } >lines
         exits 3 small import lines --collection m 2>errors; grep 'skipped 1 .*line 2: .*max_entry_bytes' errors
         prints $'1\n3' hamok get m --keys"#,
@@ -65,6 +66,8 @@ fn a_wrong_variable_is_named_and_a_json_log_has_only_json() {
         refused 'HAMOK_SERVE_ELECTION_TIMEOUT must' HAMOK_SERVE_ELECTION_TIMEOUT=50ms hamok serve --address 127.0.0.1:7401 --clients 127.0.0.1:7501
         refused HAMOK_SERVE_LOG_LEVEL HAMOK_SERVE_LOG_LEVEL=loud hamok serve --log-format=json; only_json
 
+        refused 'variable HAMOK_SERVE_SEED;' HAMOK_SERVE_SEED=1 hamok serve --log-level error --clients 7501
+
         export HAMOK_SERVE_LOG_FORMAT=json HAMOK_SERVE_PORT=tcp://127.0.0.1:7501
         refused 'HAMOK_SERVE_LEASE_TIME.*HAMOK_SERVE_PORT' HAMOK_SERVE_LEASE_TIME=15 hamok serve; only_json
         refused HAMOK_SERVE_KEY HAMOK_SERVE_KEY=-----BEGIN hamok serve; only_json
@@ -85,9 +88,13 @@ fn the_lines_that_recover_prints_use_the_damaged_files() {
             start $n --on-damage rejoin; until [ -e data/$n/log.damaged ]; do sleep 0.1; done; stop $n
         done
 
-        mv data "Ada's data"
-        exits 5 hamok recover --damaged Ada*/{1,2,3} 2>advice
-        grep -E '^  (mkdir|hamok) ' advice | sed '$s/$/ --yes --json >result/' >lines; bash -e lines
-        hamok dump "$(grep -o '"folder":"[^"]*' result | cut -d '"' -f 4)" | grep '"key":"late"'"#,
+        follow() {
+            grep -E '^  (mv|hamok) ' advice | sed '$s/$/ --yes --json >result/' >lines; bash -e lines
+            folder=$(grep -o '"folder":"[^"]*' result | cut -d '"' -f 4); [[ $folder == *data/[12] ]]
+            hamok dump "$folder" | grep '"key":"late"'
+        }
+        cp -a data "Ada's data"; exits 5 hamok recover --damaged Ada*/{1,2,3} 2>advice; follow
+        hamok recover --damaged data/{1,2,3} --yes 2>advice; grep 'recover again' advice; follow
+        hamok recover --damaged data/{1,2,3} --yes 2>advice; exits 1 grep 'mv -n' advice"#,
     );
 }
