@@ -67,6 +67,7 @@ impl Deployment<'_> {
         }
 
         if health == Health::Recovered {
+            self.check_past_power_cuts();
             self.cut_power_in_long_write();
         }
         self.check_zeroed_sectors();

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use hamok::Stored;
 use hamok_server::Error;
 
 use super::causes::Cause;
-use super::checks::DURABLE;
+use super::checks::{DURABLE, STOPS};
 use super::deployment::Deployment;
 use super::spec::FolderId;
 use super::workload::VALUES;
@@ -84,9 +85,28 @@ impl Deployment<'_> {
         }
     }
 
+    /// Only a change of the term or a truncation gives a write several records. So this tries the past appends of each log.
+    pub(super) fn check_past_power_cuts(&mut self) {
+        let mut refusal = None;
+        for folder in self.machines.iter().filter_map(|machine| machine.folder) {
+            let mut budget = DECODED_BYTES;
+            for log in self.world.folders[folder.0].past_power_cuts() {
+                let Some(rest) = budget.checked_sub(log.len()) else { break };
+                budget = rest;
+                refusal = refusal.or(Stored::decode(&log).err());
+            }
+        }
+
+        let text =
+            format!("a power cut in an earlier append would have blocked a start: {refusal:?}");
+        self.world.require(refusal.is_none(), STOPS, text);
+    }
+
     fn strikes(&mut self, zeros: Zeros) -> bool {
         self.world.happens(Stream::ServerFault, zeros as u64, zeros)
     }
 }
 
 const COPIES: usize = 4;
+/// Limits the work for each log.
+const DECODED_BYTES: usize = 2 << 20;

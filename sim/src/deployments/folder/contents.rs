@@ -159,6 +159,26 @@ impl Contents {
         true
     }
 
+    /// Returns what a power cut could have left just before each of its syncs, the latest first: everything but the
+    /// first sector of the appends since the sync before. Leaves out the appends without marks.
+    pub(super) fn past_power_cuts(&self) -> impl Iterator<Item = Vec<u8>> {
+        self.syncs_as_log.windows(2).rev().filter_map(|syncs| {
+            let (begin, end) = (syncs[0], syncs[1]);
+            let lost = begin..(begin + 1).next_multiple_of(SECTOR);
+            // The small records of a write come first, so a later record then begins behind the loss.
+            if lost.len() > SECTOR / 2
+                || lost.end >= end
+                || Order::of_log(&self.bytes[..end], begin) != Order::Any
+            {
+                return None;
+            }
+
+            let mut bytes = self.bytes[..end].to_vec();
+            bytes[lost].fill(0);
+            Some(bytes)
+        })
+    }
+
     /// Returns its bytes with zeroed sectors, behind which an append has begun after a sync, and was synced itself.
     pub(super) fn with_zeroed_sectors(&self, rng: &mut Rng) -> Option<Vec<u8>> {
         // Few appends behind the zeros are the hardest to find.

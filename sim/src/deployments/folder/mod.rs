@@ -153,6 +153,11 @@ impl Folder {
         log.order_of_log() == Order::Any && log.lose_early_sector(&mut self.rng)
     }
 
+    /// Returns the logs that a power cut could have left at earlier times.
+    pub(crate) fn past_power_cuts(&self) -> impl Iterator<Item = Vec<u8>> {
+        self.files.contents(File::Log).into_iter().flat_map(Contents::past_power_cuts)
+    }
+
     /// Returns a copy whose log has zeroed sectors with synced appends behind them, if the log is long enough.
     pub(crate) fn copy_with_zeroed_sectors(&self, rng: &mut Rng) -> Option<Self> {
         let bytes = self.files.contents(File::Log)?.with_zeroed_sectors(rng)?;

@@ -8,40 +8,12 @@ use hamok::clients::Rights;
 use hamok_app::AppNode;
 
 use super::group::{Group, Process};
-use super::lines::{self, Line};
+use super::lines::{self, Crowd, HEAD_START, Line, Temper};
 use super::repeats;
-use super::rules::TURNS;
 use super::scene::{Plan, Scene, User};
 use super::tasks::BOUND;
 use crate::observation::Violation;
 use crate::setup::Rng;
-
-/// The waiters of one line.
-pub(super) struct Crowd {
-    pub(super) scene: Rc<Scene>,
-    pub(super) line: Line,
-    pub(super) size: u64,
-    /// The number of permits, or of requests that run at once.
-    pub(super) places: u32,
-    /// What the waiters have got, such as their values.
-    pub(super) received: RefCell<Vec<u64>>,
-    /// The patient waiters that have not had their turn.
-    waiting: Cell<u64>,
-    has_quit: Cell<u64>,
-    pub(super) is_over: Cell<bool>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Temper {
-    Patient,
-    /// It drops its future after this time.
-    GivesUp(Duration),
-    /// Its call has this deadline, if such a call can have one. Otherwise it gives up.
-    Expires(Duration),
-}
-
-/// The line of a crowd is blocked for this time.
-pub(super) const OPENS_AT: Duration = Duration::from_secs(2);
 
 /// Returns how many waiters of each line have ended without their turn.
 pub(super) fn play(plan: Plan, rng: &mut Rng) -> (Vec<(Line, u64)>, Vec<Violation>) {
@@ -95,7 +67,12 @@ impl Crowd {
 
         group.run_for(Duration::from_secs(1));
         if self.line == Line::Values {
-            // The process may have taken values for waiters that have given up.
+            // The process may take values for waiters that give up meanwhile, and must keep them.
+            let temper = Temper::GivesUp(group.round * rng.between(1, 4) as u32);
+            for _ in 0..3 {
+                group.spawn(user, |node| Rc::clone(self).wait(node, self.size, temper));
+            }
+            group.run_for(Duration::from_secs(1));
             group.suspend(user, REFUSAL_TIME);
         }
         group.spawn(user, |node| lines::take_rest(node, Rc::clone(self)));
@@ -121,6 +98,7 @@ impl Crowd {
         let late = Duration::from_millis(opens.saturating_sub(50) + rng.magnitude(1, 400));
         *rng.pick(&[
             Temper::Patient,
+            Temper::GivesUp(Duration::ZERO),
             Temper::GivesUp(early),
             Temper::GivesUp(late),
             Temper::Expires(early),
@@ -143,19 +121,8 @@ impl Crowd {
             Some(Err(error)) => self.require(false, &format!("waiter {number} fails with {error}")),
         }
     }
-
-    pub(super) fn require(&self, holds: bool, text: &str) {
-        let Self { line, size, places, .. } = self;
-        self.scene.require(
-            holds,
-            TURNS,
-            format_args!("of {size} waiters for {places} × {line:?}, {text}"),
-        );
-    }
 }
 
-/// The first member blocks the line before the waiters come.
-pub(super) const HEAD_START: Duration = Duration::from_millis(200);
 /// A client reports a refusal to its calls after ten seconds.
 const REFUSAL_TIME: Duration = Duration::from_secs(15);
 

@@ -1,6 +1,6 @@
 //! Each line in which the calls of a process can wait: how it opens, what a waiter does, and what may remain.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::Poll;
@@ -11,9 +11,9 @@ use hamok::clients::{AtMost, Rights};
 use hamok::{Failure, Jobs, Lock, Map, Queue, Service, Ticks};
 use hamok_app::{AppNode, Job, RequestError};
 
-use super::crowd::{Crowd, HEAD_START, OPENS_AT, Temper};
 use super::repeats::SWITCHES;
-use super::scene::Plan;
+use super::rules::TURNS;
+use super::scene::{Plan, Scene};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Line {
@@ -27,6 +27,35 @@ pub(super) enum Line {
     Calls,
 }
 
+/// The waiters of one line.
+pub(super) struct Crowd {
+    pub(super) scene: Rc<Scene>,
+    pub(super) line: Line,
+    pub(super) size: u64,
+    /// The number of permits, or of requests that run at once.
+    pub(super) places: u32,
+    /// What the waiters have got, such as their values.
+    pub(super) received: RefCell<Vec<u64>>,
+    /// The patient waiters that have not had their turn.
+    pub(super) waiting: Cell<u64>,
+    pub(super) has_quit: Cell<u64>,
+    pub(super) is_over: Cell<bool>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Temper {
+    Patient,
+    /// It drops its future after this time.
+    GivesUp(Duration),
+    /// Its call has this deadline, if such a call can have one. Otherwise it gives up.
+    Expires(Duration),
+}
+
+/// The line of a crowd is blocked for this time.
+const OPENS_AT: Duration = Duration::from_secs(2);
+/// The first member blocks the line before the waiters come.
+pub(super) const HEAD_START: Duration = Duration::from_millis(200);
+
 const TASKS: Jobs<u64> = Jobs::new("tasks");
 const DESK: Service<u64, String> =
     Service::new(Jobs::new("desk")).with_deadline(Duration::from_secs(300));
@@ -34,6 +63,17 @@ const REPORTS: Service<u64, String> = Service::new(Jobs::new("reports"));
 const INBOX: Queue<u64> = Queue::new("inbox");
 const GUESTS: Map<u8, Vec<u64>> = Map::new("guests");
 const VISITS: Map<u64, ()> = Map::new("visits");
+
+impl Crowd {
+    pub(super) fn require(&self, holds: bool, text: &str) {
+        let Self { line, size, places, .. } = self;
+        self.scene.require(
+            holds,
+            TURNS,
+            format_args!("of {size} waiters for {places} × {line:?}, {text}"),
+        );
+    }
+}
 
 impl Line {
     pub(super) const ALL: [Self; 7] = [

@@ -40,7 +40,7 @@ enum Target {
 
 pub(super) fn run(group: &mut Group, user: Process, scene: &Rc<Scene>, rng: &mut Rng) {
     let last_event = Rc::new(Cell::new(None));
-    group.spawn(Process::HOST, |node| follow(node, Rc::clone(&last_event)));
+    group.spawn(Process::HOST, |node| follow(node, Rc::clone(scene), Rc::clone(&last_event)));
     group.run_for(Duration::from_millis(100));
 
     // A limited client cannot write a record.
@@ -128,13 +128,20 @@ async fn update(
     }
 }
 
-async fn follow(node: AppNode, value: Rc<Cell<Option<Lamp>>>) {
+/// This group has no fault, so its stream has no gap. Each event begins with the value that the last one has left.
+async fn follow(node: AppNode, scene: Rc<Scene>, value: Rc<Cell<Option<Lamp>>>) {
     let mut changes = node.changes(&SWITCHES);
     while let Some(change) = changes.next().await {
-        value.set(match change {
-            Ok(MapEvent::Insert { value, .. } | MapEvent::Update { new: value, .. }) => Some(value),
-            Ok(_) | Err(_) => None,
-        });
+        let (old, new) = match change {
+            Ok(MapEvent::Insert { value, .. }) => (None, Some(value)),
+            Ok(MapEvent::Update { old, new, .. }) => (Some(old), Some(new)),
+            Ok(MapEvent::Remove { value, .. }) => (Some(value), None),
+            Ok(_) | Err(_) => {
+                return scene.require(false, KEPT, format_args!("a stream has {change:?}"));
+            }
+        };
+        let last = value.replace(new);
+        scene.require(last == old, KEPT, format_args!("a stream has {change:?} after {last:?}"));
     }
 }
 
