@@ -6,8 +6,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::job_outcome::JobOutcome;
 use super::requests::UntypedCall;
-use crate::collections::jobs::results::{EXPIRED, PENDING};
 use crate::commands::{
     Answer, AnswerData, CollectionCommand, ConditionKind, JobsCommand, LeaseCommand, LockCommand,
     MapCommand, NamedCondition, Operation, PrefixCommand, Query, QueueCommand, RecordCommand,
@@ -33,13 +33,6 @@ pub enum Effect {
     Outcome(Result<(), &'static str>),
 }
 
-/// The answer to a read of a job's result.
-pub(super) enum JobOutcome<'a> {
-    Pending,
-    Result(&'a Bytes),
-    NoResult(&'static str),
-}
-
 /// A method whose calls may change nothing.
 struct Attempt {
     method: &'static str,
@@ -55,6 +48,12 @@ impl UntypedCall {
         let Some(request) = &self.request else { return Effect::Certain };
         let answer = &answer.0;
         let attempt = match &*request.kind {
+            // A read confirms a batch that changes nothing.
+            _ if self.is_update() => Some(Attempt {
+                method: "update",
+                has_effect: matches!(answer, AnswerData::Results(_)),
+                obstacle: "its function leaves the value as it is",
+            }),
             RequestKind::Command { operation, .. } => match operation {
                 Operation::Collection { command, .. } => of_command(command, answer),
                 Operation::Transaction(transaction) => return of_transaction(transaction, answer),
@@ -96,21 +95,7 @@ impl UntypedCall {
     }
 }
 
-impl<'a> JobOutcome<'a> {
-    pub(super) fn of(answer: &'a AnswerData) -> Self {
-        if let AnswerData::Values(results) = answer {
-            results.first().map_or(Self::NoResult("completed without a result"), Self::Result)
-        } else if let AnswerData::Keys(_) = answer {
-            Self::NoResult("failed in its worker")
-        } else if *answer == PENDING {
-            Self::Pending
-        } else if *answer == EXPIRED {
-            Self::NoResult("expired before a worker got it")
-        } else {
-            Self::NoResult("ended without an outcome")
-        }
-    }
-
+impl JobOutcome<'_> {
     fn effect(&self) -> Effect {
         match self {
             Self::Pending => Effect::Certain,
@@ -139,7 +124,10 @@ fn of_transaction(transaction: &TransactionCommand, answer: &AnswerData) -> Effe
     conditions.sort();
     conditions.dedup();
 
-    let mut call = format!("the transaction on {}", names.join(", "));
+    let mut call = String::from("the transaction");
+    if !names.is_empty() {
+        call += &format!(" on {}", names.join(", "));
+    }
     if !conditions.is_empty() {
         call += &format!(" that requires {}", conditions.join(", "));
     }
@@ -288,7 +276,7 @@ fn needs_item(
 
 /// Judges a call whose answer contains the entries that it has not inserted.
 fn insertion(entries: usize, answer: &AnswerData) -> Option<Attempt> {
-    let has_effect = items_in(answer)? < entries;
+    let has_effect = items_in(answer)? < entries || entries == 0;
     Some(Attempt { method: "insert", has_effect, obstacle: "the key has a value" })
 }
 

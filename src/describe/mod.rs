@@ -7,7 +7,7 @@
 //! | `value.rs`, `decoding.rs` | values without their Rust type, and how a shape decodes them |
 //! | `catalog.rs` | the types of all collections, and the keys that a text concerns |
 //! | `requests.rs`, `commands.rs` | calls and their results |
-//! | `effects.rs` | whether a call has had its effect |
+//! | `effects.rs`, `job_outcome.rs` | whether a call has had its effect, and how a job has ended |
 //! | `changes.rs` | changes, published events and local reads |
 
 mod catalog;
@@ -15,6 +15,7 @@ mod changes;
 mod commands;
 mod decoding;
 mod effects;
+mod job_outcome;
 mod requests;
 mod value;
 

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use super::catalog::{Catalog, Description, Printer};
 use super::decoding::Type;
-use super::effects::JobOutcome;
+use super::job_outcome::JobOutcome;
 use crate::collections::Call;
 use crate::collections::update::Subject;
 use crate::commands::{

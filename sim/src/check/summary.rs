@@ -101,6 +101,8 @@ mod tests {
 
     const STOCK: Map<u64, i64> = Map::new("stock");
     const DESK: Service<u64, u64> = Service::new(Jobs::new("desk"));
+    const LIMITS: Map<u64, i64> = Map::new("limits");
+    const ARCHIVE: Service<u64, u64> = Service::new(Jobs::new("archive"));
     const MAILS: Jobs<u64> = Jobs::new("mails");
     const INBOX: Queue<u64> = Queue::new("inbox");
     const LOCKS: [Lock<()>; 2] = [Lock::new("books"), Lock::new("prices")];
@@ -148,6 +150,8 @@ mod tests {
             _ = node.retry(STOCK.update_if(0, 2, 7)).await;
             _ = node.retry(INBOX.pop()).await;
             _ = node.update(&STOCK, 0, |_| Err::<(), _>("sold out")).await;
+            _ = node.update(&LIMITS, 0, |_| Ok::<(), ()>(())).await;
+            _ = node.timeout(Duration::from_millis(500), node.request(&ARCHIVE, 1)).await;
             _ = node.request(&DESK.with_deadline(Duration::from_millis(200)), 1).await;
         };
         let expected = [
@@ -155,9 +159,23 @@ mod tests {
             "stock.update_if has never had an effect",
             "inbox.pop has never had an effect",
             "stock.update has never had an effect",
+            "leaves the value as it is",
+            "all requests of servers to archive in task",
             "all requests of servers to desk have failed",
         ];
         assert_warns(&warnings(|_| {}, round), &expected);
+    }
+
+    #[test]
+    fn the_calls_of_a_shutdown_are_no_useful_work() {
+        let restarts = Application::new(async |_| {}).script(|script| {
+            let leader = script.leader().expect("the group has a leader");
+            script.restart(leader);
+            script.run_for(Duration::from_secs(2));
+        });
+        let mut summary = Summary::default();
+        summary.add(&Simulation::new(0).test(restarts));
+        assert!(summary.text("").contains("no useful work"), "{}", summary.text(""));
     }
 
     #[test]
@@ -198,6 +216,17 @@ mod tests {
             node.spawn("standby", async |node| {
                 node.lock(&LOCKS[0], ()).await?.lost().await;
                 Ok::<(), Failure>(())
+            });
+
+            // This one passes its guard on, and stands by again.
+            node.spawn("election", async |node| {
+                while let Ok(guard) = node.lock(&LOCKS[1], ()).await {
+                    node.spawn("leader", async move |node| {
+                        while guard.fence().is_some() {
+                            node.sleep(Duration::from_secs(1)).await;
+                        }
+                    });
+                }
             });
         };
         let round = async |node: &Process| _ = node.retry(STOCK.insert(1, 1)).await;

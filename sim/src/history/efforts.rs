@@ -12,6 +12,9 @@ pub(crate) struct Efforts {
     /// The same for the calls that can succeed without an effect: those with one, and the obstacles of the others.
     effects: BTreeMap<String, u64>,
     obstacles: BTreeMap<String, BTreeMap<String, u64>>,
+    /// The waits that have had a result, and those that their task has given up.
+    awaited: BTreeMap<String, u64>,
+    given_up: BTreeMap<String, u64>,
     /// The waits that have lasted until the end of their run.
     endless_waits: BTreeMap<String, u64>,
 }
@@ -31,6 +34,11 @@ impl Efforts {
             Some(obstacle) => self.obstacles.entry(call).or_default().entry(obstacle).or_default(),
         };
         *count += 1;
+    }
+
+    pub(crate) fn add_wait(&mut self, kind: String, has_result: bool) {
+        let counts = if has_result { &mut self.awaited } else { &mut self.given_up };
+        *counts.entry(kind).or_default() += 1;
     }
 
     pub(crate) fn add_endless_wait(&mut self, wait: String) {
@@ -56,8 +64,13 @@ impl Efforts {
             }
         }
 
+        for (kind, count) in
+            self.given_up.iter().filter(|(kind, _)| !self.awaited.contains_key(*kind))
+        {
+            texts.push(format!("all {kind} were dropped before their result ({count})"));
+        }
         for (wait, count) in &self.endless_waits {
-            texts.push(format!("some waits never end ({count}): {wait}"));
+            texts.push(format!("some long waits last until the end ({count}): {wait}"));
         }
         texts
     }
@@ -92,6 +105,8 @@ impl AddAssign<&Self> for Efforts {
         for (call, obstacles) in &other.obstacles {
             add_counts(self.obstacles.entry(call.clone()).or_default(), obstacles);
         }
+        add_counts(&mut self.awaited, &other.awaited);
+        add_counts(&mut self.given_up, &other.given_up);
         add_counts(&mut self.endless_waits, &other.endless_waits);
     }
 }

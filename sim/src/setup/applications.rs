@@ -87,8 +87,8 @@ impl Settings {
     pub fn fault_of_bare_nodes(&self) -> Option<Fault> {
         let is_known = |fault| match fault {
             Fault::Drop => true,
-            // The writers of a measurement do not read the date.
-            Fault::ClockJump => !self.has_real_servers,
+            // The writers of a measurement use neither the date nor the store.
+            Fault::ClockJump | Fault::RemoteDown => !self.has_real_servers,
             other => APPLICATION_FAULTS.iter().any(|it| it.0 == other),
         };
         let mut set = self.faults.iter().filter(|(_, rate)| **rate > 0).map(|(fault, _)| *fault);
@@ -110,7 +110,7 @@ fn rates(settings: &Settings, rng: &mut Rng) -> BTreeMap<Fault, u32> {
 
     if let Some(fault) = settings.fault_of_bare_nodes() {
         let known = APPLICATION_FAULTS.map(|(fault, _)| fault);
-        panic!("an application has no fault {fault:?}; use Drop or one of {known:?}");
+        panic!("an application has no fault {fault:?}; use Drop, RemoteDown or one of {known:?}");
     }
     rates.extend(&settings.faults);
     rates

@@ -40,8 +40,8 @@ static OBSERVER: Observer = Observer { begin, progress, reads: ReadObserver { op
 impl Capture {
     pub(crate) fn new(time: Arc<AtomicU64>, is_recorded: bool) -> Self {
         let trail = Rc::new(RefCell::new(Trail { is_recorded, time, ..Trail::default() }));
-        // The arguments of a log line may have effects, so a run that is not recorded must evaluate them, too.
-        Self { trail, logs: logs::subscriber(is_recorded.then_some(log)) }
+        // The fields of a log line may have effects, so a run that is not recorded must format them, too.
+        Self { trail, logs: logs::subscriber(log) }
     }
 
     pub(crate) fn trail(&self) -> RefMut<'_, Trail> {
@@ -57,6 +57,7 @@ impl Capture {
         drop(trail);
 
         CURRENT.set(Some(Current { trail: Rc::clone(&self.trail), views: Vec::new() }));
+        logs::set_task(&self.logs, task.0);
         set_observer(Some(&OBSERVER));
         let result = dispatcher::with_default(&self.logs, poll);
         set_observer(None);

@@ -24,6 +24,8 @@ pub(super) struct Entry<'a> {
     /// In microseconds.
     pub(super) begun: u64,
     pub(super) ended: Option<u64>,
+    /// Whether its task has ended it, although it is no idle wait.
+    pub(super) is_dropped: bool,
 }
 
 impl Ledger {
@@ -32,14 +34,16 @@ impl Ledger {
         let owners = entry.owners;
         let kind = match entry.activity {
             Activity::Call(call) => {
-                self.add_call(entry, call.is_command());
-                self.add_effect(entry, call);
-                match (call.collection(), call.is_command()) {
+                let kind = match (call.collection(), call.is_command()) {
                     (Some(name), true) => format!("writes of {owners} to {name}"),
                     (Some(name), false) => format!("calls of {owners} that read {name}"),
                     (None, true) => format!("transactions of {owners}"),
+                    // Such calls concern no data, and a shutdown makes some itself.
                     (None, false) => return,
-                }
+                };
+                self.add_call(entry, call.is_command());
+                self.add_effect(entry, call);
+                kind
             }
             Activity::Lock(name, _) => {
                 self.add_attempt_at_lock(entry, name);
@@ -50,13 +54,22 @@ impl Ledger {
                 let kind = format!("ended tasks {:?} of {owners}", entry.task);
                 return self.efforts.add(kind, error.clone());
             }
-            // The read of an outcome is a call.
-            Activity::Outcome(..)
-            | Activity::Read(_)
-            | Activity::Stream(_)
-            | Activity::Ready
-            | Activity::Sleep(_) => return,
+            // The read of an outcome is a call, which shows that the task has waited long enough.
+            Activity::Outcome(name, _) => {
+                if entry.is_dropped {
+                    self.add_wait(entry, &requests_to(name, entry), false);
+                }
+                return;
+            }
+            Activity::Read(_) | Activity::Stream(_) | Activity::Ready | Activity::Sleep(_) => {
+                return;
+            }
         };
+
+        let is_worker = matches!(entry.activity, Activity::Job(_));
+        if !is_worker && (entry.last.is_some() || entry.is_dropped) {
+            self.add_wait(entry, &kind, entry.last.is_some());
+        }
 
         let error = match entry.last {
             Some(Progress::Failed(failure)) if is_shutdown(failure) => return,
@@ -84,11 +97,10 @@ impl Ledger {
     fn add_effect(&mut self, entry: &Entry<'_>, call: &UntypedCall) {
         let name = call.collection().unwrap_or_default();
         let effect = match entry.last {
-            Some(last @ (Progress::Replied(_) | Progress::Declined)) if call.is_update() => {
-                let is_declined = matches!(last, Progress::Declined);
-                let obstacle = is_declined.then(|| "its function returns an error".to_owned());
-                Effect::Conditional { call: format!("{name}.update"), obstacle }
-            }
+            Some(Progress::Declined) => Effect::Conditional {
+                call: format!("{name}.update"),
+                obstacle: Some("its function returns an error".to_owned()),
+            },
             Some(Progress::Replied(Outcome::Done { answer, .. })) => call.effect(answer),
             _ => return,
         };
@@ -99,10 +111,15 @@ impl Ledger {
                 self.efforts.add_effect(format!("on {}, {call}", entry.owners), obstacle);
             }
             Effect::Outcome(result) => {
-                let kind = format!("requests of {} to {name}", entry.owners);
+                let kind = requests_to(name, entry);
+                self.add_wait(entry, &kind, true);
                 self.efforts.add(kind, result.err().map(str::to_owned));
             }
         }
+    }
+
+    fn add_wait(&mut self, entry: &Entry<'_>, kind: &str, has_result: bool) {
+        self.efforts.add_wait(format!("{kind} in task {:?}", entry.task), has_result);
     }
 
     fn add_attempt_at_lock(&mut self, entry: &Entry<'_>, name: &str) {
@@ -111,7 +128,9 @@ impl Ledger {
             Some(Progress::Locked(_) | Progress::Lost) => None,
             _ => return,
         };
-        self.efforts.add_effect(format!("on {}, try_lock({name})", entry.owners), obstacle);
+        // Another task may wait for the same lock, and get it.
+        let call = format!("on {}, try_lock({name}) in task {:?}", entry.owners, entry.task);
+        self.efforts.add_effect(call, obstacle);
     }
 
     fn add_call(&mut self, entry: &Entry<'_>, is_write: bool) {
@@ -134,6 +153,10 @@ impl Ledger {
         let is_done = matches!(outcome, CallOutcome::Done { .. });
         self.calls.push(TimedCall { begun: entry.begun, ended: entry.ended, is_write, is_done });
     }
+}
+
+fn requests_to(service: &str, entry: &Entry<'_>) -> String {
+    format!("requests of {} to {service}", entry.owners)
 }
 
 /// A shutdown ends everything that waits, such as an idle worker. That says nothing about the application.

@@ -13,8 +13,7 @@ type Receive = fn(&Event<'_>, &str);
 
 /// Passes events to the story, and events and spans to the subscriber of the test.
 struct Tee {
-    /// `None` if the run is not recorded.
-    receive: Option<Receive>,
+    receive: Receive,
     outer: Dispatch,
     spans: Mutex<Spans>,
 }
@@ -23,7 +22,9 @@ struct Tee {
 #[derive(Default)]
 struct Spans {
     open: BTreeMap<u64, Span>,
-    entered: Vec<u64>,
+    /// The entered spans of each task. All machines share this thread, but no span.
+    entered: BTreeMap<usize, Vec<u64>>,
+    task: usize,
     own_ids: u64,
 }
 
@@ -37,7 +38,7 @@ struct Span {
 }
 
 /// Returns a subscriber that also serves the current one of this thread.
-pub(super) fn subscriber(receive: Option<Receive>) -> Dispatch {
+pub(super) fn subscriber(receive: Receive) -> Dispatch {
     // While only one subscriber exists, `tracing` asks the thread that first reaches a log line, and caches the
     // result for all threads. A thread without a subscriber would switch the line off.
     static SECOND: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(NoSubscriber::default()));
@@ -45,6 +46,11 @@ pub(super) fn subscriber(receive: Option<Receive>) -> Dispatch {
 
     let outer = dispatcher::get_default(Dispatch::clone);
     Dispatch::new(Tee { receive, outer, spans: Mutex::default() })
+}
+
+/// Names the task that runs next.
+pub(super) fn set_task(subscriber: &Dispatch, task: usize) {
+    subscriber.downcast_ref::<Tee>().expect("it is from this module").spans().task = task;
 }
 
 fn is_captured(metadata: &Metadata<'_>) -> bool {
@@ -60,9 +66,17 @@ fn writer(text: &mut String) -> impl FnMut(&Field, &dyn Debug) {
 }
 
 impl Spans {
+    fn current(&self) -> Option<u64> {
+        self.entered.get(&self.task)?.last().copied()
+    }
+
+    fn entered(&mut self) -> &mut Vec<u64> {
+        self.entered.entry(self.task).or_default()
+    }
+
     /// Returns a span and its ancestors, such as ` order{id=7}: payment:`.
     fn text(&self, parent: Option<&Id>, is_contextual: bool) -> String {
-        let current = self.entered.last().copied().filter(|_| is_contextual);
+        let current = self.current().filter(|_| is_contextual);
         let Some(span) = parent.map(Id::into_u64).or(current).and_then(|id| self.open.get(&id))
         else {
             return String::new();
@@ -97,11 +111,11 @@ impl Subscriber for Tee {
     }
 
     fn event(&self, event: &Event<'_>) {
-        if let Some(receive) = self.receive.filter(|_| is_captured(event.metadata())) {
+        if is_captured(event.metadata()) {
             let context = self.spans().text(event.parent(), event.is_contextual());
             let mut text = format!("{}{context}", event.metadata().level());
             event.record(&mut writer(&mut text));
-            receive(event, &text);
+            (self.receive)(event, &text);
         }
         if self.outer.enabled(event.metadata()) {
             self.outer.event(event);
@@ -111,9 +125,7 @@ impl Subscriber for Tee {
     fn new_span(&self, span: &Attributes<'_>) -> Id {
         let metadata = span.metadata();
         let mut fields = String::new();
-        if self.receive.is_some() {
-            span.record(&mut writer(&mut fields));
-        }
+        span.record(&mut writer(&mut fields));
 
         let is_own = !self.outer.enabled(metadata);
         let id = if is_own {
@@ -134,9 +146,7 @@ impl Subscriber for Tee {
 
     fn record(&self, span: &Id, values: &Record<'_>) {
         let mut fields = String::new();
-        if self.receive.is_some() {
-            values.record(&mut writer(&mut fields));
-        }
+        values.record(&mut writer(&mut fields));
         if let Some(span) = self.spans().open.get_mut(&span.into_u64()) {
             span.fields += &fields;
         }
@@ -153,7 +163,7 @@ impl Subscriber for Tee {
     }
 
     fn enter(&self, span: &Id) {
-        self.spans().entered.push(span.into_u64());
+        self.spans().entered().push(span.into_u64());
         if !self.is_own(span) {
             self.outer.enter(span);
         }
@@ -161,8 +171,8 @@ impl Subscriber for Tee {
 
     fn exit(&self, span: &Id) {
         let mut spans = self.spans();
-        if let Some(position) = spans.entered.iter().rposition(|id| *id == span.into_u64()) {
-            spans.entered.remove(position);
+        if let Some(position) = spans.entered().iter().rposition(|id| *id == span.into_u64()) {
+            spans.entered().remove(position);
         }
         drop(spans);
 
@@ -179,24 +189,25 @@ impl Subscriber for Tee {
     }
 
     fn try_close(&self, id: Id) -> bool {
-        let is_own = self.is_own(&id);
-        let mut spans = self.spans();
-        let mut is_last = false;
-        if let Some(span) = spans.open.get_mut(&id.into_u64()) {
+        // The subscriber of the test may count handles that it has not got from this one.
+        let is_last = if self.is_own(&id) {
+            let mut spans = self.spans();
+            let span = spans.open.get_mut(&id.into_u64()).expect("an own span is open");
             span.handles -= 1;
-            is_last = span.handles == 0;
-        }
-        if is_last {
-            spans.open.remove(&id.into_u64());
-        }
-        drop(spans);
+            span.handles == 0
+        } else {
+            self.outer.try_close(id.clone())
+        };
 
-        if is_own { is_last } else { self.outer.try_close(id) }
+        if is_last {
+            self.spans().open.remove(&id.into_u64());
+        }
+        is_last
     }
 
     fn current_span(&self) -> Current {
         let spans = self.spans();
-        if let Some(&id) = spans.entered.last()
+        if let Some(id) = spans.current()
             && let Some(span) = spans.open.get(&id).filter(|span| span.is_own)
         {
             return Current::new(Id::from_u64(id), span.metadata);

@@ -62,7 +62,8 @@ pub(super) struct Task {
     is_in_round: bool,
     /// Whether its piece of work has read anything since its last write.
     has_read: bool,
-    /// When it has last begun an activity.
+    pub(super) spawned_at: Duration,
+    /// When it has last begun an activity or an attempt.
     pub(super) active_at: Duration,
     /// The end of its process.
     pub(super) killed: Option<Stamp>,
@@ -137,6 +138,7 @@ impl Trail {
             empty_sleeps: 0,
             is_in_round: false,
             has_read: false,
+            spawned_at: self.now.at,
             active_at: self.now.at,
             killed: None,
         });
@@ -181,6 +183,7 @@ impl Trail {
         if let Some(task) = self.now.task {
             self.tasks[task.0].work = self.stamp().order;
             self.tasks[task.0].has_read = false;
+            self.tasks[task.0].active_at = self.now.at;
         }
     }
 
@@ -303,6 +306,7 @@ impl Act {
             owners: task.owners(),
             begun: self.begun.at.as_micros() as u64,
             ended: ended.map(|stamp| stamp.at.as_micros() as u64),
+            is_dropped: ended.is_some() && task.killed.is_none() && !self.is_idle,
         });
     }
 

@@ -7,7 +7,7 @@ use hamok::describe::Catalog;
 use hamok_app::observation::Activity;
 
 use super::line::{CALL_WIDTH, clipped};
-use super::trail::{Act, TaskId, Trail};
+use super::trail::{Act, Task, TaskId, Trail};
 
 impl Trail {
     /// Returns what a task holds and awaits, such as "holds the lock a, and waits for a job of mails".
@@ -55,7 +55,9 @@ impl Trail {
                     Some(name) => format!("a call on {name}"),
                     None => "a call".to_owned(),
                 },
-                Activity::Outcome(name, _) => format!("the outcome of a job of {name}"),
+                Activity::Outcome(name, _) if !self.is_being_executed(name) => {
+                    format!("the outcome of a job of {name}")
+                }
                 Activity::Ready => "ready()".to_owned(),
                 Activity::Lock(name, _)
                     if act.steps.is_empty() && deadlocked.contains(&act.task()) =>
@@ -71,6 +73,7 @@ impl Trail {
                 Activity::Call(_)
                 | Activity::Lock(..)
                 | Activity::Job(_)
+                | Activity::Outcome(..)
                 | Activity::Read(_)
                 | Activity::Stream(_)
                 | Activity::Sleep(_)
@@ -106,10 +109,34 @@ impl Trail {
         }
     }
 
-    /// Returns whether a task has begun nothing for long, and does not sleep.
-    fn stands_still(&self, task: TaskId, end: Duration) -> bool {
-        let sleeps = |act: &Act| matches!(act.activity, Activity::Sleep(_)) && act.task() == task;
-        self.tasks[task.0].active_at + LONG_WAIT <= end && !self.acts.values().any(sleeps)
+    /// Returns whether a task has begun nothing for long, and has no wait after which it may continue.
+    fn stands_still(&self, id: TaskId, end: Duration) -> bool {
+        let task = &self.tasks[id.0];
+        let is_busy = |task: &Task| task.killed.is_none() && end < task.active_at + LONG_WAIT;
+        let may_continue = |act: &Act| {
+            let is_idle_worker = matches!(act.activity, Activity::Job(_)) && act.steps.is_empty();
+            let waits = act.is_idle || is_idle_worker || matches!(act.activity, Activity::Sleep(_));
+            act.task() == id && act.ended.is_none() && waits
+        };
+        // It may await a task that it has just spawned, or have passed its guard to it.
+        let last_moment = task.active_at..task.active_at + Duration::from_millis(1);
+        let is_helper =
+            |other: &&Task| other.actor == task.actor && last_moment.contains(&other.spawned_at);
+
+        !is_busy(task)
+            && task.awaited_streams.is_empty()
+            && !self.acts.values().any(may_continue)
+            && !self.tasks.iter().filter(is_helper).any(is_busy)
+    }
+
+    /// Returns whether a worker runs a function for a job of this queue.
+    fn is_being_executed(&self, queue: &str) -> bool {
+        self.acts.values().any(|act| {
+            let is_open = act.ended.is_none() && self.task_of(act).killed.is_none();
+            matches!(&act.activity, Activity::Job(name) if name == queue)
+                && is_open
+                && act.job().is_some()
+        })
     }
 
     /// Returns the guards of a lock that running tasks have.

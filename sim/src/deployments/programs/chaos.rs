@@ -56,7 +56,7 @@ impl<'a> Chaos<'a> {
     pub(super) fn step(&mut self, stage: &mut Stage, end: Duration) {
         if self.next_tick <= stage.ticks {
             self.draw(stage);
-            if stage.description.has_store_outages {
+            if stage.description.has_store_outages || self.plan.rate(Fault::RemoteDown) > 0 {
                 stage.draw_store_outage(self.next_tick);
             }
             self.next_tick += 1;

@@ -5,9 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::journal::Kind;
 use super::machine::Machine;
-use super::stage::Stage;
 use crate::deployments::world::World;
 use crate::setup::{Rng, Stream};
 use crate::story::note_of_task;
@@ -61,6 +59,14 @@ impl Date {
         date
     }
 
+    pub(super) fn is_read(&self) -> bool {
+        self.is_read.load(Relaxed)
+    }
+
+    pub(super) fn add_jump(&self, jump: Jump, until: Duration) {
+        self.jumps().push((jump, until));
+    }
+
     pub(super) fn correct(&self) {
         self.jumps().clear();
     }
@@ -94,25 +100,6 @@ impl fmt::Display for Jump {
             Self::Forward(size) => write!(f, "forward by {size:.1?}"),
             Self::Back(size) => write!(f, "back by {size:.1?}"),
         }
-    }
-}
-
-impl Stage {
-    /// Without a `time`, the jump lasts until the machines are healed.
-    pub(super) fn move_date(&mut self, machine: Machine, jump: Jump, time: Option<Duration>) {
-        let until = time.map_or(Duration::MAX, |time| self.now() + time);
-        self.slot(machine).date.jumps().push((jump, until));
-
-        let correction = time.map(|time| format!(", and is corrected after {time:.1?}"));
-        let text = format!("has a date that jumps {jump}{}", correction.unwrap_or_default());
-        self.log(Some(machine), Kind::Fault, text);
-    }
-
-    /// A jump of any other date would only lengthen the story.
-    pub(super) fn readers_of_date(&self) -> Vec<Machine> {
-        let mut readers = self.all();
-        readers.retain(|machine| self.machines[machine].date.is_read.load(Relaxed));
-        readers
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::date::Jump;
 use super::journal::Kind;
 use super::machine::Machine;
 use super::stage::Stage;
@@ -127,6 +128,23 @@ impl Stage {
 
     pub(super) fn has_disk(&self, machine: Machine) -> bool {
         self.machines[&machine].pid.is_some_and(|pid| self.world.processes[pid.0].folder.is_some())
+    }
+
+    /// Without a `time`, the jump lasts until the machines are healed.
+    pub(super) fn move_date(&mut self, machine: Machine, jump: Jump, time: Option<Duration>) {
+        let until = time.map_or(Duration::MAX, |time| self.now() + time);
+        self.slot(machine).date.add_jump(jump, until);
+
+        let correction = time.map(|time| format!(", and is corrected after {time:.1?}"));
+        let text = format!("has a date that jumps {jump}{}", correction.unwrap_or_default());
+        self.log(Some(machine), Kind::Fault, text);
+    }
+
+    /// A jump of any other date would only lengthen the story.
+    pub(super) fn readers_of_date(&self) -> Vec<Machine> {
+        let mut readers = self.all();
+        readers.retain(|machine| self.machines[machine].date.is_read());
+        readers
     }
 
     /// Ends all partitions, pauses and jumps of dates.

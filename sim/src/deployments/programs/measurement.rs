@@ -55,8 +55,11 @@ pub fn measure(simulation: Simulation) -> (Report, Tally) {
     .finally(async move |_| {
         let mut book = of_check.borrow_mut();
         book.is_closed = true;
-        crate::ensure!(book.complete.len() == servers, "a server does not catch up");
-        Ok(())
+        if book.complete.len() == servers {
+            Ok(())
+        } else {
+            Err("a server does not catch up".into())
+        }
     });
     if let Some(time) = plan.election_timeout {
         writers = writers.settings(move |settings| set_election_timeout(settings, time));
@@ -109,7 +112,7 @@ async fn verify(node: &Process, book: &RefCell<Book>, servers: usize) {
 /// Adds how soon writes have succeeded after each fault, and what the servers have verified.
 fn add_findings(report: &mut Report, book: &Book, servers: usize) {
     let median = report.timeline.timing().latencies.percentile(50).unwrap_or(0);
-    let usual = 2 * (PAUSE + Duration::from_micros(median));
+    let usual = (2 * (PAUSE + Duration::from_micros(median))).min(LATE);
     let work = report.work.as_mut().expect("it has an application");
 
     for fault in &report.timeline.faults {
@@ -117,7 +120,9 @@ fn add_findings(report: &mut Report, book: &Book, servers: usize) {
         let episode = begun..begun + 2 * FAULT_TIME;
         work.remarks.extend(book.recovery_from(&episode, servers, usual));
     }
+    // A long pause belongs to several faults.
     work.remarks.sort_by_key(|remark| remark.at);
+    work.remarks.dedup_by(|one, other| one.at == other.at && one.text == other.text);
 
     if book.complete.len() == servers {
         let count = book.acknowledged.len();
@@ -130,7 +135,7 @@ fn add_findings(report: &mut Report, book: &Book, servers: usize) {
 }
 
 impl Book {
-    /// Describes the pause of the whole group, and that of each server which has needed longer.
+    /// Describes the first pause of the whole group and its longest one, and each server that has needed longer.
     fn recovery_from(
         &self,
         episode: &Range<Duration>,
@@ -138,25 +143,35 @@ impl Book {
         usual: Duration,
     ) -> Vec<Remark> {
         let remark = |at, server, text| Remark { at, server, text, is_fault: false };
-        let Some(of_group) = self.longest_pause(episode, None) else {
-            return vec![remark(episode.start, None, "no further write succeeds".to_owned())];
+        let length = |pause: &Range<Duration>| pause.end - pause.start;
+        let end_of = |pause: &Range<Duration>| {
+            let text = if pause.start.is_zero() {
+                "the first write succeeds".to_owned()
+            } else {
+                format!("writes succeed again, after a pause of {:.1?}", length(pause))
+            };
+            remark(pause.end, None, text)
         };
 
-        let length = of_group.end - of_group.start;
-        let mut remarks = vec![if length > usual {
-            let text = format!("writes succeed again, after a pause of {length:.1?}");
-            remark(of_group.end, None, text)
-        } else {
-            remark(
-                episode.start,
-                None,
-                format!("writes continue; the longest pause is {length:.1?}"),
-            )
-        }];
+        let pauses = self.pauses(episode, None);
+        let Some(longest) = pauses.iter().max_by_key(|pause| length(pause)) else {
+            return vec![remark(episode.start, None, "no further write succeeds".to_owned())];
+        };
+        let first = pauses.iter().find(|pause| length(pause) > usual);
+        let mut remarks = match first {
+            Some(first) if first == longest => vec![end_of(first)],
+            Some(first) => vec![end_of(first), end_of(longest)],
+            None => {
+                let text = format!("writes continue; the longest pause is {:.1?}", length(longest));
+                vec![remark(episode.start, None, text)]
+            }
+        };
 
+        let recovered = first.map_or(episode.start, |pause| pause.end);
         for server in (0..servers).map(Machine::Server) {
-            if let Some(own) = self.longest_pause(episode, Some(server))
-                && own.end - own.start > length.max(usual) + LATE
+            if let Some(own) = self.pauses(episode, Some(server)).into_iter().max_by_key(length)
+                && own.start < recovered + LATE
+                && own.end > recovered + 2 * LATE
             {
                 remarks.push(remark(
                     own.end,
@@ -168,24 +183,19 @@ impl Book {
         remarks
     }
 
-    /// Returns the longest time between two acknowledged writes that overlaps an episode.
-    fn longest_pause(
-        &self,
-        episode: &Range<Duration>,
-        server: Option<Machine>,
-    ) -> Option<Range<Duration>> {
-        let mut longest: Option<Range<Duration>> = None;
-        let mut last = None;
+    /// Returns the times between two acknowledged writes that overlap an episode. The first one of a run begins at 0.
+    fn pauses(&self, episode: &Range<Duration>, server: Option<Machine>) -> Vec<Range<Duration>> {
+        let mut pauses = Vec::new();
+        let mut last = Duration::ZERO;
         for write in
             self.acknowledged.iter().filter(|it| server.is_none_or(|server| it.server == server))
         {
-            let since = last.replace(write.at).unwrap_or(episode.start.min(write.at));
-            let is_longer = longest.as_ref().is_none_or(|it| it.end - it.start < write.at - since);
-            if since < episode.end && episode.start < write.at && is_longer {
-                longest = Some(since..write.at);
+            if last < episode.end && episode.start < write.at {
+                pauses.push(last..write.at);
             }
+            last = write.at;
         }
-        longest
+        pauses
     }
 }
 
@@ -223,5 +233,31 @@ fn set_election_timeout(settings: &mut Settings, time: SimTime) {
     });
 }
 
-/// A server that pauses this much longer than the group gets its own remark.
+/// A longer pause is never usual. A server that needs twice this time after the group gets its own remark.
 const LATE: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the remarks about a fault at 10 s, for writes at these seconds.
+    fn story(times: &[u64]) -> Vec<String> {
+        let write =
+            |at: &u64| Write { key: *at, server: Machine::Server(0), at: Duration::from_secs(*at) };
+        let book = Book { acknowledged: times.iter().map(write).collect(), ..Book::default() };
+        let remarks = book.recovery_from(&(FAULT_TIME..3 * FAULT_TIME), 0, LATE);
+        remarks.iter().map(|remark| format!("{:?} {}", remark.at, remark.text)).collect()
+    }
+
+    #[test]
+    fn the_story_has_the_first_pause_after_a_fault_and_then_a_longer_one() {
+        let expected = [
+            "13s writes succeed again, after a pause of 3.0s",
+            "20s writes succeed again, after a pause of 6.0s",
+        ];
+        assert_eq!(story(&[9, 10, 13, 14, 20]), expected);
+        assert_eq!(story(&[50]), ["50s the first write succeeds"]);
+        assert_eq!(story(&[10, 11, 12]), ["10s writes continue; the longest pause is 1.0s"]);
+        assert_eq!(story(&[9]), ["10s no further write succeeds"]);
+    }
+}

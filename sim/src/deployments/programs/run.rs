@@ -47,7 +47,7 @@ impl Test for Application {
         let mut report = stage.world.take_report(simulation, plan, verdict, invariants);
         report.situations = stage.context.situations.borrow().clone();
         let Ledger { calls, tally, efforts } = stage.context.journal.capture.trail().take_ledger();
-        let Series { faults, remarks } = series;
+        let Series { faults, remarks, .. } = series;
         let is_measurement = report.plan.is_measurement();
         report.timeline =
             Timeline { calls, faults, measured_until: None, has_real_settings: is_measurement };

@@ -131,7 +131,11 @@ impl Script<'_> {
     /// Ends all partitions and pauses, and undoes the jumps of dates.
     pub fn heal(&mut self) {
         self.stage.heal();
-        self.stage.log(None, Kind::Fault, "all partitions and pauses end");
+        self.stage.log(
+            None,
+            Kind::Fault,
+            "all partitions and pauses end, and all dates are corrected",
+        );
     }
 
     /// Lets the store of the remote maps fail, until [`end_store_outage`](Script::end_store_outage).

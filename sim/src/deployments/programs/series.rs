@@ -16,6 +16,8 @@ pub(super) struct Series {
     pub(super) faults: Vec<Range<u64>>,
     /// The faults and the elections.
     pub(super) remarks: Vec<Remark>,
+    /// The last leader that was seen.
+    leader: Option<(Machine, Term)>,
 }
 
 impl Series {
@@ -23,6 +25,7 @@ impl Series {
         stage.run_for(HEALTHY_START.min((end - stage.now()) / 4));
         while stage.now() < end {
             stage.run_for(TICK);
+            self.look_for_election(stage);
             let leader = leadership(stage);
             stage.latest_faults = Some(Vec::new());
             if !chaos.strike_once(stage, FAULT_TIME) {
@@ -32,7 +35,7 @@ impl Series {
             let begun = stage.now().as_micros() as u64;
             self.faults.push(begun..begun + FAULT_TIME.as_micros() as u64);
             self.describe_fault(stage, leader.map(|(machine, _)| machine));
-            self.watch_elections(stage, leader);
+            self.watch_elections(stage);
         }
     }
 
@@ -57,7 +60,7 @@ impl Series {
     }
 
     /// Lets the fault pass, and the same time after it.
-    fn watch_elections(&mut self, stage: &mut Stage, mut last: Option<(Machine, Term)>) {
+    fn watch_elections(&mut self, stage: &mut Stage) {
         let end = stage.now() + 2 * FAULT_TIME;
         let mut looked_at = stage.now();
         while stage.now() < end {
@@ -67,14 +70,21 @@ impl Series {
             }
 
             looked_at = stage.now();
-            if let Some((machine, term)) = leadership(stage)
-                && last.is_none_or(|(_, known)| known < term)
-            {
-                last = Some((machine, term));
-                let text = format!("{machine} is elected as the leader");
-                let server = Some(machine.number());
-                self.remarks.push(Remark { at: stage.now(), server, text, is_fault: false });
-            }
+            self.look_for_election(stage);
+        }
+    }
+
+    /// The story begins with the first fault.
+    fn look_for_election(&mut self, stage: &Stage) {
+        let is_new =
+            |(_, term): &(Machine, Term)| self.leader.is_none_or(|(_, known)| known < *term);
+        let Some((machine, term)) = leadership(stage).filter(is_new) else { return };
+
+        self.leader = Some((machine, term));
+        if !self.faults.is_empty() {
+            let text = format!("{machine} is elected as the leader");
+            let server = Some(machine.number());
+            self.remarks.push(Remark { at: stage.now(), server, text, is_fault: false });
         }
     }
 }

@@ -17,7 +17,7 @@ impl Application {
     }
 
     /// Adds random [outages of the store](StoreOutage), of up to 20 seconds, in any profile. A script
-    /// [begins its own](crate::Script::begin_store_outage).
+    /// [begins its own](crate::Script::begin_store_outage). Any rate above 0 for [`Fault::RemoteDown`] adds the same outages.
     pub fn store_outages(mut self) -> Self {
         self.description.has_store_outages = true;
         self

@@ -2,7 +2,7 @@
 
 use futures_util::future::join_all;
 use hamok::{Failure, ProblemKind, RemoteMap, Ticks, Unknown};
-use hamok_sim::{Application, KeyFault, Machine, Process, Profile, Simulation, StoreOutage};
+use hamok_sim::{Application, Fault, KeyFault, Machine, Process, Profile, Simulation, StoreOutage};
 
 use super::support::{SECOND, assert_fails, assert_passes, calm};
 
@@ -97,4 +97,19 @@ fn the_store_only_has_outages_if_the_test_asks_for_them() {
     let failure = reports.find(|report| !report.passed()).expect("a seed fails");
     assert_fails(&failure, &["too slow"]);
     assert_passes(&run(failure.seed, impatient()));
+}
+
+#[test]
+fn a_rate_for_the_fault_of_the_store_adds_its_outages() {
+    const SAVINGS: RemoteMap<u64, u64> = RemoteMap::new("savings");
+    let fails = |seed, rate| {
+        let application = Application::new(async |node| {
+            node.repeat(async |_| assert!(node.call(SAVINGS.get(0)).await.is_ok(), "no balance"))
+                .await;
+        });
+        let simulation = Simulation::new(seed).profile(Profile::Calm).nodes(1);
+        !simulation.fault(Fault::RemoteDown, rate).test(application).passed()
+    };
+    let seed = (0..10).find(|seed| fails(*seed, 100_000)).expect("a read meets an outage");
+    assert!(!fails(seed, 0));
 }

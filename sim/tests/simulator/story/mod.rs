@@ -50,6 +50,7 @@ fn a_second_attempt_is_marked_and_the_sleep_of_a_periodic_task_is_not() {
     let report =
         Simulation::new(0).record_steps().test(bugs::repeated_charge_beside_periodic_task());
     let text = transcript(&report);
+    let (text, _) = text.split_once("WHOLE STORY").expect("it has a story");
     let marks = |words| text.lines().any(|line| line.starts_with('*') && line.contains(words));
     assert!(marks("attempt 2") && !marks("sleep(2s)"), "{text}");
 }

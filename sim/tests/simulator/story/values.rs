@@ -146,6 +146,17 @@ fn results_conditions_spans_and_dates_are_readable() {
 }
 
 #[test]
+fn a_span_that_a_task_keeps_entered_does_not_reach_other_tasks() {
+    let task = async |node: Process| {
+        let _span = tracing::info_span!("import").entered();
+        node.spawn("other", async |_| tracing::info!("beside")).await;
+        tracing::info!("within");
+        Ok(())
+    };
+    assert_story(task, "INFO beside\nINFO import: within");
+}
+
+#[test]
 fn the_summary_folds_a_loop_and_the_transcript_keeps_its_values() {
     const BEATS: Map<u8, u32> = Map::new("beats");
     let application = Application::new(async |node| {
