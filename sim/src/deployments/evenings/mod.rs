@@ -53,7 +53,8 @@ pub(super) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
     {
         evening.host(matches, rng.fork());
         evening.gather(rng.fork());
-        evening.halve(rng.fork());
+        let choices = rng.fork();
+        if rng.chance(300_000) { evening.lose_busy_leader(choices) } else { evening.halve(choices) }
     }
 }
 

@@ -9,7 +9,9 @@ use hamok_server::LobbyPhase;
 use super::actions::{ALL, Action};
 use super::evening::{Call, Evening, KeptData, Origin, Present};
 use super::rules::DATA;
-use crate::deployments::workload::KEYS;
+use super::verdict::Conduct;
+use crate::deployments::faults::Cut;
+use crate::deployments::workload::{KEYS, VALUES};
 use crate::setup::Rng;
 
 impl Present {
@@ -47,6 +49,31 @@ impl Evening<'_> {
                 }
             }
         }
+    }
+
+    /// A leader goes offline in a burst of calls, so the longest log is not the newest. Before it returns, others crash.
+    pub(super) fn lose_busy_leader(&mut self, mut rng: Rng) {
+        let Some(leader) = self.leader() else { return };
+        let time = Duration::from_millis(rng.between(14_000, 20_000));
+        self.note(leader.n, "goes offline in a burst of calls");
+        self.world.cut(leader.pid, Cut::Host, time);
+        self.has_stalled = true;
+        self.calm_at = self.world.now() + time;
+        for key in 0..rng.between(100, 600) {
+            let call = VALUES.set(key % 3, "");
+            self.world.spawn(leader.pid, async |node| drop(node.call(call).await));
+        }
+
+        while self.world.now() + Duration::from_secs(2) < self.calm_at {
+            self.pass(Duration::from_secs(1));
+            self.act(&[Action::Press], &[leader.n], rng.fork());
+        }
+        for n in self.everyone() {
+            if n != leader.n && rng.chance(500_000) {
+                self.act(&[Action::Kill, Action::PowerCut], &[n], rng.fork());
+            }
+        }
+        self.settle(Conduct::FollowAdvice);
     }
 
     /// Judges a player whose node has been replaced since the last look.

@@ -77,6 +77,7 @@ const EVENTS: &[&str] = &[
     "half of the voters have left cleanly",
     "2 of 4 voters are cut off, and recover",
     "voters crash, and return",
+    "goes offline in a burst of calls",
     "both halves play together again",
     "returns to its data",
     "sets a log with a gap aside",
