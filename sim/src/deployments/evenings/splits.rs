@@ -114,7 +114,7 @@ impl Evening<'_> {
     }
 
     /// Judges what a player has given up, once it is a member of another group.
-    pub(super) fn check_arrival(&mut self, player: &Present) {
+    pub(super) fn check_arrival(&mut self, player: &Present, others: &[Present]) {
         let has_arrived = player.status.configuration.contains(player.peer());
         let Some(KeptData { former, is_pressed: false }) =
             self.run_of(player.n).kept_data.take_if(|_| has_arrived)
@@ -135,6 +135,18 @@ impl Evening<'_> {
         let later = self.begun_writes()[writes..].iter().filter(|key| keys.contains(key)).count();
         let text = format!("player {} discards {later} writes from after the recovery", player.n);
         self.world.require(later == 0, DATA, text);
+
+        // The founder may also have missed writes before its recovery, while it was offline.
+        let mut group = others.iter().filter(|it| it.status.group == player.status.group);
+        let leader = group.find(|it| it.leads() && it.status.ready);
+        let count_lost = |leader: &Present| {
+            leader.node.read(|view| {
+                keys.iter().filter(|key| view.map(&KEYS).contains_key(*key) != Ok(true)).count()
+            })
+        };
+        let lost = leader.map_or(0, count_lost);
+        let text = format!("player {} discards {lost} writes that its new group lacks", player.n);
+        self.world.require(lost == 0, DATA, text);
     }
 
     /// Players that have played together, and can still connect, have one group in the end.

@@ -95,7 +95,7 @@ impl Evening<'_> {
             None => self.on_started(n, present.status.last.index.get() > 0),
         }
         self.look_for_return(&present);
-        self.check_arrival(&present);
+        self.check_arrival(&present, before);
 
         if present.status.ready && self.run_of(n).entered_as != Some(present.status.identity) {
             self.enter(&present);
