@@ -52,6 +52,9 @@ impl Lines {
         for work in lines.works.values() {
             fold(&mut lines.all, work);
         }
+        for position in 0..lines.all.len() {
+            lines.find_half_done(position);
+        }
         lines
     }
 
@@ -192,6 +195,23 @@ impl Lines {
         let is_equal =
             |other: &usize| self.all[*other].is_write() && self.all[*other].text == first.text;
         others.find(is_equal).filter(|_| first.nature.accumulates && first.is_write())
+    }
+
+    /// Finds a call that ends with its process, at or after a write that a repetition would not replace.
+    fn find_half_done(&mut self, position: usize) {
+        let line = &self.all[position];
+        if line.suspicion != Some(Suspicion::Interrupted) {
+            return;
+        }
+
+        let is_lasting =
+            |line: &Line| line.is_write() && (line.nature.accumulates || !line.is_repetition);
+        let last = self.before(position).take(NEAR).find(|other| self.all[*other].is_write());
+        let write = last.filter(|write| is_lasting(&self.all[*write]));
+        if write.is_some() || is_lasting(line) {
+            self.all[position].suspect(Suspicion::HalfDone);
+            self.all[position].evidence.extend(write);
+        }
     }
 
     /// Finds an owned entry that stays away although its process still runs.

@@ -134,7 +134,9 @@ mod tests {
     #[test]
     fn waiters_of_each_kind_of_user_give_up_in_each_line() {
         for user in [User::Member, User::Trusted, User::Limited] {
+            // The messages of members take no time here, so their plain calls end before any timer.
             let mut missing = Line::ALL.to_vec();
+            missing.retain(|line| (user, *line) != (User::Member, Line::Calls));
             for seed in 0..10 {
                 let mut rng = Draws::new(seed, &[]).rng(Stream::OperatorDrill, 0, 0);
                 let (quitters, violations) = play(Plan::draw(&mut rng, &[user]), &mut rng);
