@@ -26,8 +26,8 @@ pub(crate) struct Report {
     members: Vec<String>,
     /// The format version and the schema version of the group, if the node has one.
     versions: Option<(u8, u32)>,
-    /// Whether the node had a group at its start.
-    had_group: bool,
+    /// Whether the node has started with the data of an earlier run.
+    has_restarted: bool,
     /// The last warning.
     warning: String,
 }
@@ -35,13 +35,9 @@ pub(crate) struct Report {
 impl Report {
     pub(crate) fn new(server: &Server) -> Self {
         let status = server.runner().map(|runner| runner.node().status());
+        let has_restarted = status.as_ref().is_some_and(|status| status.identity.life.number() > 1);
         let versions = status.and_then(|status| versions_of(&status.configuration));
-        Self {
-            members: Vec::new(),
-            versions,
-            had_group: versions.is_some(),
-            warning: String::new(),
-        }
+        Self { members: Vec::new(), versions, has_restarted, warning: String::new() }
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "most events only help to debug")]
@@ -100,7 +96,7 @@ impl Report {
         let (Some(former), Some(present)) = (former, self.versions) else { return };
 
         // A new group begins with the first format version.
-        let is_founded = former.0 == 1 && !self.had_group;
+        let is_founded = former.0 == 1 && !self.has_restarted;
         if present > former && !is_founded {
             let (format_version, schema_version) = present;
             tracing::info!(format_version, schema_version, "the group has switched its version");

@@ -73,8 +73,9 @@ fn the_command_and_the_chapter_have_each_problem() -> Result {
 fn the_status_of_a_released_server_has_no_list_and_no_size() -> Result {
     let mut status = healthy_status()?;
     (status.problems, status.state, status.largest) = Default::default();
+    status.releases.clear();
     let reply = postcard::to_allocvec(&status)?;
-    let released = reply.strip_suffix(&[0; 3]).ok_or("three fields are new")?;
+    let released = reply.strip_suffix(&[0; 5]).ok_or("five fields are new")?;
     assert!(!status_with(released, "")?.ends(0, "healthy").output.contains("limit"));
     Ok(())
 }

@@ -24,6 +24,9 @@ fn each_server_shows_its_release_and_logs_the_switch_of_its_group() {
         stop 3
         exits 5 hamok members 127.0.0.1:7401 remove 127.0.0.1:7403 2>plan; grep "switches to format version $latest" plan
         start 3
-        for n in 1 2 3; do logged $n "$switch"; done"#;
+        for n in 1 2 3; do logged $n "$switch"; done
+
+        SEEDS=127.0.0.1:7404; start 4; healthy 4 1; hamok set 127.0.0.1:7504 m k 1
+        exits 1 grep switched 4.log"#;
     passes("bash", &[&latest, commands].concat());
 }
