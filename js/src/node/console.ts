@@ -27,11 +27,11 @@ const outputs = new Map<number, Output>();
 export function writeLog(level: ConsoleLevel, parts: unknown[]): void {
   const output = outputOf(level === 'error' || level === 'warn' ? 2 : 1);
   const { stream } = output;
-  if (!isMainThread) return output.passToParent(() => console[level](...parts));
   if (!output.canBypassStream()) return console[level](...parts);
 
+  const lines: Buffer[] = [];
   stream.write = (chunk: string | Uint8Array): boolean => {
-    output.add(Buffer.from(chunk));
+    lines.push(Buffer.from(chunk));
     return true;
   };
   try {
@@ -39,6 +39,9 @@ export function writeLog(level: ConsoleLevel, parts: unknown[]): void {
   } finally {
     Reflect.deleteProperty(stream, 'write');
   }
+
+  if (!isMainThread) return lines.forEach((line) => output.passToParent(line));
+  for (const line of lines) output.add(line);
   output.writeSoon();
 }
 
@@ -100,13 +103,13 @@ class Output {
   }
 
   /** The stream of a worker buffers without a limit while its parent does not read. */
-  passToParent(write: () => void): void {
+  passToParent(line: Buffer): void {
     if (this.stream.writableLength > MAX_BYTES || this.#isBroken()) {
       this.dropped++;
       return;
     }
 
-    write();
+    this.stream.write(line);
     const report = this.#takeReport();
     if (report) this.stream.write(report);
   }
