@@ -27,17 +27,9 @@ pub(super) fn play(plan: Plan, rng: &mut Rng) -> (Vec<(Line, u64)>, Vec<Violatio
 
     let mut quitters = Vec::new();
     for line in Line::ALL {
-        let crowd = Rc::new(Crowd {
-            scene: Rc::clone(&scene),
-            line,
-            size: *rng.pick(&[20, 20, 60]),
-            places: *rng.pick(&[1, 3, 64]),
-            received: RefCell::default(),
-            waiting: Cell::new(0),
-            has_quit: Cell::new(0),
-            is_over: Cell::new(false),
-        });
-        crowd.run(&mut group, user, rng);
+        let crowd = Crowd::new(&scene, line, *rng.pick(&[20, 20, 60]), *rng.pick(&[1, 3, 64]));
+        let tempers = Vec::from_iter((0..crowd.size).map(|number| crowd.draw_temper(number, rng)));
+        crowd.run(&mut group, user, &tempers, rng);
         quitters.push((line, crowd.has_quit.get()));
     }
 
@@ -46,21 +38,34 @@ pub(super) fn play(plan: Plan, rng: &mut Rng) -> (Vec<(Line, u64)>, Vec<Violatio
 }
 
 impl Crowd {
-    fn run(self: &Rc<Self>, group: &mut Group, user: Process, rng: &mut Rng) {
+    fn new(scene: &Rc<Scene>, line: Line, size: u64, places: u32) -> Rc<Self> {
+        Rc::new(Self {
+            scene: Rc::clone(scene),
+            line,
+            size,
+            places,
+            received: RefCell::default(),
+            waiting: Cell::new(0),
+            has_quit: Cell::new(0),
+            is_over: Cell::new(false),
+        })
+    }
+
+    fn run(self: &Rc<Self>, group: &mut Group, user: Process, tempers: &[Temper], rng: &mut Rng) {
         group.spawn(Process::HOST, |node| lines::open_late(node, Rc::clone(self)));
         group.run_for(HEAD_START);
-        for number in 0..self.size {
-            let temper = self.draw_temper(number, rng);
+        for (number, &temper) in (0..).zip(tempers) {
             self.waiting.update(|count| count + u64::from(temper == Temper::Patient));
             group.spawn(user, |node| Rc::clone(self).wait(node, number, temper));
         }
         group.run_for(self.line.blocked_for());
 
-        // The line may be long, but it must move.
-        let mut before = u64::MAX;
-        while (1..before).contains(&self.waiting.get()) {
-            before = self.waiting.get();
-            group.run_until(BOUND, || self.waiting.get() < before);
+        // The line may be long, but it must move. An asked job keeps its place although its caller has given up.
+        let progress = || (self.waiting.get(), self.received.borrow().len());
+        let mut before = None;
+        while self.waiting.get() > 0 && before != Some(progress()) {
+            before = Some(progress());
+            group.run_until(BOUND, || before != Some(progress()));
         }
         let waiting = self.waiting.get();
         self.require(waiting == 0, &format!("{waiting} waiters have had no turn for {BOUND:?}"));
@@ -130,6 +135,25 @@ const REFUSAL_TIME: Duration = Duration::from_secs(15);
 mod tests {
     use super::*;
     use crate::setup::{Draws, Stream};
+
+    #[test]
+    fn a_worker_may_take_long_for_the_jobs_of_callers_that_have_given_up() {
+        let mut rng = Draws::new(0, &[]).rng(Stream::OperatorDrill, 0, 0);
+        let plan =
+            Plan { round: Duration::from_millis(25), ..Plan::draw(&mut rng, &[User::Trusted]) };
+        let mut group = Group::new(plan);
+        let scene = Rc::new(Scene::new(plan, group.clock()));
+        let user = group.connect(Rights::trusted("eve"));
+
+        let mut tempers = [Temper::GivesUp(Duration::from_secs(1)); 60];
+        tempers[59] = Temper::Patient;
+        let crowd = Crowd::new(&scene, Line::Asks, 60, 1);
+        crowd.run(&mut group, user, &tempers, &mut rng);
+
+        // Each job takes five rounds, so those before the last one have exceeded the bound.
+        assert!(5 * plan.round * crowd.received.borrow().len() as u32 > BOUND);
+        assert!(scene.violations.take().is_empty());
+    }
 
     #[test]
     fn waiters_of_each_kind_of_user_give_up_in_each_line() {
