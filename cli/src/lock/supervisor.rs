@@ -69,7 +69,7 @@ impl Supervisor {
             return Step::Exit;
         }
         if self.phase == Phase::Running && remains != Remains::Command {
-            (self.phase, self.since) = (Phase::Finishing, now);
+            self.enter(Phase::Finishing, now);
         }
 
         let elapsed = now - self.since;
@@ -78,7 +78,7 @@ impl Supervisor {
             Phase::Finishing if is_held && is_awaited => Step::AwaitDaemons,
             Phase::Finishing if is_held && elapsed < TIME_TO_FINISH => Step::Wait,
             Phase::Running | Phase::Finishing => {
-                (self.phase, self.since) = (Phase::Ending, now);
+                self.enter(Phase::Ending, now);
                 Step::Terminate
             }
             Phase::Ending if elapsed <= GRACE => Step::Wait,
@@ -86,6 +86,11 @@ impl Supervisor {
             Phase::Ending if elapsed <= GRACE + TIME_TO_DIE => Step::Kill,
             Phase::Ending => Step::Exit,
         }
+    }
+
+    fn enter(&mut self, phase: Phase, now: Instant) {
+        self.phase = phase;
+        self.since = now;
     }
 }
 

@@ -64,7 +64,8 @@ impl Process {
         let number =
             |position: usize| fields.get(position).and_then(|it| it.parse().ok()).unwrap_or(0);
         process.parent = Pid::from_raw(fields.get(1)?.parse().ok()?);
-        (process.started, process.ignored) = (number(START_FIELD), number(IGNORED_FIELD));
+        process.started = number(START_FIELD);
+        process.ignored = number(IGNORED_FIELD);
 
         // The first thread of a process can end before the others.
         let is_zombie = fields[0] == "Z" && number(THREADS_FIELD) == 1;

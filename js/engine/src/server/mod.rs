@@ -59,7 +59,8 @@ impl Served {
         settings.is_in_memory = path.is_none();
         settings.recover = from.optional(Arguments::number)?.map(GroupId::new);
         (settings.is_voter, settings.is_forwarded) = (from.flag(), from.flag());
-        (settings.pid, settings.shows_release) = (from.small()?, true);
+        settings.pid = from.small()?;
+        settings.shows_release = true;
         let random = from.bytes()?.try_into().map_err(|_| Error::expected("32 bytes"))?;
         settings.clients = from.optional(clients::settings)?;
         settings.client_address = from.optional(Arguments::text)?;

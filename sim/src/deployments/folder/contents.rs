@@ -163,7 +163,8 @@ impl Contents {
     /// first sector of the appends since the sync before. Leaves out the appends without marks.
     pub(super) fn past_power_cuts(&self) -> impl Iterator<Item = Vec<u8>> {
         self.syncs_as_log.windows(2).rev().filter_map(|syncs| {
-            let (begin, end) = (syncs[0], syncs[1]);
+            let begin = syncs[0];
+            let end = syncs[1];
             let lost = begin..(begin + 1).next_multiple_of(SECTOR);
             // The small records of a write come first, so a later record then begins behind the loss.
             if lost.len() > SECTOR / 2

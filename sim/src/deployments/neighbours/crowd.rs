@@ -84,7 +84,8 @@ impl Crowd {
         group.run_until(5 * BOUND, || self.is_over.get());
         self.require(self.is_over.get(), "the rest of the line does not end");
 
-        let (host, own) = (group.node(Process::HOST).clone(), group.node(user).clone());
+        let host = group.node(Process::HOST).clone();
+        let own = group.node(user).clone();
         group.run_until(BOUND, || lines::remains(&host, &own, self).is_none());
         if let Some(remains) = lines::remains(&host, &own, self) {
             self.require(false, &format!("the end has {remains}"));

@@ -159,7 +159,8 @@ impl Group {
         self.run_for(time);
 
         self.users[number].rights = rights;
-        let (last_link, end) = (self.last_link, self.now() + time);
+        let last_link = self.last_link;
+        let end = self.now() + time;
         while self.users[number].link <= last_link && self.now() < end {
             self.run_for(self.round);
         }

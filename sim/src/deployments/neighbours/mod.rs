@@ -45,7 +45,7 @@ pub(super) fn run(world: &mut World, rng: &mut Rng, users: &[User]) {
     }
 }
 
-/// Lets a user of one of these kinds fill each line of waiters, and judges what becomes of them.
+/// Fills each line of waiters with the calls of one user, and checks that the patient ones get their turn.
 pub(super) fn run_crowds(world: &mut World, rng: &mut Rng, users: &[User]) {
     let (_, violations) = crowd::play(Plan::draw(rng, users), rng);
     for violation in violations {

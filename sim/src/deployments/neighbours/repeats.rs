@@ -60,7 +60,9 @@ pub(super) fn run(group: &mut Group, user: Process, scene: &Rc<Scene>, rng: &mut
 
             let results = Rc::new(Cell::new(None));
             let is_done = Rc::new(Cell::new(false));
-            let (slot, done, burst) = (Rc::clone(&results), Rc::clone(&is_done), steps.clone());
+            let slot = Rc::clone(&results);
+            let done = Rc::clone(&is_done);
+            let burst = steps.clone();
             group.spawn(user, async move |node| {
                 slot.set(Some(
                     join_all(burst.iter().map(|step| update(&node, target, *step))).await,
