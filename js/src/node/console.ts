@@ -4,7 +4,8 @@
 // write to the application. An asynchronous `fs.write` that blocks would keep the process from exiting. So
 // the lines go directly to the descriptor, without blocking, and wait here while it is full.
 //
-// A worker thread must use its streams, since its parent decides where they lead. They never block.
+// A worker thread must use its streams, since its parent decides where they lead. They never block, but
+// count as full at the size of a pipe.
 
 import { closeSync, constants, fstatSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
@@ -20,6 +21,8 @@ const LAST_BYTES = 16 << 10;
 const TIME_FOR_ALL_LINES = 2000;
 const TIME_FOR_LAST_LINES = 3000;
 const RETRY_DELAY = 20;
+
+const WORKER_STREAM_BYTES = 64 << 10;
 
 const outputs = new Map<number, Output>();
 
@@ -40,7 +43,6 @@ export function writeLog(level: ConsoleLevel, parts: unknown[]): void {
     Reflect.deleteProperty(stream, 'write');
   }
 
-  if (!isMainThread) return lines.forEach((line) => output.passToParent(line));
   for (const line of lines) output.add(line);
   output.writeSoon();
 }
@@ -62,6 +64,8 @@ function outputOf(descriptor: 1 | 2): Output {
 }
 
 function writeLastLines(): void {
+  if (!isMainThread) return outputs.forEach((output) => output.passLastLines());
+
   waitUntilWritten(TIME_FOR_ALL_LINES);
   for (const output of outputs.values()) output.dropOldest(LAST_BYTES);
   waitUntilWritten(TIME_FOR_LAST_LINES);
@@ -89,6 +93,7 @@ class Output {
   /** Whether the last write has ended in the middle of a line. */
   #isWithinLine = false;
   #awaitsRetry = false;
+  #workerStreamBytes = WORKER_STREAM_BYTES;
 
   constructor(
     readonly descriptor: number,
@@ -102,16 +107,22 @@ class Output {
     return !(process.platform === 'win32' && isatty(this.descriptor));
   }
 
-  /** The stream of a worker buffers without a limit while its parent does not read. */
-  passToParent(line: Buffer): void {
-    if (this.stream.writableLength > MAX_BYTES || this.#isBroken()) {
-      this.dropped++;
-      return;
-    }
+  /** A worker that exits cannot wait for its parent, and its stream only passes one more write. */
+  passLastLines(): void {
+    this.#workerStreamBytes = Infinity;
+    this.stream.cork();
+    this.writeLines();
+    this.stream.uncork();
+  }
 
-    this.stream.write(line);
-    const report = this.#takeReport();
-    if (report) this.stream.write(report);
+  /** The stream of a worker would buffer without a limit while its parent does not read. */
+  #passToParent(bytes: Buffer): number {
+    if (this.stream.writableLength > this.#workerStreamBytes) return 0;
+    if (this.#isBroken()) throw new Error('the output is closed');
+
+    // A pending write keeps the worker alive, so all lines follow before it ends.
+    this.stream.write(bytes, () => this.writeSoon());
+    return bytes.length;
   }
 
   /**
@@ -194,6 +205,8 @@ class Output {
 
   /** Other processes may share the mode of the descriptor, so it is only changed if needed, and for one write. */
   #writeWithoutBlocking(bytes: Buffer): number {
+    if (!isMainThread) return this.#passToParent(bytes);
+
     const handle = this.stream._handle;
     if (!handle?.setBlocking || !this.#isBlocking()) return writeSync(this.descriptor, bytes);
 

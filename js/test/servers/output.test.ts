@@ -55,19 +55,33 @@ scenario('a closed pipe only fails the writes of the application', ['bash'], asy
 });
 
 const WORKER = `worker = new worker_threads.Worker('./noisy.mjs', { stdout: true, stderr: true })`;
+const READ = `worker.stdout.resume(); worker.stderr.pipe(fs.createWriteStream('file'))`;
+const HAS_REPORT = `fs.existsSync('report') && fs.statSync('report').size`;
+
+/** Runs the parent of a worker, which writes the worker's log to a file. Returns the number of dropped lines. */
+async function checkParent(world: World, program: string): Promise<number> {
+  const commands = `$NODE -e "${WORKER}; ${program}" &>direct; [ ! -s direct ]; cat file`;
+  const { dropped, printed } = await run(world, commands);
+
+  // A busy machine causes warnings, which may be among the dropped lines.
+  const total = dropped + (printed.match(/^x{1000}$/gm)?.length ?? 0);
+  assert.ok(total >= 2000 && total < 2010, `${total}`);
+  assert.match(printed, /the last words/);
+  return dropped;
+}
 
 scenario('the parent of a worker gets the lines in its streams', ['bash'], async (world) => {
-  const program = `${WORKER}; worker.stdout.resume(); worker.stderr.pipe(fs.createWriteStream('file'))`;
-  const { dropped, printed } = await run(
-    world,
-    `$NODE -e "${program}" &>direct; [ ! -s direct ]; cat file`,
-  );
-  assert.equal(printed.match(/^x{1000}$/gm)?.length, 2000 - dropped);
-  assert.match(printed, /the last words/);
+  await checkParent(world, READ);
+});
+
+scenario('a late parent gets the last lines of a worker', ['bash'], async (world) => {
+  const program = `timer = setInterval(() => { if (${HAS_REPORT}) { clearInterval(timer); ${READ} } }, 50)`;
+  const dropped = await checkParent(world, program);
+  assert.ok(dropped > 500, `${dropped}`);
 });
 
 scenario('a worker drops lines if its parent does not read them', ['bash'], async (world) => {
-  const wait = `setInterval(() => fs.existsSync('report') && fs.statSync('report').size && process.exit(), 50)`;
+  const wait = `setInterval(() => ${HAS_REPORT} && process.exit(), 50)`;
   const { dropped } = await run(world, `$NODE -e "${WORKER}; ${wait}"`);
   assert.ok(dropped > 500 && dropped < 1100, `${dropped}`);
 });
