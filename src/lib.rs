@@ -3,6 +3,7 @@
 #![no_std]
 
 pub mod backup;
+mod calls;
 pub mod clients;
 mod cluster;
 mod collections;
@@ -19,7 +20,6 @@ mod protocol;
 mod raft;
 mod remote;
 mod replica;
-mod requests;
 mod running_node;
 mod tables;
 mod ticker;

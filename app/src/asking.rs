@@ -1,152 +1,223 @@
-//! The waits that `ask` and `request` share: for room in the group, and for the end of a job.
-//!
-//! A caller waits here between its calls, so it takes no place from a call that can run.
+//! Asks for the result of a job, and answers with one.
 
-use std::convert::Infallible;
-use std::future::poll_fn;
-use std::pin::pin;
-use std::sync::Arc;
+use std::fmt::{self, Display};
+use std::future::pending;
 use std::time::Duration;
 
-use futures_util::FutureExt;
-use futures_util::future::{Either, maybe_done, select};
-use hamok::{Call, Denial, Failure, JobTicket, NotExecuted, RoomFor, Ticks};
+use hamok::{
+    Call, Codec, Collection, EncodeAs, Failure, JobReceipt, JobResult, JobTicket, NotExecuted,
+    Refusal, RoomFor, Service, Unknown,
+};
+use hamok_future::future;
 
 use crate::node::AppNode;
-use crate::observation::{Activity, Observed};
 use crate::retry::delay;
-use crate::room::shared_interval;
-use crate::waits::Line;
-use crate::watch::locked;
-use crate::workers::untyped;
+use crate::workers::Job;
+
+/// Why [`ask`](AppNode::ask) returns no result.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum AskError {
+    /// The push of the job has failed. After [`Failure::Unknown`], a worker may still get the job.
+    Push(Failure),
+    /// The job was pushed, but the read of its result has failed. Continue with [`result_of`](AppNode::result_of).
+    Read(JobTicket, Failure),
+    /// All attempts have failed, the last one for this reason.
+    Failed(String),
+    /// A worker has completed the job without a result.
+    Unanswered,
+    /// The job was removed, its result is no longer kept, or it belongs to another user. It may have run.
+    Gone,
+}
 
 impl AppNode {
-    /// Repeats a push while its failure is one that `must_wait`. Returns that failure once the node's clock has reached `until`.
-    pub(crate) async fn push_when_there_is_room<F: Future<Output = Result<JobTicket, Failure>>>(
-        &self,
-        queue: &str,
-        subject: RoomFor,
-        until: Duration,
-        must_wait: fn(&Failure) -> bool,
-        push: impl Fn() -> F,
-    ) -> Result<JobTicket, Failure> {
-        let shared = self.shared();
-        let mut interrupted = pin!(shared.waits.interruptions.next());
-        let mut place = None;
-        let mut pauses = 0;
-        loop {
-            let failure = match push().await {
-                Err(failure) if must_wait(&failure) => failure,
-                result => return result,
+    /// Pushes a job, and waits for its [result](hamok::manual::jobs#results-that-outlast-their-caller), also across reconnections and
+    /// restarts of servers. The job is pushed at most once.
+    ///
+    /// There is no limit of time; use [`timeout`](AppNode::timeout) to set one. If the future is dropped, the job remains.
+    /// While the results of this user leave no [room](Service#results), the push waits.
+    ///
+    /// If somebody is waiting for the result, use [`request`](AppNode::request) instead.
+    ///
+    /// # Errors
+    /// See [`AskError`].
+    pub fn ask<'a, T: 'a, R: 'a, C: Codec<T> + Codec<R> + 'a, V: EncodeAs<T, C>>(
+        &'a self,
+        service: &Service<T, R, C>,
+        value: V,
+    ) -> impl Future<Output = Result<R, AskError>> + use<'a, T, R, C, V> {
+        let push = service.ask(value);
+        let service = service.clone();
+        async move {
+            let lacks_room = |failure: &Failure| {
+                matches!(failure, Failure::Refused(Refusal::ResultsFull { .. }))
             };
-
-            let is_refused = matches!(failure, Failure::Refused(_));
-            let turn = async {
-                if place.is_none() {
-                    let line = Line::Pushes { are_requests: subject == RoomFor::Request };
-                    place = Some(shared.waits.line_of(queue, line).take().await);
-                } else {
-                    shared.sleep(delay(pauses)).await;
-                    pauses = pauses.saturating_add(1);
-                }
-                if is_refused {
-                    shared.await_room(&untyped(queue), subject).await;
-                }
-            };
-
-            // Few pushes wait, and the others need not carry this future.
-            let turn = Box::pin(shared.timeout(until.saturating_sub(shared.host.now()), turn));
-            if let Either::Left((interruption, _)) = select(&mut interrupted, turn).await {
-                return Err(interruption.not_executed());
-            }
-            if shared.host.now() >= until {
-                return Err(failure);
-            }
+            let pushed = self.push_when_there_is_room(
+                service.jobs().name(),
+                RoomFor::Ask,
+                Duration::MAX,
+                lacks_room,
+                || self.retry(push.clone()),
+            );
+            let ticket = pushed.await.map_err(AskError::Push)?;
+            self.await_result(service, ticket).await
         }
     }
 
-    /// Repeats a read until its job has ended. `read` gets the time for which a gateway may delay it.
-    pub(crate) async fn read_until_ended<S>(
+    /// Waits for the result of a job that [`Service::ask`] has pushed, in this process or in another one.
+    ///
+    /// # Errors
+    /// See [`AskError`].
+    pub fn result_of<T, R, C: Codec<T> + Codec<R>>(
         &self,
-        queue: &str,
+        service: &Service<T, R, C>,
         ticket: JobTicket,
-        is_pending: fn(&S) -> bool,
-        read: impl Fn(Ticks) -> Call<S>,
-    ) -> Result<S, Failure> {
-        let _observed = Observed::begin(|| Activity::Outcome(queue.to_owned(), ticket.job()));
-        let interrupted = pin!(self.shared().waits.interruptions.next());
-        let explained = pin!(self.explain_delay(queue));
-        let ended = pin!(self.repeat_read(queue, ticket, is_pending, read));
-
-        match select(interrupted, select(ended, explained)).await {
-            Either::Left((interruption, _)) => Err(interruption.not_executed()),
-            Either::Right((Either::Left((result, _)), _)) => result,
-        }
+    ) -> impl Future<Output = Result<R, AskError>> + use<'_, T, R, C> {
+        self.await_result(service.clone(), ticket)
     }
 
-    /// Lets the status of this process name a lack of room that delays its jobs in a queue.
-    async fn explain_delay(&self, queue: &str) -> Infallible {
-        let shared = self.shared();
-        shared.sleep(ROOM_INTERVAL).await;
-
-        let _turn = shared.waits.line_of(queue, Line::Callers).take().await;
-        loop {
-            Box::pin(shared.await_room(&untyped(queue), RoomFor::OwnResults)).await;
-            shared.sleep(ROOM_INTERVAL).await;
-        }
-    }
-
-    async fn repeat_read<S>(
+    async fn await_result<T, R, C: Codec<T> + Codec<R>>(
         &self,
-        queue: &str,
+        service: Service<T, R, C>,
         ticket: JobTicket,
-        is_pending: fn(&S) -> bool,
-        read: impl Fn(Ticks) -> Call<S>,
-    ) -> Result<S, Failure> {
-        let shared = self.shared();
-        // A member waits for a change. A client waits in its gateway if it has a place for that, and otherwise polls.
-        let ends = {
-            let mut subscribers = locked(&shared.subscribers);
-            (!subscribers.is_client).then(|| subscribers.job_ends(queue, ticket.job()))
-        };
-        let mut place = pin!(maybe_done(Arc::clone(&shared.waits.long_reads).take()));
-        let mut pause = FIRST_POLL;
+    ) -> Result<R, AskError> {
+        let is_pending = |result: &JobResult<R>| matches!(result, JobResult::Pending);
+        let read = |wait| service.read_result(ticket, wait);
+        let ended = self.read_until_ended(service.jobs().name(), ticket, is_pending, read).await;
 
-        loop {
-            let has_place = ends.is_none() && place.as_mut().now_or_never().is_some();
-            let (wait, short_place) = if has_place {
-                (self.ticks(WAIT), None)
-            } else {
-                (Ticks::ZERO, Some(Arc::clone(&shared.waits.short_reads).take().await))
-            };
-            let is_too_fast = match self.retry(read(wait).with_timeout(self.ticks(2 * WAIT))).await
-            {
-                Ok(state) if is_pending(&state) => false,
-                Err(Failure::NotExecuted(
-                    NotExecuted::Denied(Denial::TooFast) | NotExecuted::Busy,
-                )) => true,
-                result => return result,
-            };
-            if is_too_fast {
-                // It keeps its place, which bounds the number of such reads.
-                shared.sleep(PAUSE_FOR_RATE).await;
-                continue;
+        match ended.map_err(|failure| AskError::Read(ticket, failure))? {
+            JobResult::Answered(result) => Ok(result),
+            JobResult::Unanswered => Err(AskError::Unanswered),
+            JobResult::Failed(reason) => Err(AskError::Failed(reason)),
+            JobResult::Gone => Err(AskError::Gone),
+            JobResult::Pending => unreachable!("the job has ended"),
+        }
+    }
+
+    /// Executes jobs like [`work`](AppNode::work), and completes each with the result that `execute` returns.
+    ///
+    /// After an error, the job is tried again. So make the refusal of a request a result, with a type such as
+    /// `Result<Receipt, Refused>`. If the group has no [room](Service#results) for a result, the worker waits with it.
+    /// A result that can never be stored fails the attempt.
+    ///
+    /// It runs one job at a time, without a limit of time. So a result that waits delays all users. For requests, use [`serve`](AppNode::serve).
+    ///
+    /// ```
+    /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
+    /// use hamok::{Jobs, Service};
+    ///
+    /// const GREETINGS: Service<String, String> = Service::new(Jobs::new("greetings"));
+    ///
+    /// node.answer(&GREETINGS, async |job| {
+    ///     let user = job.pusher.user().unwrap_or("stranger");
+    ///     Ok::<_, String>(format!("{}, {user}", job.value))
+    /// })
+    /// .await
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Like `work`.
+    pub fn answer<
+        'a,
+        T: 'a,
+        R: EncodeAs<R, C> + 'a,
+        C: Codec<T> + Codec<R> + 'a,
+        F,
+        E: Display + 'a,
+    >(
+        &'a self,
+        service: &Service<T, R, C>,
+        execute: impl FnMut(Job<T>) -> F + 'a,
+    ) -> future!('a, Result<(), Failure>)
+    where
+        F: Future<Output = Result<R, E>> + 'a,
+    {
+        self.answer_until(service, pending::<()>(), execute)
+    }
+
+    /// Answers jobs like [`answer`](AppNode::answer), and stops like [`work_until`](AppNode::work_until).
+    ///
+    /// # Errors
+    /// Like `work`.
+    pub fn answer_until<
+        'a,
+        T: 'a,
+        R: EncodeAs<R, C> + 'a,
+        C: Codec<T> + Codec<R> + 'a,
+        F,
+        E: Display + 'a,
+    >(
+        &'a self,
+        service: &Service<T, R, C>,
+        stop: impl Future + 'a,
+        mut execute: impl FnMut(Job<T>) -> F + 'a,
+    ) -> future!('a, Result<(), Failure>)
+    where
+        F: Future<Output = Result<R, E>> + 'a,
+    {
+        let own = service.clone();
+        self.work_until(service.jobs(), stop, move |job| {
+            let Job { receipt, is_asked, .. } = job;
+            let service = own.clone();
+            let executed = execute(job);
+
+            async move {
+                let result = executed.await.map_err(|error| error.to_string())?;
+                if is_asked {
+                    let completed =
+                        self.store_result(receipt, service.complete(receipt, result)).await;
+                    completed.map_err(|failure| format!("cannot store the result: {failure}"))?;
+                }
+                Ok::<(), String>(())
             }
-            drop(short_place);
+        })
+    }
 
-            let longest = shared_interval(WAIT, shared.waits.long_reads.users());
-            if let Some(ends) = &ends {
-                // No event reports that the node was removed, or has halted.
-                self.timeout(longest, poll_fn(|context| ends.poll(context))).await;
-            } else if !has_place {
-                self.timeout(pause, place.as_mut()).await;
-                pause = longest.min(2 * pause);
+    /// Completes a job with its result, unless its function has done that.
+    pub(crate) async fn store_result(
+        &self,
+        receipt: JobReceipt,
+        complete: Call<bool>,
+    ) -> Result<(), Failure> {
+        let shared = self.shared();
+        let Some(attempt) = shared.answering(receipt) else { return Ok(()) };
+        if shared.inspect(|node| node.jobs(&attempt.queue).attempt(receipt.claim()).is_none()) {
+            return Ok(());
+        }
+        self.retry_idempotent(&complete).await.map(drop)
+    }
+
+    /// Like `retry`, for a call of a worker that may take effect twice. So it is also repeated in a new session.
+    pub(crate) async fn retry_idempotent(&self, call: &Call<bool>) -> Result<bool, Failure> {
+        loop {
+            match self.retry(call.clone()).await {
+                Err(Failure::Unknown(Unknown::SessionExpired | Unknown::ResultUnavailable)) => {}
+                Err(Failure::NotExecuted(NotExecuted::Busy)) => {
+                    self.shared().sleep(delay(u32::MAX)).await
+                }
+                result => return result,
             }
         }
     }
 }
 
-const WAIT: Duration = Duration::from_secs(10);
-const FIRST_POLL: Duration = Duration::from_millis(100);
-pub(crate) const PAUSE_FOR_RATE: Duration = Duration::from_millis(500);
-const ROOM_INTERVAL: Duration = Duration::from_secs(3);
+impl Display for AskError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Push(failure) => write!(f, "cannot push the job: {failure}"),
+            Self::Read(ticket, failure) => {
+                write!(f, "cannot read the result of {}: {failure}", ticket.job())
+            }
+            Self::Failed(reason) => write!(f, "the job has failed: {reason}"),
+            Self::Unanswered => {
+                f.write_str("the job was completed without a result; let its workers call `answer`")
+            }
+            Self::Gone => f.write_str(
+                "the job was removed, its result is no longer kept, or it belongs to another user",
+            ),
+        }
+    }
+}
+
+impl std::error::Error for AskError {}

@@ -60,7 +60,7 @@ pub(crate) enum JobsCommand {
         receipt: JobReceipt,
         result: Bytes,
     },
-    /// Like `Ask`, with the rules in `collections/jobs/requests.rs`. No worker gets the job after `deadline` ticks.
+    /// Like `Ask`, with the rules in `collections/jobs/service_jobs.rs`. No worker gets the job after `deadline` ticks.
     Request {
         value: Bytes,
         options: Box<JobOptions>,

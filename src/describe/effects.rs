@@ -6,8 +6,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::calls::UntypedCall;
 use super::job_outcome::JobOutcome;
-use super::requests::UntypedCall;
 use crate::commands::{
     Answer, AnswerData, CollectionCommand, ConditionKind, JobsCommand, LeaseCommand, LockCommand,
     MapCommand, NamedCondition, Operation, PrefixCommand, Query, QueueCommand, RecordCommand,

@@ -6,23 +6,23 @@
 //! |---|---|
 //! | `value.rs`, `decoding.rs` | values without their Rust type, and how a shape decodes them |
 //! | `catalog.rs` | the types of all collections, and the keys that a text concerns |
-//! | `requests.rs`, `commands.rs` | calls and their results |
+//! | `calls.rs`, `commands.rs` | calls and their results |
 //! | `effects.rs`, `job_outcome.rs` | whether a call has had its effect, and how a job has ended |
 //! | `changes.rs` | changes, published events and local reads |
 
+mod calls;
 mod catalog;
 mod changes;
 mod commands;
 mod decoding;
 mod effects;
 mod job_outcome;
-mod requests;
 mod value;
 
+pub use self::calls::UntypedCall;
 pub use self::catalog::{Catalog, Description, Edit, Key, Nature};
 pub use self::changes::LocalRead;
 pub use self::decoding::Type;
 pub use self::effects::Effect;
-pub use self::requests::UntypedCall;
 pub use self::value::Value;
 pub use crate::collections::ReadObserver;

@@ -5,10 +5,10 @@ use alloc::borrow::ToOwned;
 
 use super::engine::Engine;
 use super::history::Changes;
+use crate::calls::PendingCalls;
 use crate::interface::{Event, Output};
 use crate::log::Snapshot;
 use crate::replica::{Difference, Effect, Mark, ReplicatedState, SnapshotError};
-use crate::requests::Requests;
 use crate::types::{Bytes, Index};
 
 impl Engine {
@@ -50,7 +50,7 @@ impl Engine {
     fn announce_store(&mut self) {
         let state = self.machine.state();
         if let Some(proposal) = self.announcer.announcement(&self.raft, state, self.now) {
-            self.raft.propose(self.requests.next_message(), proposal);
+            self.raft.propose(self.pending.next_message(), proposal);
         }
     }
 
@@ -72,8 +72,8 @@ impl Engine {
         self.raft.on_applied(index);
         self.history.iter_mut().for_each(|history| history.restart(index));
         self.emit(Event::SnapshotLoaded { last });
-        self.requests.on_restored(index, self.machine.state());
-        self.requests.serve_reads(index, self.machine.state(), &self.raft);
+        self.pending.on_restored(index, self.machine.state());
+        self.pending.serve_reads(index, self.machine.state(), &self.raft);
         self.report_differences();
     }
 
@@ -82,11 +82,11 @@ impl Engine {
         let index = self.machine.applied();
         for difference in self.machine.next_differences() {
             match difference {
-                Difference::Collection(name) if !self.requests.is_closed(&name) => {
+                Difference::Collection(name) if !self.pending.is_closed(&name) => {
                     let collection = name.as_str().to_owned();
                     self.emit(Event::Restored { index, collection });
                 }
-                Difference::Entry(change) if !self.requests.is_closed(&change.name) => {
+                Difference::Entry(change) if !self.pending.is_closed(&change.name) => {
                     self.emit(Event::Difference(change));
                 }
                 Difference::Collection(_) | Difference::Entry(_) | Difference::None => {}
@@ -122,11 +122,11 @@ impl Engine {
 
     /// Applies the next committed entry. Returns its cost in bytes of the step's budget.
     fn apply_next(&mut self) -> u64 {
-        let Self { machine, raft, requests, applied, history, .. } = self;
+        let Self { machine, raft, pending, applied, history, .. } = self;
         let entry = raft.entry_to_apply(machine.applied().next());
         let (id, size) = (entry.id(), entry.size());
         let index = id.index;
-        applied.only_session = requests.only_session().filter(|_| !self.verbose);
+        applied.only_session = pending.only_session().filter(|_| !self.verbose);
         if let Err(version) = machine.apply(entry, applied) {
             self.emit(Event::VersionUnsupported { index, version });
             return size;
@@ -145,15 +145,15 @@ impl Engine {
         if applied.unreadable {
             emit(Event::CommandUnreadable { index });
         }
-        if requests.closed().is_none_or(|closed| !closed.is_empty()) {
-            applied.changes.retain(|change| !requests.is_closed(&change.name));
+        if pending.closed().is_none_or(|closed| !closed.is_empty()) {
+            applied.changes.retain(|change| !pending.is_closed(&change.name));
         }
         applied.changes.reverse(); // A drain costs more.
         while let Some(change) = applied.changes.pop() {
             emit(Event::Changed(change));
         }
         for mark in machine.state().marks.at(index) {
-            if let Some(event) = event_of(mark, index, requests) {
+            if let Some(event) = event_of(mark, index, pending) {
                 emit(event);
             }
         }
@@ -162,7 +162,7 @@ impl Engine {
         }
         for &session in &applied.expired {
             emit(Event::SessionExpired { session });
-            requests.on_session_expired(session);
+            pending.on_session_expired(session);
         }
         if self.verbose {
             machine.state().report_if_full(index).into_iter().for_each(&mut emit);
@@ -176,10 +176,10 @@ impl Engine {
         {
             raft.on_command_skipped(command.session, next);
         }
-        if let Some(proposed_at) = requests.on_applied(id, &mut applied.effect) {
+        if let Some(proposed_at) = pending.on_applied(id, &mut applied.effect) {
             raft.on_own_command(proposed_at);
         }
-        requests.serve_reads(index, machine.state(), raft);
+        pending.serve_reads(index, machine.state(), raft);
         cost
     }
 
@@ -189,10 +189,10 @@ impl Engine {
 }
 
 #[cold]
-fn event_of(mark: &Mark, index: Index, requests: &Requests) -> Option<Event> {
+fn event_of(mark: &Mark, index: Index, pending: &PendingCalls) -> Option<Event> {
     let Mark::Replaced(name) = mark else { return None };
     let collection = name.as_str().to_owned();
-    (!requests.is_closed(name)).then_some(Event::Unreported { index, collection })
+    (!pending.is_closed(name)).then_some(Event::Unreported { index, collection })
 }
 
 /// The cost of a change, besides the bytes of the entry that makes it.

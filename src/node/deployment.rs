@@ -36,7 +36,7 @@ impl Node {
     /// Returns the requests that close on another node what is closed on this one. Only for `hamok-server`.
     #[doc(hidden)]
     pub fn closing_requests(&mut self) -> Vec<Request> {
-        let requests = match self.engine().requests.closed() {
+        let requests = match self.engine().pending.closed() {
             Some(names) => names.iter().cloned().map(NodeRequest::Close).collect(),
             None => Vec::from([NodeRequest::Stop]),
         };

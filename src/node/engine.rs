@@ -3,24 +3,24 @@
 use alloc::boxed::Box;
 
 use super::history::History;
-use crate::commands::Calls;
+use crate::calls::PendingCalls;
+use crate::commands::PendingCalls;
 use crate::config::Config;
 use crate::delivery::ReceiveWindows;
 use crate::raft::Raft;
 use crate::remote::{RemoteExecutor, StoreAnnouncer};
 use crate::replica::{Applied, StateMachine};
-use crate::requests::Requests;
 
 #[derive(Debug)]
 pub(super) struct Engine {
     pub(super) raft: Raft,
-    pub(super) requests: Requests,
+    pub(super) pending: PendingCalls,
     pub(super) machine: StateMachine,
     /// The result of the last applied entry.
     pub(super) applied: Applied,
     pub(super) execution: RemoteExecutor,
     pub(super) announcer: StoreAnnouncer,
-    pub(super) calls: Calls,
+    pub(super) calls: PendingCalls,
     pub(super) receive_windows: ReceiveWindows,
     /// Whether the application was last informed that it can use its locks.
     pub(super) locks_confirmed: bool,
@@ -41,12 +41,12 @@ impl Engine {
         machine.replayed_until = raft.last().index;
 
         Self {
-            requests: Requests::new(config, raft.identity()),
+            pending: PendingCalls::new(config, raft.identity()),
             machine,
             applied: Applied::default(),
             execution: RemoteExecutor::new(config),
             announcer: StoreAnnouncer::new(config),
-            calls: Calls::default(),
+            calls: PendingCalls::default(),
             receive_windows: ReceiveWindows::new(config),
             raft,
             locks_confirmed: false,

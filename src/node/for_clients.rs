@@ -99,7 +99,7 @@ impl Node {
             group: raft.group(),
             me: raft.identity().peer,
             leader: raft.leader(),
-            requests: &engine.requests,
+            pending: &engine.pending,
         }
     }
 
@@ -109,11 +109,11 @@ impl Node {
 
     /// Returns the events that have arrived since the last call, whether or not the program has subscribed.
     pub(crate) fn take_emissions(&mut self) -> impl Iterator<Item = Emission> {
-        self.engine().requests.for_clients.drain(..).filter_map(unwrapped)
+        self.engine().pending.for_clients.drain(..).filter_map(unwrapped)
     }
 
     pub(crate) fn reserve_for_clients(&mut self, requests: u64, bytes: u64) {
-        self.engine().requests.reserve_for_clients(requests, bytes);
+        self.engine().pending.reserve_for_clients(requests, bytes);
     }
 }
 

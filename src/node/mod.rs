@@ -382,7 +382,7 @@ impl Node {
     /// The node calls codecs to compare types, and to compare stored values with those of conditions.
     /// `guard` must call its argument, and catch a panic with `std::panic::catch_unwind`.
     pub fn guard_codecs(&mut self, guard: fn(&mut dyn FnMut())) {
-        self.engine().requests.codec_guard = Some(guard);
+        self.engine().pending.codec_guard = Some(guard);
     }
 
     /// Returns the current state, which other threads can read while the node continues.

@@ -11,5 +11,5 @@ pub(crate) struct Serving<'a> {
     pub(crate) group: Option<GroupId>,
     pub(crate) me: Peer,
     pub(crate) leader: Option<NodeId>,
-    pub(crate) requests: &'a crate::requests::Requests,
+    pub(crate) pending: &'a crate::calls::PendingCalls,
 }

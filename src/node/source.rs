@@ -197,7 +197,7 @@ impl Source {
 
     pub(super) fn closed(&self) -> Option<&Arc<SortedSet<Name>>> {
         match self {
-            Self::Engine(engine) => engine.requests.closed(),
+            Self::Engine(engine) => engine.pending.closed(),
             Self::Captured(captured) => captured.closed.as_ref(),
         }
     }

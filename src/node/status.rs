@@ -65,16 +65,16 @@ impl Engine {
         self.raft.leader()?;
         let state = self.machine.state();
         let of_change = self.execution.problem(state, self.now).or_else(|| state.stall_problem());
-        of_change.or_else(|| self.requests.read_problem(self.now))
+        of_change.or_else(|| self.pending.read_problem(self.now))
     }
 
     fn load(&self) -> Load {
         let leader = self.raft.leader_load();
         let (log_entries, log_bytes) = self.raft.log_size();
-        let offered_events = self.requests.offered_events();
+        let offered_events = self.pending.offered_events();
         let [pending, remote, events] =
             [WaitsFor::Group, WaitsFor::ExternalStore, WaitsFor::Subscribers]
-                .map(|waits_for| self.requests.usage(waits_for));
+                .map(|waits_for| self.pending.usage(waits_for));
         Load {
             pending_requests: pending.requests,
             pending_bytes: pending.bytes,
@@ -100,8 +100,8 @@ impl Engine {
             sessions: self.machine.state().sessions(),
             client_result_bytes: self.machine.state().client_result_bytes(),
             queued_operations: self.machine.state().queued_operations(),
-            remote_calls: self.execution.len() + self.requests.remote_calls(),
-            unacknowledged_events: self.requests.unacknowledged_events(),
+            remote_calls: self.execution.len() + self.pending.remote_calls(),
+            unacknowledged_events: self.pending.unacknowledged_events(),
             buffered_events: self.receive_windows.buffered_events(),
             buffered_event_bytes: self.receive_windows.buffered_bytes(),
         }
@@ -111,12 +111,12 @@ impl Engine {
         let mut counters = *self.raft.counters();
         counters.duplicates_suppressed = self.machine.duplicates();
         counters.requests_expired = self.machine.expired_requests.count;
-        counters.refused_busy = self.requests.refused_busy();
+        counters.refused_busy = self.pending.refused_busy();
         counters.remote_calls_made = self.calls.made();
         counters.remote_calls_retried =
-            self.execution.repeated() + self.requests.remote_reads_repeated();
+            self.execution.repeated() + self.pending.remote_reads_repeated();
         counters.remote_calls_refused = self.execution.refused();
-        let events = self.requests.event_counters();
+        let events = self.pending.event_counters();
         counters.events_published = events.published;
         counters.events_delivered = events.delivered + self.receive_windows.delivered();
         counters.events_acknowledged = events.acknowledged;

@@ -36,7 +36,7 @@ impl Engine {
                 }
                 let is_halted = self.machine.is_halted();
                 let state = self.machine.state();
-                self.requests.on_request(id, request, state, self.now, is_halted);
+                self.pending.on_request(id, request, state, self.now, is_halted);
             }
         }
     }
@@ -56,11 +56,11 @@ impl Engine {
         }
 
         // A leader changes the members, and answers itself, after the forwarding of a step.
-        if self.requests.has_due(&self.raft) {
+        if self.pending.has_due(&self.raft) {
             return 1;
         }
 
-        let timer = self.requests.next_timer().min(self.execution.next_alarm());
+        let timer = self.pending.next_timer().min(self.execution.next_alarm());
         let timer = timer.min(self.raft.next_time_entry(self.machine.state().time_to_deadline()));
         match self.raft.next_tick().min(timer).min(self.next_lock_report()) {
             u64::MAX => u64::MAX,
@@ -85,14 +85,14 @@ impl Engine {
             self.remaining_ticks -= passed;
             self.now = self.now.saturating_add(passed);
             self.raft.tick(self.now);
-            self.requests.on_tick(self.now, &self.raft);
+            self.pending.on_tick(self.now, &self.raft);
             self.advance(Trigger::Tick, outputs);
         }
     }
 
     fn on_remote_result(&mut self, call: RemoteCallId, result: RemoteResult) {
         if let Some(result) =
-            self.requests.on_remote_result(call, result, self.raft.group(), self.now)
+            self.pending.on_remote_result(call, result, self.raft.group(), self.now)
         {
             let state = self.machine.state();
             self.execution.on_result(call, result, &mut self.raft, state, self.now);
@@ -113,7 +113,7 @@ impl Engine {
         let state = self.machine.state();
         let (applied, may_call) = (self.machine.applied(), !self.machine.is_halted());
         self.execution.advance(&mut self.raft, state, applied, &mut self.calls, self.now, may_call);
-        self.requests.forward(&mut self.raft, state, self.now);
+        self.pending.forward(&mut self.raft, state, self.now);
         self.raft.commit_time(state.time_to_deadline());
         if self.raft.is_owner_check_due() {
             self.end_silent_owners();
@@ -126,14 +126,14 @@ impl Engine {
             self.handle_notices();
         }
         let (state, applied) = (self.machine.state(), self.machine.applied());
-        self.requests.serve_reads(applied, state, &self.raft);
-        if self.requests.has_remote_reads() {
-            self.requests.read_stores(applied, state, &mut self.calls, self.now);
+        self.pending.serve_reads(applied, state, &self.raft);
+        if self.pending.has_remote_reads() {
+            self.pending.read_stores(applied, state, &mut self.calls, self.now);
         }
         self.report_locks();
         self.raft.take_outputs(outputs);
         self.execution.take_outputs(outputs);
-        self.requests.take_outputs(outputs);
+        self.pending.take_outputs(outputs);
     }
 
     /// Returns whether the outputs of this step should not wait for the committed entries. A tick always applies.
@@ -153,7 +153,7 @@ impl Engine {
             if matches!(notice, Notice::SnapshotRefused) {
                 self.machine.request_smaller_snapshot();
             }
-            self.requests.on_notice(notice, &self.raft, self.now);
+            self.pending.on_notice(notice, &self.raft, self.now);
         }
         for (from, message) in self.raft.take_event_messages() {
             self.receive_event_message(from, message);
@@ -161,14 +161,14 @@ impl Engine {
     }
 
     fn receive_event_message(&mut self, from: Identity, message: EventMessage) {
-        let (machine, requests, me) = (&self.machine, &self.requests, self.raft.identity().peer);
+        let (machine, pending, me) = (&self.machine, &self.pending, self.raft.identity().peer);
         let supports_group = self.raft.supports_group();
         let is_subscribed = |PublishedEvent { emitter, event, as_of, .. }: &PublishedEvent| {
             // The publisher has applied more than this node, and so has newer subscriptions.
             let is_behind = machine.applied() < *as_of;
             let mut subscribers = machine.state().subscribers(emitter, event);
             (is_behind || subscribers.any(|peer| peer == me))
-                && !requests.is_closed(emitter)
+                && !pending.is_closed(emitter)
                 && *emitter != RELAYS
                 && supports_group
         };
@@ -176,13 +176,13 @@ impl Engine {
         for received in self.receive_windows.receive(from, message, is_subscribed, &members) {
             match received {
                 Received::Event(emission) => {
-                    self.requests.pass_to_gateway(&emission);
+                    self.pending.pass_to_gateway(&emission);
                     self.raft.output(Output::Event(Event::Emitted(emission)));
                 }
-                Received::Unwanted(emission) => self.requests.pass_to_gateway(&emission),
+                Received::Unwanted(emission) => self.pending.pass_to_gateway(&emission),
                 Received::Reply(reply) => self.raft.reply_event_message(from, reply),
                 Received::Acknowledgement { sequence, delivered } => {
-                    self.requests.on_acknowledged(from.peer, sequence, delivered, self.now);
+                    self.pending.on_acknowledged(from.peer, sequence, delivered, self.now);
                 }
             }
         }

@@ -29,7 +29,7 @@ const LIBRARY: &[&[&str]] = &[
     &["collections"],
     &["replica"],
     &["backup", "delivery", "protocol", "remote"],
-    &["requests"],
+    &["calls"],
     &["node"],
     &["clients", "cluster", "describe", "manual", "running_node", "ticker"],
     &["lib"],

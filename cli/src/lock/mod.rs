@@ -1,16 +1,16 @@
 //! `lock`: runs a command while this process holds a lock.
 //!
-//! `request.rs` waits for the lock. `supervisor.rs` then decides what happens to the command, and `unix.rs` or
+//! `acquire.rs` waits for the lock. `supervisor.rs` then decides what happens to the command, and `unix.rs` or
 //! `windows.rs` carries that out. On Unix, `starter.rs` starts it, `family.rs` finds its descendants in the `tree.rs`,
 //! `terminal.rs` shares the terminal, and `watchdog.rs` survives `lock`. `holder.rs` is the subcommand `holder`.
 
+mod acquire;
 #[cfg(unix)]
 mod family;
 mod holder;
 #[cfg_attr(unix, path = "unix.rs")]
 #[cfg_attr(windows, path = "windows.rs")]
 mod processes;
-mod request;
 #[cfg(unix)]
 mod starter;
 mod supervisor;
@@ -111,13 +111,13 @@ impl Lock {
         let guard = tokio::select! {
             biased;
             signal = signals.next() => return Ok(End::Interrupted(signal)),
-            guard = request::acquire(connection, &self.name, self.wait) => guard?.ok_or_else(|| self.held())?,
+            guard = acquire::acquire(connection, &self.name, self.wait) => guard?.ok_or_else(|| self.held())?,
         };
         let fence = guard.fence().ok_or_else(|| self.lost("was not started"))?;
         let variables = [
             ("HAMOK_FENCE", fence.to_string()),
             ("HAMOK_FENCE_INDEX", fence.index().get().to_string()),
-            (request::ANCESTORS, request::ancestors_of_command()),
+            (acquire::ANCESTORS, request::ancestors_of_command()),
         ];
         let spawned = processes.spawn(console, &self.command, &variables);
         spawned.map_err(|error| Failure::not_started(&self.command[0], &error))?;

@@ -4,9 +4,9 @@
 //! messages are only lost, late and repeated, and nodes crash. The checkers of the simulator then judge the whole group.
 //! Other scripts also alter messages or make them from arbitrary bytes, and confirm writes and calls that were never made.
 //!
-//! `script.rs` decodes the input, and `requests.rs` has the calls.
+//! `script.rs` decodes the input, and `calls.rs` has the calls.
 
-mod requests;
+mod calls;
 mod script;
 
 use std::collections::VecDeque;
@@ -17,7 +17,7 @@ use hamok::{
     Stored, Term, Ticks, WriteId,
 };
 
-pub use self::requests::LAST_REQUEST;
+pub use self::calls::LAST_REQUEST;
 pub use self::script::{Action, GENUINE, MAX_ACTIONS, MAX_FORGED_BYTES, MAX_UNDISTURBED, Script};
 use crate::checked_nodes::CheckedNodes;
 use crate::store::Store;
@@ -186,7 +186,7 @@ impl Group {
     }
 
     fn request(&mut self, node: usize, kind: u8, detail: u8) {
-        let request = requests::request(kind, detail, self.nodes.node(id_of(node)));
+        let request = calls::request(kind, detail, self.nodes.node(id_of(node)));
         let outputs = self.nodes.request(id_of(node), request);
         self.handle(node, outputs);
     }

@@ -3,7 +3,7 @@
 use arbitrary::{Arbitrary, Result, Unstructured};
 use hamok::Config;
 
-use super::requests::LAST_REQUEST;
+use super::calls::LAST_REQUEST;
 use crate::varint::Edit;
 
 /// What happens to the group.

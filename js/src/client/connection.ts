@@ -24,7 +24,7 @@ import {
 } from './protocol/outcome.js';
 import { type Span, WHOLE } from './protocol/spans.js';
 import { type Index, deferred } from './protocol/wire.js';
-import { type ToTicks, type TypedRequest, decodeAnswer } from './requests/typed.js';
+import { type ToTicks, type TypedRequest, decodeAnswer } from './calls/typed.js';
 import { type Endpoints, Transport } from './transport.js';
 import { type Trigger, type Watcher, Watchers } from './watchers.js';
 

@@ -6,7 +6,7 @@ import { type Request, pushesRequest } from './machine/request.js';
 import { type Goodbye, MAX_TOKEN_BYTES } from './protocol/messages.js';
 import { type Explanation, type Failure, denialOf } from './protocol/outcome.js';
 import { type Variant, type Wire, describe } from './protocol/wire.js';
-import type { TypedRequest } from './requests/typed.js';
+import type { TypedRequest } from './calls/typed.js';
 
 export const OTHER_SHAPE = 'its types are of Rust; give it the codec Cbor there';
 

@@ -6,7 +6,7 @@ import { Backoff } from './backoff.js';
 import type { Connection } from './connection.js';
 import { type Follow, encodeFollow, idOf } from './protocol/follow.js';
 import { deferred } from './protocol/wire.js';
-import { kindOf } from './requests/typed.js';
+import { kindOf } from './calls/typed.js';
 
 /** A follow, with the kind of its collection. */
 export interface Subject extends Follow {

@@ -2,7 +2,7 @@
 //
 // A client has the same classes of collections as a member. `driver.ts` serves them in place of an engine:
 //
-// - `requests/` converts their calls, `reads.ts` answers their local reads, and `holdings/` runs locks and workers.
+// - `calls/` converts their calls, `reads.ts` answers their local reads, and `holdings/` runs locks and workers.
 // - `connection.ts` runs the state machine with a clock, `transport.ts` and `tokens.ts`.
 // - `machine/` is that state machine. Each rule that the Rust client has, too, belongs there.
 // - `protocol/` reads the messages of a gateway.

@@ -9,8 +9,8 @@ import { callListener } from '../events.js';
 import { Backoff } from './backoff.js';
 import { StoreUser } from './follows.js';
 import { read } from './reads.js';
-import { type CollectionCall, collectionCall } from './requests/call.js';
-import { requestOf } from './requests/requests.js';
+import { type CollectionCall, collectionCall } from './calls/call.js';
+import { requestOf } from './calls/convert.js';
 import {
   Contents,
   type Store,

@@ -6,7 +6,7 @@ import type { SortedItems } from './machine/sorted.js';
 import type { Item } from './protocol/changes.js';
 import { type Key, countBelow, keyOf } from './protocol/keys.js';
 import { spanOfKey, spanOfRange } from './protocol/spans.js';
-import type { RangeQuery, Window } from './requests/ranges.js';
+import type { RangeQuery, Window } from './calls/ranges.js';
 
 export interface Page {
   readonly items: Item[];

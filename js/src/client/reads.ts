@@ -11,9 +11,9 @@ import type { JobDetail } from './protocol/details.js';
 import { ALL_KEYS, type Key, bytesOf, keyOf } from './protocol/keys.js';
 import { type Span, WHOLE, spanOfKey, spanOfRange } from './protocol/spans.js';
 import { selectPage } from './ranks.js';
-import type { CollectionCall } from './requests/call.js';
-import { rangeQueryOf } from './requests/ranges.js';
-import { jobOf, keyBytes } from './requests/typed.js';
+import type { CollectionCall } from './calls/call.js';
+import { rangeQueryOf } from './calls/ranges.js';
+import { jobOf, keyBytes } from './calls/typed.js';
 
 export function read(machine: Machine, call: CollectionCall): Value {
   const { mirror } = machine;

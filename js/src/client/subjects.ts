@@ -7,8 +7,8 @@ import { invalid } from '../error.js';
 import type { Subject } from './follows.js';
 import { followOfKey, followOfRange } from './protocol/follow.js';
 import { ALL_KEYS, keyOf } from './protocol/keys.js';
-import { Arguments } from './requests/call.js';
-import { takeBoundaries } from './requests/ranges.js';
+import { Arguments } from './calls/call.js';
+import { takeBoundaries } from './calls/ranges.js';
 
 /** For a range, it returns the prefix in which that lies. */
 export function subjectOf(target: unknown): Subject {

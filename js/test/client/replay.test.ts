@@ -15,10 +15,10 @@ import { encodeFollow, followOfKey, followOfRange } from '../../src/client/proto
 import { keyOf } from '../../src/client/protocol/keys.js';
 import { type Outcome, done } from '../../src/client/protocol/outcome.js';
 import { read } from '../../src/client/reads.js';
-import { Arguments, collectionCall } from '../../src/client/requests/call.js';
-import { takeBoundaries } from '../../src/client/requests/ranges.js';
-import { requestOf } from '../../src/client/requests/requests.js';
-import { type TypedRequest, decodeAnswer } from '../../src/client/requests/typed.js';
+import { Arguments, collectionCall } from '../../src/client/calls/call.js';
+import { takeBoundaries } from '../../src/client/calls/ranges.js';
+import { requestOf } from '../../src/client/calls/convert.js';
+import { type TypedRequest, decodeAnswer } from '../../src/client/calls/typed.js';
 import type { Value } from '../../src/engine/values.js';
 import { nativeProgram, runs } from '../support/native.js';
 

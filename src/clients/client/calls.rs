@@ -23,12 +23,12 @@ use super::outbox::Outbox;
 use super::pending::Pending;
 use super::replaceable::Replaceable;
 use super::request::{Class, Shapes, needs_lease, sent_bytes};
+use crate::calls::answer_if_empty;
 use crate::clients::ids::CallId;
 use crate::clients::limits::MAX_PENDING_CALLS;
 use crate::commands::{Answer, AnswerData, RESULT_LIMITS_FROM_VERSION};
 use crate::interface::{CommandId, Follow, NotExecuted, Outcome, Request, Unknown};
 use crate::protocol::{Method, Moment, Terms};
-use crate::requests::answer_if_empty;
 use crate::types::{Index, RecentMap, RequestId, Sequence, SessionId, SortedSet};
 
 #[derive(Debug)]

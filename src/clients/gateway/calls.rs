@@ -5,8 +5,8 @@ use core::mem::take;
 use super::Gateway;
 use super::access::Tier;
 use super::inbox::{Read, WaitingCall};
+use super::pending::{CallKind, PendingCall, Purpose};
 use super::pops::Reservation;
-use super::requests::{CallKind, PendingCall, Purpose};
 use crate::clients::ids::{CallId, ConnectionId};
 use crate::commands::{Answer, AnswerData, Operation, Refusal, RemoteAnswer, RemoteOutcome};
 use crate::interface::{
@@ -21,15 +21,15 @@ impl Gateway {
         self.make_subscriptions(add);
         self.make_shared_read(add);
 
-        for id in take(&mut self.requests.abandoned) {
+        for id in take(&mut self.calls.abandoned) {
             let request = Request::new(RequestKind::NodeRequest(NodeRequest::Cancel(id)));
-            add(self.requests.make(request, Purpose::Cancellation));
+            add(self.calls.make(request, Purpose::Cancellation));
         }
 
-        self.requests.resume_waiting();
+        self.calls.resume_waiting();
         for tier in Tier::ALL {
-            while self.requests.may_call(tier)
-                && let Some(id) = self.requests.turns_mut(tier).callers.pop_front()
+            while self.calls.may_call(tier)
+                && let Some(id) = self.calls.turns_mut(tier).callers.pop_front()
             {
                 self.run_turn(id, tier, node, add);
             }
@@ -38,12 +38,12 @@ impl Gateway {
 
     /// Lists the calls of closed connections that should be cancelled.
     pub(super) fn find_abandoned_calls(&mut self) {
-        for (&id, purpose) in self.requests.pending.iter() {
+        for (&id, purpose) in self.calls.pending.iter() {
             let Purpose::Call(call) = purpose else { continue };
             let may_wait_long = call.demand.waits_for != Some(WaitsFor::Group);
             let pops = matches!(call.kind, CallKind::Pop(_));
             if (may_wait_long || pops) && !self.connections.contains_key(&call.connection) {
-                self.requests.abandoned.push(id);
+                self.calls.abandoned.push(id);
             }
         }
     }
@@ -108,8 +108,8 @@ impl Gateway {
                 connection.inbox.calls.shrink_to(CALLS_PER_TURN);
                 return;
             };
-            if made == CALLS_PER_TURN || !self.requests.has_room(Some(WaitsFor::Group), tier) {
-                self.requests.turns_mut(tier).callers.push_back(id);
+            if made == CALLS_PER_TURN || !self.calls.has_room(Some(WaitsFor::Group), tier) {
+                self.calls.turns_mut(tier).callers.push_back(id);
                 return;
             }
 
@@ -124,7 +124,7 @@ impl Gateway {
                 Reservation::Needless
             };
             if reservation == Reservation::NoRoom {
-                self.requests.turns_mut(tier).pool.poppers.push(id);
+                self.calls.turns_mut(tier).pool.poppers.push(id);
                 return;
             }
 
@@ -151,7 +151,7 @@ impl Gateway {
             return;
         }
         // If it waited for a store or a subscriber that does not respond, so would all other calls.
-        if !self.requests.has_room(demand.waits_for, tier) {
+        if !self.calls.has_room(demand.waits_for, tier) {
             self.reply(connection, id, Outcome::NotExecuted(NotExecuted::Busy));
             return;
         }
@@ -168,7 +168,7 @@ impl Gateway {
             CallKind::Plain
         };
         let call = PendingCall { connection, id, demand, kind, tier };
-        add(self.requests.make(request, Purpose::Call(call)));
+        add(self.calls.make(request, Purpose::Call(call)));
     }
 
     fn on_call_answered(&mut self, call: PendingCall, outcome: Outcome) {

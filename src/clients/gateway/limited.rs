@@ -163,7 +163,7 @@ impl Gateway {
 
         // The check runs the codecs of the program.
         let mut check = rights.check(node, connection.lease);
-        let verdict = node.requests.guarded(|| {
+        let verdict = node.pending.guarded(|| {
             check.method(method, &stated)?;
             check.shapes()
         });

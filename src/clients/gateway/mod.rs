@@ -8,7 +8,7 @@
 //! - `limited.rs`, `backlog.rs`, `users.rs` and `memory.rs` restrict limited clients. `work.rs` counts what steps cost.
 //! - `reads.rs`, `pops.rs` and `results.rs` keep results within the memory that `room.rs` counts.
 //! - `pushers.rs` and `awaited.rs` serve the clients that push jobs, and await their results.
-//! - `io.rs` has the inputs and outputs, `connection.rs` the state of one client, and `requests.rs` the gateway's
+//! - `io.rs` has the inputs and outputs, `connection.rs` the state of one client, and `pending.rs` the gateway's
 //!   requests.
 //! - What waits: `tokens.rs` for their check, `arrivals.rs` to be decoded, `inbox.rs` to be passed on, and `queue.rs`
 //!   to be sent. `link.rs` has what overtakes that queue. `gaps.rs` has the commands that later ones wait for.
@@ -40,6 +40,7 @@ mod limited;
 mod link;
 mod memory;
 mod notices;
+mod pending;
 mod pings;
 mod pops;
 mod price;
@@ -50,7 +51,6 @@ mod receive;
 mod relay_table;
 mod relays;
 mod reports;
-mod requests;
 mod results;
 mod resuming;
 mod room;
@@ -79,19 +79,19 @@ use self::inbox::Awaited;
 pub use self::io::{GatewayInput, GatewayOutput, ReadLimit};
 pub use self::notices::Notice;
 use self::notices::NoticeRate;
+use self::pending::GatewayCalls;
 use self::relay_table::RelayTable;
-use self::requests::Requests;
 use self::routes::Routes;
 use self::tokens::TokenChecks;
 use self::users::Users;
 use self::work::Work;
 use super::ids::ConnectionId;
 use super::limits::{duration, ticks};
+use crate::calls::FIRST_CLIENT_REQUEST;
 use crate::config::Config;
 use crate::interface::{Input, Output};
 use crate::node::Node;
 use crate::protocol::{Goodbye, ToClient, Wire};
-use crate::requests::FIRST_CLIENT_REQUEST;
 use crate::types::{Bytes, Index, Name, RequestId, Shape, SortedMap, SortedSet, Ticks};
 
 /// Serves the [`Client`](super::Client)s of one member. It owns no node, and is called around the steps of one:
@@ -124,7 +124,7 @@ pub struct Gateway {
     /// The time of the last input or flush.
     now: Duration,
     routes: Routes,
-    requests: Requests,
+    calls: GatewayCalls,
     awaited: Awaited,
     /// The connections that have ended in this step, until their last calls have had a turn.
     ended: Vec<ConnectionId>,
@@ -280,7 +280,7 @@ impl Gateway {
             arrivals: Arrivals::default(),
             now: Duration::ZERO,
             routes: Routes::default(),
-            requests: Requests::new(),
+            calls: GatewayCalls::new(),
             awaited: Awaited::new(),
             ended: Vec::new(),
             due: VecDeque::new(),
@@ -360,14 +360,14 @@ impl Gateway {
         self.make_requests(&serving, add);
         self.remove_ended();
 
-        let load = self.requests.load();
+        let load = self.calls.load();
         node.reserve_for_clients(load.requests, load.bytes);
     }
 
     /// Takes an output of the node. Returns it unless it is a reply to one of the gateway's requests.
     pub fn observe(&mut self, output: Output) -> Option<Output> {
         let Output::Reply(reply) = output else { return Some(output) };
-        let Some(purpose) = self.requests.finish(reply.id) else {
+        let Some(purpose) = self.calls.finish(reply.id) else {
             return Some(Output::Reply(reply));
         };
         self.on_answered(purpose, reply.outcome);
@@ -435,7 +435,7 @@ impl Gateway {
 
     fn next_flush(&self) -> Duration {
         let has_work = !self.due.is_empty()
-            || self.requests.has_work()
+            || self.calls.has_work()
             || !self.arrivals.is_empty()
             || !self.searchers.is_empty()
             || !self.copiers.is_empty()
@@ -449,7 +449,7 @@ impl Gateway {
             && self.users.is_empty()
             && self.relays.by_emitter.is_empty()
             && self.tokens.in_progress.values().all(|check| check.is_cancelled)
-            && self.requests.pending.is_empty();
+            && self.calls.pending.is_empty();
         let mut next = if is_idle { Duration::MAX } else { self.next_sweep };
         next = next.min(self.batch.next_release());
         if let Some(&(until, _)) = self.paused.first() {
@@ -524,7 +524,7 @@ impl Gateway {
     fn remove(&mut self, id: ConnectionId) {
         let Some(mut connection) = self.connections.remove(&id) else { return };
 
-        let pool = self.requests.pool_of(&connection);
+        let pool = self.calls.pool_of(&connection);
         connection.room.on_closed(pool);
         self.status.waiting_bytes -= connection.queue.share();
 

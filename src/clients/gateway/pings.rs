@@ -6,7 +6,7 @@ use core::mem::take;
 
 use super::Gateway;
 use super::connection::{Stage, Turn};
-use super::requests::{Purpose, Reader, Renewal};
+use super::pending::{Purpose, Reader, Renewal};
 use crate::clients::ids::{ConnectionId, PingId};
 use crate::commands::{Answer, AnswerData, CLIENT_LEASES, Query};
 use crate::interface::{Input, NotExecuted, Outcome, Request};
@@ -16,8 +16,8 @@ use crate::types::{Index, Lease, Ticks};
 
 impl Gateway {
     pub(super) fn make_renewals(&mut self, add: &mut dyn FnMut(Input)) {
-        while self.requests.may_renew()
-            && let Some(id) = self.requests.renewers.pop_front()
+        while self.calls.may_renew()
+            && let Some(id) = self.calls.renewers.pop_front()
         {
             let Some(connection) = self.connections.get_mut(&id) else { continue };
             let ping = connection.ping.take();
@@ -27,24 +27,24 @@ impl Gateway {
             {
                 let query = Query::Lease { name: CLIENT_LEASES, lease: Lease::of_client(lease) };
                 let renewal = Renewal { connection: id, ping, lease };
-                add(self.requests.make(Request::read(query), Purpose::Renewal(renewal)));
+                add(self.calls.make(Request::read(query), Purpose::Renewal(renewal)));
             } else {
-                self.requests.synchronize(id, ping);
+                self.calls.synchronize(id, ping);
             }
         }
     }
 
     pub(super) fn make_shared_read(&mut self, add: &mut dyn FnMut(Input)) {
-        if self.requests.may_read() {
-            let readers = take(&mut self.requests.readers);
-            add(self.requests.make(Request::read(Query::Nothing), Purpose::SharedRead(readers)));
+        if self.calls.may_read() {
+            let readers = take(&mut self.calls.readers);
+            add(self.calls.make(Request::read(Query::Nothing), Purpose::SharedRead(readers)));
         }
     }
 
     pub(super) fn on_renewal_answered(&mut self, renewal: Renewal, outcome: &Outcome) {
         if matches!(outcome, Outcome::Done { answer: Answer(AnswerData::Flag(true)), .. }) {
             // The pong has the time of the lease, which only the node can provide.
-            self.requests.renewed.push(renewal);
+            self.calls.renewed.push(renewal);
         } else {
             let reader = Reader { connection: renewal.connection, ping: Some(renewal.ping) };
             self.on_read(reader, outcome);
@@ -67,10 +67,10 @@ impl Gateway {
                 // The next attempt is for a newer ping, if one has arrived.
                 connection.ping.get_or_insert(ping);
                 connection.is_renewing = false;
-                self.requests.on_ping(id, connection);
+                self.calls.on_ping(id, connection);
             }
             (Outcome::NotExecuted(NoLeader | TimedOut), None) => {
-                self.requests.synchronize(id, None);
+                self.calls.synchronize(id, None);
             }
             _ => self.close(id, Goodbye::Unavailable),
         }
@@ -78,7 +78,7 @@ impl Gateway {
 
     /// Adds the pongs for the renewals that the group has confirmed in this step.
     pub(super) fn report_renewals(&mut self, node: &Serving<'_>) {
-        for Renewal { connection, ping, lease } in take(&mut self.requests.renewed) {
+        for Renewal { connection, ping, lease } in take(&mut self.calls.renewed) {
             // This gateway's own time may be longer than that of the lease.
             let time = node.state.time_of(Lease::of_client(lease));
             self.pong(connection, ping, time.map(|time| (lease, time)));
@@ -89,7 +89,7 @@ impl Gateway {
         let early = self.encode(&ToClient::EarlyPong(ping.0, renewed));
         let Some(connection) = self.connections.get_mut(&id) else { return };
         connection.is_renewing = false;
-        self.requests.on_ping(id, connection);
+        self.calls.on_ping(id, connection);
 
         if connection.link.is_extended() {
             connection.link.early_pong = Some(early);

@@ -32,7 +32,7 @@ impl Gateway {
         let connection = self.connections.get_mut(&id).expect("it has a call");
         let tier = connection.access.tier();
         let limit = connection.max_result_bytes(self.settings.max_waiting_bytes);
-        let pool = self.requests.pool_of(connection);
+        let pool = self.calls.pool_of(connection);
         let Connection { inbox, room, pop_estimate, .. } = &mut **connection;
         let call = inbox.calls.front_mut().expect("it has a call");
 
@@ -78,7 +78,7 @@ impl Gateway {
     /// Ends the reservation of a pop that the node has answered.
     pub(super) fn release_pop(&mut self, id: ConnectionId, reserved: Reserved, outcome: &Outcome) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
-        let pool = self.requests.pool_of(connection);
+        let pool = self.calls.pool_of(connection);
         connection.room.release(reserved.bytes, pool);
 
         // It was skipped for its size. Other consumers may change the queue again before the next copy is applied.

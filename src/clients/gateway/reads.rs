@@ -53,7 +53,7 @@ impl Gateway {
 
         // With earlier reads, it already waits for its turn or for room.
         if connection.inbox.reads.len() == 1 {
-            self.requests.turns_of(connection).readers.push_back(id);
+            self.calls.turns_of(connection).readers.push_back(id);
         }
     }
 
@@ -62,7 +62,7 @@ impl Gateway {
         for tier in Tier::ALL {
             let end = self.work.total() + STEP_BUDGET;
             while self.work.total() < end
-                && let Some(id) = self.requests.turns_mut(tier).readers.pop_front()
+                && let Some(id) = self.calls.turns_mut(tier).readers.pop_front()
             {
                 self.serve_read(id, node);
             }
@@ -73,7 +73,7 @@ impl Gateway {
     fn serve_read(&mut self, id: ConnectionId, node: &Serving<'_>) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let Some(mut read) = connection.inbox.reads.pop_front() else { return };
-        let turns = self.requests.turns_of(connection);
+        let turns = self.calls.turns_of(connection);
         // A read that still lacks room does not find its entries again.
         if !turns.pool.admits(read.needed_bytes, self.settings.max_total_waiting_bytes) {
             connection.inbox.reads.push_front(read);

@@ -168,12 +168,12 @@ impl Gateway {
                     // The lease of a limited client is checked with its first update.
                     Access::Unauthenticated | Access::Limited(_) => {}
                 }
-                self.requests.synchronize(id, None);
+                self.calls.synchronize(id, None);
             }
             // Long contents may delay the first update, and the lease must outlast them.
             (Stage::Confirming | Stage::Resuming | Stage::Open, ToGateway::Ping(number)) => {
                 connection.ping = Some(PingId(number));
-                self.requests.on_ping(id, connection);
+                self.calls.on_ping(id, connection);
             }
             (Stage::Confirming | Stage::Resuming | Stage::Open, ToGateway::Renew(token))
                 if connection.link.is_extended() =>
@@ -253,7 +253,7 @@ impl Gateway {
         }
 
         let call = WaitingCall { id: call_id, request, arrived_at };
-        self.requests.enqueue(id, connection, call);
+        self.calls.enqueue(id, connection, call);
         Ok(())
     }
 }
@@ -354,6 +354,6 @@ mod tests {
         let call = Call { id: 1, session: None, timeout: None, shapes: List::new(), method };
 
         assert_eq!(gateway.on_message(id, ToGateway::Call(call)), Err(Goodbye::Unauthorized));
-        assert!(!gateway.requests.has_work());
+        assert!(!gateway.calls.has_work());
     }
 }

@@ -9,8 +9,8 @@ use core::time::Duration;
 
 use super::Gateway;
 use super::connection::{Connection, Turn};
+use super::pending::Purpose;
 use super::relay_table::{Relay, RelayState};
-use super::requests::Purpose;
 use crate::clients::ids::ConnectionId;
 use crate::collections::emitter::state::events_of;
 use crate::commands::{CollectionKind, SubscriptionChange};
@@ -84,7 +84,7 @@ impl Gateway {
             let kind = RequestKind::Subscription { emitter: RELAYS, change, id: None };
             let request = Request::new(kind).while_busy();
             self.relays.pending += 1;
-            add(self.requests.make(request, Purpose::Subscription(is_wanted.then_some(name))));
+            add(self.calls.make(request, Purpose::Subscription(is_wanted.then_some(name))));
         }
     }
 

@@ -41,7 +41,7 @@ impl Gateway {
             return Outcome::NotExecuted(NotExecuted::TooLarge { bytes, limit });
         }
         if !is_small {
-            let pool = self.requests.pool_of(connection);
+            let pool = self.calls.pool_of(connection);
             connection.room.on_queued(bytes, pool);
         }
         outcome
@@ -81,7 +81,7 @@ impl Gateway {
             return Outcome::Unknown(Unknown::ResultUnavailable);
         }
 
-        let pool = self.requests.pool_of(connection);
+        let pool = self.calls.pool_of(connection);
         connection.room.on_queued(bytes, pool);
         outcome
     }

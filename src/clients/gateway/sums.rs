@@ -4,7 +4,7 @@
 use super::Gateway;
 use super::access::Tier;
 use super::connection::{Stage, Turn};
-use super::requests::{CallKind, Load, Loads, Purpose, RENEWAL_BYTES};
+use super::pending::{CallKind, Load, Loads, Purpose, RENEWAL_BYTES};
 
 impl Gateway {
     /// Takes linear time, so it skips a gateway with many connections.
@@ -29,7 +29,7 @@ impl Gateway {
             anonymous += usize::from(connection.stage < Stage::Admitted);
             follows += connection.follows.len() as u64;
 
-            let turns = self.requests.turns(connection.access.tier());
+            let turns = self.calls.turns(connection.access.tier());
             let inbox = &connection.inbox;
             assert!(
                 inbox.calls.is_empty()
@@ -94,7 +94,7 @@ impl Gateway {
         let mut renewals = 0;
         let mut shared_reads = 0;
         let mut total = Load::default();
-        for (_, purpose) in self.requests.pending.iter() {
+        for (_, purpose) in self.calls.pending.iter() {
             total.requests += 1;
             match purpose {
                 Purpose::Call(call) => {
@@ -113,11 +113,11 @@ impl Gateway {
             }
         }
 
-        assert_eq!(self.requests.load(), total, "the load of the node");
-        assert_eq!(u64::from(self.requests.is_reading), shared_reads, "shared reads");
-        assert_eq!(self.requests.turns(Tier::Trusted).loads, trusted, "calls of trusted clients");
-        assert_eq!(self.requests.turns(Tier::Limited).loads, limited, "calls of limited clients");
-        assert_eq!(self.requests.renewals, renewals, "pending renewals");
+        assert_eq!(self.calls.load(), total, "the load of the node");
+        assert_eq!(u64::from(self.calls.is_reading), shared_reads, "shared reads");
+        assert_eq!(self.calls.turns(Tier::Trusted).loads, trusted, "calls of trusted clients");
+        assert_eq!(self.calls.turns(Tier::Limited).loads, limited, "calls of limited clients");
+        assert_eq!(self.calls.renewals, renewals, "pending renewals");
     }
 
     fn assert_room(&self) {
@@ -125,7 +125,7 @@ impl Gateway {
             let of_tier =
                 self.connections.values().filter(|connection| connection.access.tier() == tier);
             let used: u64 = of_tier.map(|connection| connection.room.used()).sum();
-            assert_eq!(self.requests.turns(tier).pool.used(), used, "room for results");
+            assert_eq!(self.calls.turns(tier).pool.used(), used, "room for results");
         }
 
         let mut reserved = 0;
@@ -142,7 +142,7 @@ impl Gateway {
 
         // A closed connection frees its room while its pops are still pending.
         let mut for_pops = 0;
-        for (_, purpose) in self.requests.pending.iter() {
+        for (_, purpose) in self.calls.pending.iter() {
             if let Purpose::Call(call) = purpose
                 && let CallKind::Pop(reservation) = &call.kind
                 && self.connections.contains_key(&call.connection)

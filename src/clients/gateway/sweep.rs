@@ -48,7 +48,7 @@ impl Gateway {
         }
 
         for tier in Tier::ALL {
-            let pool = &mut self.requests.turns_mut(tier).pool;
+            let pool = &mut self.calls.turns_mut(tier).pool;
             // A waiting pop may have timed out.
             pool.has_changed = true;
             debug_assert!(!self.connections.is_empty() || pool.used() == 0);

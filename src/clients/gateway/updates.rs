@@ -61,7 +61,7 @@ impl Gateway {
             return;
         }
 
-        let pool = self.requests.pool_of(connection);
+        let pool = self.calls.pool_of(connection);
         connection.room.on_written(pool);
         let turn = if connection.link.has_overtaking() { Turn::AtOnce } else { connection.turn };
         self.schedule(id, turn);
@@ -99,7 +99,7 @@ impl Gateway {
     fn total_limit(&self) -> u64 {
         let total = self.settings.max_total_waiting_bytes;
         let lacking = self.settings.max_waiting_bytes.saturating_sub(total / 4);
-        let results = Tier::ALL.map(|tier| self.requests.turns(tier).pool.used());
+        let results = Tier::ALL.map(|tier| self.calls.turns(tier).pool.used());
         total.saturating_add(lacking.min(results.iter().sum()))
     }
 
@@ -308,7 +308,7 @@ impl Gateway {
         connection.paused_until = None;
 
         // The first ping of a limited client has waited for the check of its lease.
-        self.requests.on_ping(id, connection);
+        self.calls.on_ping(id, connection);
     }
 
     /// Lets the user of a limited connection pay for the work since the total was `before`.

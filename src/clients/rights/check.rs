@@ -13,7 +13,7 @@ use super::grant::{Grant, Right};
 use super::objection::Objection::{self, Lacks, NoKeys, OnlyTrusted};
 use super::quotas::Quotas;
 use crate::collections::jobs::held::owner_of;
-use crate::collections::jobs::requests;
+use crate::collections::jobs::service_jobs;
 use crate::collections::len;
 use crate::collections::lock::state as lock;
 use crate::commands::CollectionKind::{self, Emitter, Jobs, Lock, Map, Queue, Record, RemoteMap};
@@ -311,7 +311,7 @@ impl<'a> Check<'a> {
     fn request(&mut self, name: &Name, value: &Bytes, options: &mut JobOptions) -> Verdict {
         let pusher = Pusher::Limited { user: String::from_utf8_lossy(self.user).into() };
         let jobs = self.collection(name).filter(|found| found.kind() == Jobs);
-        let existing = jobs.map_or(0, |jobs| requests::count_of(jobs, &pusher));
+        let existing = jobs.map_or(0, |jobs| service_jobs::count_of(jobs, &pusher));
 
         let addition = Addition::Items { values: from_ref(value), new: 1, existing };
         let grant = self.add(&self.grants_to_request(name), addition, Lacks("request"))?;

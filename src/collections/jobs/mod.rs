@@ -2,7 +2,7 @@
 //!
 //! - `handle.rs` has the calls, and `service.rs` those for jobs with results. `view.rs` has the local reads.
 //! - `state.rs` applies commands to the jobs and claims in `slots.rs`. `results.rs` keeps results for their pushers,
-//!   `requests.rs` has what a request adds to a job, `ready.rs` which job a claim gets, and `backup.rs` what a restore does to jobs.
+//!   `service_jobs.rs` has what a request adds to a job, `ready.rs` which job a claim gets, and `backup.rs` what a restore does to jobs.
 //! - A client gets its own claims through `held.rs`, and all jobs through `details.rs`.
 //! - `model.rs` is a simple model for tests, and `random_requests.rs` tests requests.
 
@@ -15,9 +15,9 @@ mod model;
 #[cfg(test)]
 mod random_requests;
 pub(crate) mod ready;
-pub(crate) mod requests;
 pub(crate) mod results;
 pub(crate) mod service;
+pub(crate) mod service_jobs;
 pub(crate) mod slots;
 pub(crate) mod state;
 pub(crate) mod view;

@@ -10,7 +10,7 @@
 //!
 //! A manual claim takes the first job of both lists.
 
-use super::requests;
+use super::service_jobs;
 use super::slots::{
     Job, Key, Listed, WaitingClaim, WorkerClaim, encode_pusher, first_aside, first_aside_of,
     first_manual_claim, first_ready, first_waiting, has_unstored, read, remove, write,
@@ -170,7 +170,7 @@ fn is_paused(jobs: CollectionRef<'_>, user: &Bytes) -> bool {
 
 /// `expire` must remove a late request before a claim gets the next job.
 fn unless_late(jobs: &CollectionMut<'_>, first: Listed) -> Option<Listed> {
-    (!requests::is_late(jobs, first.job)).then_some(first)
+    (!service_jobs::is_late(jobs, first.job)).then_some(first)
 }
 
 fn mark_of(id: JobId, job: &Job) -> Key {

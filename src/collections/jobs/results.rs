@@ -4,11 +4,11 @@
 //! job, and `Kept(pusher, END)` the next offset. So the size of a pusher's results is a difference, and each of these slots
 //! can expire by itself. A failed job needs none of them, since it stays in the queue.
 //!
-//! The outcomes of requests end in any order, so `requests.rs` counts them in an account instead.
+//! The outcomes of requests end in any order, so `service_jobs.rs` counts them in an account instead.
 
 use alloc::string::ToString;
 
-use super::requests::{self, MAX_REQUESTS, account_of};
+use super::service_jobs::{self, MAX_REQUESTS, account_of};
 use super::slots::{
     Ending, Job, KEPT_TICKS, KeptOutcome, KeptResult, Key, encode_pusher, first_kept, has_unstored,
     may_read, read, remove, write,
@@ -53,7 +53,8 @@ pub(crate) fn check_room(
         }
         // The caller of a request may have crashed. Its further results must not take the room of its expired ones.
         RoomFor::LongWait(receipt) => {
-            let is_request = jobs.is_some_and(|jobs| requests::find(jobs, receipt.job).is_some());
+            let is_request =
+                jobs.is_some_and(|jobs| service_jobs::find(jobs, receipt.job).is_some());
             return refuse_if(is_request, budget.limit);
         }
     };
@@ -113,7 +114,7 @@ struct Demand {
 /// Returns nothing if the group would not keep the result.
 fn demand_of_result(jobs: CollectionRef<'_>, receipt: JobReceipt, bytes: u64) -> Option<Demand> {
     let job: Job = read(jobs, &Key::Job(receipt.job))?;
-    let request = requests::find(jobs, receipt.job);
+    let request = service_jobs::find(jobs, receipt.job);
     let is_kept = job.is_asked()
         && job.state == JobState::Claimed(receipt.claim)
         && !request.is_some_and(|request| request.is_forgotten);

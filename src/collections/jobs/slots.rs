@@ -149,7 +149,7 @@ pub(super) enum Key {
     Result(JobId),
     /// Orders the results of an encoded pusher; see `results.rs`.
     Kept(Bytes, u64),
-    /// A job that is a request, until its deadline; see `requests.rs`.
+    /// A job that is a request, until its deadline; see `service_jobs.rs`.
     Request(JobId),
     /// A request that waits for a place of its encoded pusher.
     Line(Bytes, JobId),

@@ -11,7 +11,7 @@ use super::slots::{
     Ending, Job, Key, Request, WaitingClaim, WorkerClaim, decode, first_blocked, may_read, read,
     remove, write,
 };
-use super::{requests, results};
+use super::{results, service_jobs};
 use crate::commands::{
     Answer, AnswerData, ChangeKind, Expiry, JobClaim, JobFailure, JobId, JobOptions, JobReceipt,
     JobState, JobTicket, JobsChange, JobsCommand, MAX_CLAIMED, Origin, Pusher, WORKER_LIMIT,
@@ -110,11 +110,12 @@ pub(crate) fn expire(jobs: &mut CollectionMut<'_>, limit: u64) -> Expired {
         if let Key::Job(id) = key {
             expire_job(jobs, id);
         } else if let Key::Request(id) = key {
-            let request = requests::find(jobs.as_ref(), id).expect("the slots of jobs are valid");
+            let request =
+                service_jobs::find(jobs.as_ref(), id).expect("the slots of jobs are valid");
             expired.requests += u64::from(!request.may_have_run);
             stop_request(jobs, id, request);
         } else if let Key::Outcome(id) = key {
-            requests::remove_outcome(jobs, id);
+            service_jobs::remove_outcome(jobs, id);
         } else {
             remove(jobs, &key);
         }
@@ -168,12 +169,12 @@ fn forget(jobs: &mut CollectionMut<'_>, ticket: JobTicket, pusher: Option<&Pushe
 
     let origin = read::<Job>(jobs.as_ref(), &Key::Job(ticket.job)).and_then(|job| job.origin);
     if origin.is_some_and(|origin| may_read(ticket, limited_user, &origin))
-        && let Some(request) = requests::find(jobs.as_ref(), ticket.job)
+        && let Some(request) = service_jobs::find(jobs.as_ref(), ticket.job)
     {
         stop_request(jobs, ticket.job, Request { is_forgotten: true, ..request });
         return true;
     }
-    requests::forget_outcome(jobs, ticket, limited_user)
+    service_jobs::forget_outcome(jobs, ticket, limited_user)
 }
 
 /// Lets no further worker get a request. One that has it may finish.
@@ -219,7 +220,7 @@ fn push(
     };
     report(jobs, JobsChange::Pushed { job: id, value: value.clone() });
     if let Some(deadline) = deadline {
-        requests::open(jobs, id, &job.pusher(), deadline);
+        service_jobs::open(jobs, id, &job.pusher(), deadline);
     }
     enqueue(jobs, id, job, options.delay);
     id
@@ -243,14 +244,14 @@ fn enqueue(jobs: &mut CollectionMut<'_>, id: JobId, mut job: Job, delay: u64) {
 fn admit(jobs: &mut CollectionMut<'_>, id: JobId, mut job: Job, expiry: Expiry) {
     job.state = if expiry != Expiry::Never {
         JobState::Delayed
-    } else if requests::take_place(jobs, id, &job) {
+    } else if service_jobs::take_place(jobs, id, &job) {
         JobState::Ready
     } else {
         JobState::Blocked
     };
     write(jobs, &Key::Job(id), &job, expiry);
     if job.state == JobState::Ready {
-        write(jobs, &requests::ready_key(jobs.as_ref(), id, &job), &(), Expiry::Never);
+        write(jobs, &service_jobs::ready_key(jobs.as_ref(), id, &job), &(), Expiry::Never);
     }
 }
 
@@ -290,7 +291,7 @@ fn serve(
         write(jobs, &Key::Job(id), &job, Expiry::After(request.ticks));
         claimed.push(id);
 
-        requests::on_claimed(jobs, id, &job);
+        service_jobs::on_claimed(jobs, id, &job);
         advance_line(jobs, &job);
     }
 
@@ -309,7 +310,7 @@ fn complete(jobs: &mut CollectionMut<'_>, receipt: JobReceipt, result: Option<&B
     leave_claim(jobs, receipt.claim, receipt.job);
     ready::on_attempt_ended(jobs, receipt.job, &job);
     remove(jobs, &Key::Job(receipt.job));
-    if requests::find(jobs.as_ref(), receipt.job).is_some() {
+    if service_jobs::find(jobs.as_ref(), receipt.job).is_some() {
         close_request(jobs, receipt.job, &job, Some(Ending::Completed(result.cloned())));
     } else if let Some(origin) = job.origin.filter(|origin| origin.asked_at.is_some()) {
         results::keep(jobs, receipt.job, origin, result.cloned());
@@ -351,7 +352,7 @@ fn end_attempt(
     let public = if is_private { JobFailure::Reported(String::new()) } else { failure.clone() };
 
     // A request only runs again after a fault of its worker.
-    let is_request = requests::find(jobs.as_ref(), id).is_some();
+    let is_request = service_jobs::find(jobs.as_ref(), id).is_some();
     let may_repeat = !(is_request && is_reported) && job.attempts < job.max_attempts;
     if may_repeat && may_return(jobs.as_ref(), id) {
         report(jobs, JobsChange::Returned { job: id, failure: public });
@@ -370,13 +371,13 @@ fn end_attempt(
 
 /// Returns whether a job that a worker has had may go to another one.
 fn may_return(jobs: CollectionRef<'_>, id: JobId) -> bool {
-    requests::find(jobs, id).is_none_or(|request| !request.is_last_attempt)
+    service_jobs::find(jobs, id).is_none_or(|request| !request.is_last_attempt)
 }
 
 /// Ends a job's request, if it is one.
 fn close_request(jobs: &mut CollectionMut<'_>, id: JobId, job: &Job, ending: Option<Ending>) {
-    if let Some(request) = requests::find(jobs.as_ref(), id) {
-        requests::close(jobs, id, job, request, ending);
+    if let Some(request) = service_jobs::find(jobs.as_ref(), id) {
+        service_jobs::close(jobs, id, job, request, ending);
         advance_line(jobs, job);
     }
 }
@@ -384,7 +385,7 @@ fn close_request(jobs: &mut CollectionMut<'_>, id: JobId, job: &Job, ending: Opt
 /// Lets the next request of a job's user take a place that has become free.
 fn advance_line(jobs: &mut CollectionMut<'_>, job: &Job) {
     if jobs.as_ref().job_totals().requests > 0
-        && let Some(next) = requests::leave_line(jobs, &job.pusher())
+        && let Some(next) = service_jobs::leave_line(jobs, &job.pusher())
         && let Some(job) = read(jobs.as_ref(), &Key::Job(next))
     {
         admit(jobs, next, job, Expiry::Never);
@@ -427,7 +428,7 @@ fn remove_job(jobs: &mut CollectionMut<'_>, id: JobId, ending: Option<Ending>) -
             has_turn = false;
         }
         (JobState::Ready, _) => {
-            ready::unlist(jobs, &requests::ready_key(jobs.as_ref(), id, &job), Some(&job))
+            ready::unlist(jobs, &service_jobs::ready_key(jobs.as_ref(), id, &job), Some(&job))
         }
         (JobState::Claimed(claim), _) => {
             leave_claim(jobs, *claim, id);

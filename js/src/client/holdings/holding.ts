@@ -6,7 +6,7 @@ import type { HamokError } from '../../error.js';
 import type { Connection } from '../connection.js';
 import type { OwnRequest } from '../machine/mirror.js';
 import type { Index, WireVariant } from '../protocol/wire.js';
-import { command } from '../requests/typed.js';
+import { command } from '../calls/typed.js';
 
 /** A fence, as the classes of collections take it. */
 export type FenceValue = readonly [group: string, index: Index, position: number];

@@ -7,7 +7,7 @@ import type { Connection } from '../connection.js';
 import { closed, errorOf } from '../errors.js';
 import { notExecuted, unknown } from '../protocol/outcome.js';
 import type { Index, WireVariant } from '../protocol/wire.js';
-import { SYNC } from '../requests/requests.js';
+import { SYNC } from '../calls/convert.js';
 import { Holding } from './holding.js';
 
 export class Keeper {

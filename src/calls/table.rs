@@ -18,7 +18,7 @@ use crate::types::{
 
 /// The requests that this node has received since its start and not completed yet.
 #[derive(Debug)]
-pub(crate) struct Requests {
+pub(crate) struct PendingCalls {
     pub(super) me: Identity,
     pub(super) limits: Limits,
     pub(super) pending: RecentMap<RequestKey, Pending>,
@@ -160,7 +160,7 @@ pub(crate) struct EventCounters {
 
 type CodecGuard = fn(&mut dyn FnMut());
 
-impl Requests {
+impl PendingCalls {
     pub(crate) fn new(config: &Config, me: Identity) -> Self {
         Self {
             me,

@@ -5,14 +5,14 @@ use alloc::vec::Vec;
 use super::pending::{
     PendingKind, PendingRead, PendingRemoteRead, Proposed, RemoteReadStage, RequestKey,
 };
-use super::table::{OwnSession, Requests};
+use super::table::{OwnSession, PendingCalls};
 use crate::commands::Command;
 use crate::interface::{CommandId, NotExecuted, Outcome, Patience};
 use crate::raft::{Forwarding, Raft};
 use crate::replica::ReplicatedState;
 use crate::wire::Proposal;
 
-impl Requests {
+impl PendingCalls {
     /// Forwards the requests that are due.
     #[inline]
     pub(crate) fn forward(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {

@@ -7,14 +7,14 @@
 use alloc::vec::Vec;
 
 use super::pending::{PendingAdmin, PendingKind, PendingRead, RequestKey};
-use super::table::Requests;
+use super::table::PendingCalls;
 use crate::commands::{Answer, AnswerData};
 use crate::interface::{AdminRequest, NotExecuted, Outcome, Unknown};
 use crate::raft::{Forwarding, Raft};
 use crate::types::{ChangeRefusal, Index, MemberChange, NodeId};
 use crate::wire::{AdminOutcome, AdminRefusal, Task};
 
-impl Requests {
+impl PendingCalls {
     pub(super) fn forward_admin_request(&mut self, key: RequestKey, raft: &mut Raft, now: u64) {
         let me = self.me.peer.id;
         let Some(admin) = self.pending.get_mut(&key).and_then(|pending| pending.admin_mut()) else {

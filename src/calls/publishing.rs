@@ -9,7 +9,7 @@
 use alloc::vec::Vec;
 
 use super::pending::RequestKey;
-use super::table::Requests;
+use super::table::PendingCalls;
 use crate::commands::{Answer, AnswerData, CollectionKind, Refusal};
 use crate::delivery::{PublishedEvent, RELAYS};
 use crate::interface::{Emission, Event, NotExecuted, Outcome, Output, Publish};
@@ -18,7 +18,7 @@ use crate::replica::ReplicatedState;
 use crate::tables::CollectionRef;
 use crate::types::{Peer, Sequence, SortedMap};
 
-impl Requests {
+impl PendingCalls {
     /// The number of outstanding acknowledgements.
     pub(crate) fn unacknowledged_events(&self) -> u64 {
         self.send_windows.len()

@@ -8,7 +8,7 @@ use super::pending::{
     Pending, PendingAdmin, PendingCommand, PendingKind, PendingPublish, PendingRead,
     PendingRemoteRead, Proposals, RequestKey,
 };
-use super::table::Requests;
+use super::table::PendingCalls;
 use crate::commands::{CollectionCommand, Operation, PopBound};
 use crate::interface::{
     CommandId, Event, ExpectedTypes, NotExecuted, Outcome, Output, OutsideField, Patience, Request,
@@ -17,7 +17,7 @@ use crate::interface::{
 use crate::replica::ReplicatedState;
 use crate::types::{Name, RequestId, Shape};
 
-impl Requests {
+impl PendingCalls {
     /// Stores a request until it is answered. A request that cannot be executed is answered
     /// immediately.
     pub(crate) fn on_request(

@@ -10,7 +10,7 @@ use hamok::{
     RequestState, RoomFor, Service, Ticks,
 };
 
-use crate::asking::PAUSE_FOR_RATE;
+use crate::job_waits::PAUSE_FOR_RATE;
 use crate::node::AppNode;
 use crate::retry::{Persistence, is_temporary};
 use crate::shared::Shared;

@@ -5,12 +5,12 @@
 //!
 //! # The life of a command
 //!
-//! 1. **Received:** [`Requests::on_request`] stores the command with its deadline.
-//! 2. **Forwarded:** At the end of the step, [`Requests::forward`] proposes it to the leader. It is
+//! 1. **Received:** [`PendingCalls::on_request`] stores the command with its deadline.
+//! 2. **Forwarded:** At the end of the step, [`PendingCalls::forward`] proposes it to the leader. It is
 //!    proposed again if the leader changes or the reply is late.
 //! 3. **Appended:** The leader has appended the proposal to its log, but may still lose it.
 //! 4. **Applied:** One of the proposals is committed. This node applies it and calls
-//!    [`Requests::on_applied`].
+//!    [`PendingCalls::on_applied`].
 //! 5. **Answered:** The result becomes the reply, and the command is removed.
 //!
 //! Several proposals of one command may be committed. Each contains the same session and sequence
@@ -33,22 +33,22 @@
 //!
 //! - Linearizable reads request an index from the leader and are answered once it is applied
 //!   (`forwarding.rs`). Reads of external stores also call the store (`remote_reads.rs`).
-//! - Changes of the members or the leader are executed by the leader (`admin_requests.rs`).
+//! - Changes of the members or the leader are executed by the leader (`admin.rs`).
 //! - Events are sent directly to their subscribers (`publishing.rs`).
 //! - Bulk calls without items are answered immediately (`empty_calls.rs`).
 //! - Closing a collection, cancelling a request and stopping the node concern only this node
-//!   (`node_requests.rs`).
+//!   (`local.rs`).
 //!
 //! A gateway makes the requests of clients (`of_clients.rs`).
 //! The number and the size of the pending requests are limited (`usage.rs`).
 //! A command is only proposed if the group has its format version (`versions.rs`).
 
-mod admin_requests;
+mod admin;
 mod applied;
 mod bulk;
 mod empty_calls;
 mod forwarding;
-mod node_requests;
+mod local;
 mod of_clients;
 mod order;
 mod pending;
@@ -64,4 +64,4 @@ mod versions;
 
 pub(crate) use self::empty_calls::answer_if_empty;
 pub(crate) use self::of_clients::FIRST_CLIENT_REQUEST;
-pub(crate) use self::table::Requests;
+pub(crate) use self::table::PendingCalls;

@@ -2,13 +2,13 @@
 
 use super::bulk::outcome_of_part;
 use super::pending::{PendingCommand, PendingKind, RemoteReadStage, RequestKey};
-use super::table::Requests;
+use super::table::PendingCalls;
 use crate::commands::{Answer, AnswerData, Operation, RemoteOutcome};
 use crate::interface::{NotExecuted, Outcome, Output, Patience, Reply, Unknown, WaitsFor};
 use crate::raft::{Notice, Raft};
 use crate::types::{Index, Name, RequestId};
 
-impl Requests {
+impl PendingCalls {
     /// Handles a reply of the leader or a change in the group.
     pub(crate) fn on_notice(&mut self, notice: Notice, raft: &Raft, now: u64) {
         if matches!(notice, Notice::LeaderChanged | Notice::MembersChanged) {

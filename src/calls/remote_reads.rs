@@ -14,10 +14,10 @@ use alloc::vec::Vec;
 use core::ops::Range;
 
 use super::pending::{RemoteReadStage, RequestKey};
-use super::table::{CalledRead, FailingRead, Requests};
+use super::table::{CalledRead, FailingRead, PendingCalls};
 use crate::commands::{
-    Answer, AnswerData, Calls, CollectionKind, Refusal, RemoteAction, RemoteAnswer, RemoteCall,
-    RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, StoreError,
+    Answer, AnswerData, CollectionKind, PendingCalls, Refusal, RemoteAction, RemoteAnswer,
+    RemoteCall, RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, StoreError,
 };
 use crate::interface::{Event, Outcome, Output, Problem};
 use crate::raft::Raft;
@@ -30,7 +30,7 @@ const MAX_SHARED_KEYS: usize = 128;
 
 const BEHIND: &str = "the store lacks completed changes; if it has lost them, call `adopt`";
 
-impl Requests {
+impl PendingCalls {
     /// Handles the result of a call. Returns the result if the call was not made by a read.
     pub(crate) fn on_remote_result(
         &mut self,
@@ -145,7 +145,7 @@ impl Requests {
         &mut self,
         applied: Index,
         state: &ReplicatedState,
-        calls: &mut Calls,
+        calls: &mut PendingCalls,
         now: u64,
     ) {
         let reads = &mut self.remote_reads;
@@ -232,7 +232,7 @@ impl Requests {
         key: RequestKey,
         applied: Index,
         state: &ReplicatedState,
-        calls: &mut Calls,
+        calls: &mut PendingCalls,
         shared: &mut Option<RemoteCall>,
         now: u64,
     ) {

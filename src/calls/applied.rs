@@ -3,14 +3,14 @@
 use alloc::vec::Vec;
 
 use super::pending::{PendingCommand, PendingKind, RequestKey};
-use super::table::{OwnSession, Requests};
+use super::table::{OwnSession, PendingCalls};
 use crate::commands::Refusal;
 use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
 use crate::raft::Raft;
 use crate::replica::{Effect, ORDERED_FROM_VERSION, ReplicatedState};
 use crate::types::{EntryId, Index, SessionId, SortedSet};
 
-impl Requests {
+impl PendingCalls {
     /// Handles an applied entry. `effect` is that of its command, if it has one. If only this node can
     /// have proposed the command, returns when it did so first.
     #[inline]

@@ -16,7 +16,7 @@
 use alloc::vec::Vec;
 
 use super::pending::{Proposed, RequestKey};
-use super::table::{Order, OwnSession, Requests};
+use super::table::{Order, OwnSession, PendingCalls};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
 use crate::types::{EntryId, Sequence};
@@ -39,7 +39,7 @@ impl Order {
     }
 }
 
-impl Requests {
+impl PendingCalls {
     /// Holds a command whose last proposal the group has skipped. That proposal can no longer run.
     #[cold]
     pub(super) fn on_skipped(&mut self, key: RequestKey, sequence: Sequence, entry: EntryId) {

@@ -6,13 +6,13 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::pending::{CancelReason, Pending, RequestKey};
-use super::table::Requests;
+use super::table::PendingCalls;
 use crate::commands::{Answer, AnswerData};
 use crate::interface::{Event, NodeRequest, NotExecuted, Outcome, Output, RequestKind};
 use crate::replica::ReplicatedState;
 use crate::types::{Name, RequestId, SortedSet};
 
-impl Requests {
+impl PendingCalls {
     /// Whether a collection is closed on this node.
     #[inline]
     pub(crate) fn is_closed(&self, name: &Name) -> bool {

@@ -7,12 +7,12 @@
 use alloc::vec::Vec;
 
 use super::pending::{Pending, Proposals, RequestKey};
-use super::table::{OwnSession, Requests};
+use super::table::{OwnSession, PendingCalls};
 use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
 use crate::replica::ReplicatedState;
 use crate::types::{Index, RecentMap, Sequence, SessionId};
 
-impl Requests {
+impl PendingCalls {
     /// Returns the session and sequence number of a command, and assigns them if necessary. Returns
     /// `None` while the session of this node is not open.
     pub(super) fn assign_command_id(

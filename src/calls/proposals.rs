@@ -1,13 +1,13 @@
 //! Keeps track of the proposals of a command, to decide whether it can still be committed.
 
 use super::pending::{Proposals, Proposed, RequestKey};
-use super::table::{OwnSession, Requests};
+use super::table::{OwnSession, PendingCalls};
 use crate::interface::NotExecuted;
 use crate::raft::Raft;
 use crate::types::{EntryId, Index};
 use crate::wire::{ProposeOutcome, ProposeRefusal};
 
-impl Requests {
+impl PendingCalls {
     pub(super) fn on_propose_reply(
         &mut self,
         key: RequestKey,

@@ -11,13 +11,13 @@ use super::access::Tier;
 use super::connection::{Connection, Stage};
 use super::inbox::{Read, WaitingCall};
 use super::room::{Pool, Reserved};
+use crate::calls::FIRST_CLIENT_REQUEST;
 use crate::clients::ids::{CallId, ConnectionId, PingId};
 use crate::interface::{Demand, Input, Request, RequestKind, WaitsFor};
-use crate::requests::FIRST_CLIENT_REQUEST;
 use crate::types::{Index, Name, RecentMap, RequestId};
 
 #[derive(Debug)]
-pub(super) struct Requests {
+pub(super) struct GatewayCalls {
     pub(super) pending: RecentMap<RequestId, Purpose>,
     next_id: u64,
     trusted: Turns,
@@ -106,7 +106,7 @@ pub(super) struct Reader {
     pub(super) ping: Option<PingId>,
 }
 
-impl Requests {
+impl GatewayCalls {
     pub(super) fn new() -> Self {
         Self {
             pending: RecentMap::new(),

@@ -4,11 +4,11 @@
 //! follows the change in every log, and no member that lacks the version applies it.
 
 use super::pending::RequestKey;
-use super::table::Requests;
+use super::table::PendingCalls;
 use crate::interface::{NotExecuted, Outcome};
 use crate::raft::Raft;
 
-impl Requests {
+impl PendingCalls {
     /// Handles a command that needs a later version than this node has applied. It fails, unless the
     /// group may have that version soon.
     pub(super) fn wait_for_version(

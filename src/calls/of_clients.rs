@@ -1,14 +1,14 @@
 //! How the requests that a gateway makes for clients differ from those of the member's program.
 
 use super::pending::Proposed;
-use super::table::Requests;
+use super::table::PendingCalls;
 use crate::interface::{CommandId, Outcome, Unknown};
 use crate::types::{EntryId, RequestId};
 
 /// The requests of a gateway have this id, or a greater one.
 pub(crate) const FIRST_CLIENT_REQUEST: u64 = 1 << 63;
 
-impl Requests {
+impl PendingCalls {
     /// Adds what the gateway uses to the limits, so that the program keeps all of its room.
     pub(crate) fn reserve_for_clients(&mut self, requests: u64, bytes: u64) {
         self.usages.reserve(
