@@ -309,9 +309,8 @@ impl Config {
         Self { newest_version: Self::LATEST_VERSION, ..Self::new(id, incarnation, bootstrap) }
     }
 
-    /// Creates a configuration with default values and format version 1.
-    ///
-    /// New programs use [`Config::latest`], since some calls need a later format version.
+    /// Use [`Config::latest`] instead. This creates a configuration with default values and format version 1, in which some
+    /// calls fail.
     #[must_use]
     pub fn new(id: NodeId, incarnation: Incarnation, bootstrap: Bootstrap) -> Self {
         Self {

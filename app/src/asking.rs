@@ -30,6 +30,7 @@ pub enum AskError {
     Gone,
 }
 
+/// # Jobs with results that outlast their caller
 impl AppNode {
     /// Pushes a job, and waits for its [result](hamok::manual::jobs#results-that-outlast-their-caller), also across reconnections and
     /// restarts of servers. The job is pushed at most once.

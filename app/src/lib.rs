@@ -4,14 +4,27 @@
 //! on servers, and `hamok-sim` runs the same code with simulated faults. Both export what an application
 //! needs of it.
 //!
-//! - To write a function for both, take an [`AppNode`].
-//! - To use it without `async`, as in a game loop, wrap the futures in [`Pending`].
-//! - To run a node with your own connections and storage, use a [`Runner`].
-//! - To run a [client](hamok::manual::clients) on your own connections, use a [`ClientRunner`].
-//! - To control its ticks, too, implement [`Host`], and connect a [`Backend`] to the node.
+//! # Main types by task
+//!
+//! | to | use |
+//! |---|---|
+//! | write a function for servers, clients and the simulator | [`AppNode`] |
+//! | hold a lock, execute a job, or follow changes | [`LockGuard`], [`Job`], [`Changes`] |
+//! | call without `async`, as in a game loop | [`Pending`] |
+//! | run a node with your own connections and storage | [`Runner`] |
+//! | run a [client](hamok::manual::clients) on your own connections | [`ClientRunner`] |
+//! | control the ticks of a node, too | [`Host`], [`Backend`] |
+
+// The reference lists the methods of `AppNode` in the order of these modules.
+mod node;
+mod updates;
+
+mod requesting;
+mod serving;
+
+mod asking;
 
 mod acquisitions;
-mod asking;
 mod backend;
 mod caller;
 mod calls;
@@ -30,7 +43,6 @@ mod job_waits;
 mod keeper;
 mod lines;
 mod locks;
-mod node;
 #[doc(hidden)]
 pub mod observation;
 mod obstacles;
@@ -43,11 +55,9 @@ mod polls;
 mod pops;
 mod ready;
 mod reports;
-mod requesting;
 mod retry;
 mod room;
 mod runner;
-mod serving;
 mod shared;
 mod storing;
 mod subscribers;
@@ -56,7 +66,6 @@ mod tasks;
 mod tests;
 mod timers;
 mod topics;
-mod updates;
 mod waits;
 mod watch;
 mod workers;

@@ -65,6 +65,7 @@ impl RunningNode for AppNode {
     }
 }
 
+/// # Change and read data
 impl AppNode {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
         Self(Arc::new(InUse(shared)))
@@ -253,7 +254,10 @@ impl AppNode {
     ) -> future!('a, Result<T, Failure>) {
         consumers::next_value(self.shared(), queue.clone())
     }
+}
 
+/// # Locks and jobs
+impl AppNode {
     /// Requests a lock, and waits until this process holds it.
     ///
     /// `value` is visible to all nodes while the lock is held. If the future is dropped, the request
@@ -412,7 +416,10 @@ impl AppNode {
     pub fn has_job(&self, receipt: hamok::JobReceipt) -> bool {
         workers::has_job(self.shared(), receipt)
     }
+}
 
+/// # Follow changes and events
+impl AppNode {
     /// Returns the changes of a collection from now on.
     ///
     /// Call it after [`ready`](AppNode::ready): a node that restarts applies its latest entries again,
@@ -472,14 +479,12 @@ impl AppNode {
         status.problem = status.problem.or_else(|| self.shared().lack_of_room());
         status
     }
+}
 
-    /// Returns the number of ticks that take this time, for calls such as
-    /// [`Schedule::after`](hamok::Schedule::after).
-    #[must_use]
-    pub fn ticks(&self, time: Duration) -> Ticks {
-        self.shared().settings.ticks(time)
-    }
-
+/// # Tasks, time and random numbers
+///
+/// Use these in place of your runtime, so that the simulator can run your code, too.
+impl AppNode {
     /// Starts a task, which gets a clone of this handle. Reports of the simulator show its name.
     ///
     /// The task runs on the tokio runtime that has started the node, or in the simulator. Without either, it gets
@@ -569,6 +574,13 @@ impl AppNode {
     /// Runs a future for at most this time on the clock of the node. Returns `None` if it was dropped.
     pub async fn timeout<T>(&self, time: Duration, future: impl Future<Output = T>) -> Option<T> {
         self.shared().timeout(time, future).await
+    }
+
+    /// Returns the number of ticks that take this time, for calls such as
+    /// [`Schedule::after`](hamok::Schedule::after).
+    #[must_use]
+    pub fn ticks(&self, time: Duration) -> Ticks {
+        self.shared().settings.ticks(time)
     }
 
     /// Reports that the application is not stuck. It only matters if the node has a limit, `stuck_after`.

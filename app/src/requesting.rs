@@ -50,6 +50,7 @@ struct Push<'a> {
     reply: Option<BoxFuture<'static, Result<JobTicket, Failure>>>,
 }
 
+/// # Make requests
 impl AppNode {
     /// Makes a [request](hamok::manual::jobs#answer-requests), and waits for the result that [`serve`](AppNode::serve) returns.
     ///

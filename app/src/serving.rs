@@ -82,6 +82,7 @@ struct Counted<'a> {
     stage: Mutex<Stage>,
 }
 
+/// # Serve requests
 impl AppNode {
     /// Answers [requests](hamok::manual::jobs#answer-requests) with the results of `execute`, until the node stops.
     ///

@@ -7,10 +7,16 @@
 //! Use this crate to run a server in a game loop, or on another transport than TCP. Otherwise use `hamok-tokio`,
 //! which is such an adapter. [The manual](hamok::manual::embedding) compares the choices.
 //!
-//! | type | what it is |
+//! # Main types by task
+//!
+//! | to | use |
 //! |---|---|
-//! | [`machine::Machine`] | The state machine: `step(now, input) -> Vec<Output>`. Time and calls are inputs, and all outputs are data. |
-//! | [`Server`] | That machine with a clock and a [`Handle`], which has retries, guards, workers and streams. |
+//! | configure a server, or a player of a lobby | [`Settings`], [`Invitation`] |
+//! | run it in your own loop | [`Server`], with its [`Input`] and [`Output`] |
+//! | make calls, with retries, guards, workers and streams | [`Handle`]; without `async`, [`Pending`] |
+//! | keep its data | `os::Disk`, with the feature `os`; on your own files, [`disk::Folder`] |
+//! | show the state of a lobby | [`LobbyStatus`] |
+//! | run it without a clock or futures, as `step(now, input) -> Vec<Output>` | [`machine::Machine`] |
 //!
 //! # The loop
 //!

@@ -171,6 +171,9 @@ impl Settings {
     /// Founds a [lobby](hamok::manual::lobbies) with a new random name, which replaces the
     /// [`cluster`](Settings::cluster). [`Handle::invitation`](crate::Handle::invitation) lets others join it.
     ///
+    /// The server itself does not encrypt, so everyone who can connect can read and change all data. Use this if your
+    /// transport encrypts and authenticates. On plain TCP, prefer `Builder::host_encrypted` of `hamok-tokio`.
+    ///
     /// The start fails if the folder contains data. A host that returns calls [`join`](Settings::join).
     pub fn host(&mut self) {
         self.lobby = Some(Lobby { name: 0, is_new: true });

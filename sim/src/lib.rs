@@ -3,9 +3,18 @@
 //! It runs a cluster in simulated time on a single thread, injects faults, and checks every step. A
 //! run only depends on its seed, so every violation can be reproduced.
 //!
-//! # Test your application
+//! # Main types by task
 //!
-//! Pass an [`Application`] to [`check`]. [The manual](hamok::manual::testing) shows that with a small service.
+//! | to | use |
+//! |---|---|
+//! | [test your application](hamok::manual::testing) under faults | [`check`] with an [`Application`] |
+//! | call the group from a simulated server or client | [`Process`], which dereferences to [`AppNode`] |
+//! | state what must hold | [`ensure!`], [`Application::finally`] |
+//! | cause a chosen fault at a chosen time | [`Application::script`], [`Script`] |
+//! | run one seed, and read its result | [`Simulation`], [`Report`] |
+//! | use bare nodes, or check an invariant after each step | [`workloads`] |
+//! | run many seeds, shrink a failure, or try all orders of events | [`searches`] |
+//! | check a history that you have recorded | [`history`], [`linearizability`] |
 //!
 //! # Run it
 //!
@@ -88,10 +97,12 @@ pub mod linearizability;
 mod observation;
 mod recording;
 pub mod reports;
+pub mod searches;
 mod setup;
 mod simulation;
 mod story;
 mod workload;
+pub mod workloads;
 mod world;
 
 pub use hamok_app::{
@@ -100,29 +111,32 @@ pub use hamok_app::{
 };
 
 pub use check::{check, check_with};
-pub use coverage::{Coverage, Mark, Reached, Usage};
 pub use deployments::programs::{Application, Machine, Process, Script, Task};
-pub use exploration::{Bounds, Exploration, ExplorationReport, ExplorationVerdict, PathStep};
-pub use observation::{
-    CatchUpResult, Checker, Cluster, EndOfRun, Invariant, LivenessResult, LoadResult, NodeState,
-    Phase, RejoinResult, Step, Subject, TransferResult, Violation,
+pub use observation::Violation;
+pub use setup::{Fault, Profile, Settings, SimTime};
+pub use simulation::{Report, RunVerdict, Simulation, Test};
+pub use world::{KeyFault, StoreOutage};
+
+// These paths are released, so they must keep compiling. The reference shows each name in its module.
+#[doc(hidden)]
+pub use searches::{
+    Bounds, Counts, Coverage, Expected, Exploration, ExplorationReport, ExplorationVerdict, Knobs,
+    Load, Mark, Options, Override, PathStep, Plan, PlanError, RandomEvent, Reached, Recording,
+    RunSize, SHRINK_STEPS, Schedule, ScheduleError, SeedResult, Shrunk, Stopwatch, Stream, Swarm,
+    SwarmReport, UnknownProfile, Usage, shrink,
 };
+#[doc(hidden)]
+pub use workloads::{
+    CatchUpResult, Checker, Clients, Cluster, Context, EndOfRun, Invariant, LivenessResult,
+    LoadResult, Moment, NodeState, Phase, RejoinResult, Servers, SimulatedNode, Step, Subject,
+    TransferResult, Workload,
+};
+
 // For the npm package, whose tests repeat all that a simulated node gets.
 #[doc(hidden)]
 pub use observation::replaceable;
-pub use recording::Recording;
 #[doc(hidden)]
 pub use setup::servers;
-pub use setup::{
-    Fault, Knobs, Load, Moment, Options, Override, Plan, PlanError, Profile, RandomEvent, Settings,
-    SimTime, Stream, UnknownProfile,
-};
-pub use simulation::{
-    Expected, Report, RunSize, RunVerdict, SHRINK_STEPS, Schedule, ScheduleError, SeedResult,
-    Shrunk, Simulation, Stopwatch, Swarm, SwarmReport, Test, shrink,
-};
-pub use workload::{Clients, Context, Servers, SimulatedNode, Workload};
-pub use world::{Counts, KeyFault, StoreOutage};
 
 /// The examples of the manual's chapter on this crate.
 #[cfg(doctest)]

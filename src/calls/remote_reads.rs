@@ -16,8 +16,8 @@ use core::ops::Range;
 use super::pending::{RemoteReadStage, RequestKey};
 use super::table::{CalledRead, FailingRead, PendingCalls};
 use crate::commands::{
-    Answer, AnswerData, CollectionKind, PendingCalls, Refusal, RemoteAction, RemoteAnswer,
-    RemoteCall, RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, StoreError,
+    Answer, AnswerData, Calls, CollectionKind, Refusal, RemoteAction, RemoteAnswer, RemoteCall,
+    RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, StoreError,
 };
 use crate::interface::{Event, Outcome, Output, Problem};
 use crate::raft::Raft;
@@ -145,7 +145,7 @@ impl PendingCalls {
         &mut self,
         applied: Index,
         state: &ReplicatedState,
-        calls: &mut PendingCalls,
+        calls: &mut Calls,
         now: u64,
     ) {
         let reads = &mut self.remote_reads;
@@ -232,7 +232,7 @@ impl PendingCalls {
         key: RequestKey,
         applied: Index,
         state: &ReplicatedState,
-        calls: &mut PendingCalls,
+        calls: &mut Calls,
         shared: &mut Option<RemoteCall>,
         now: u64,
     ) {

@@ -8,7 +8,7 @@ use crate::types::{List, WriteId};
 
 /// A write to the file of a node.
 ///
-/// Perform writes in the order in which the node emits them:
+/// [Encode](Write::encode_append) and perform writes in the order in which the node emits them:
 ///
 /// - If [`starts_file`](Write::starts_file) returns `false`, append the write to the file and sync
 ///   it.
@@ -69,7 +69,8 @@ impl Write {
         })
     }
 
-    /// Encodes the write.
+    /// Use [`encode_append`](Self::encode_append) instead. This encodes the write without the marks of its syncs, so a
+    /// power cut can block the next start.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(256);
@@ -77,13 +78,13 @@ impl Write {
         bytes
     }
 
-    /// Adds the encoding of the write to the end of `buffer`, so that several writes can share one.
+    /// Use [`encode_append`](Self::encode_append) instead. This is [`encode`](Self::encode), but adds to the end of `buffer`.
     pub fn encode_to(&self, buffer: &mut Vec<u8>) {
         let bytes = core::mem::take(buffer);
         *buffer = self.records.iter().fold(bytes, |bytes, record| frame(record, bytes));
     }
 
-    /// Like [`encode_to`](Self::encode_to), but also records whether the file was synced before this append.
+    /// Adds the encoding of an append or an image to the end of `buffer`. It records whether the file was synced before.
     ///
     /// A power cut can leave a *gap*: the file system has written a later page of the last appends, but not an
     /// earlier one. [`Stored::decode`](crate::Stored::decode) ignores the file from a gap on, unless a later append

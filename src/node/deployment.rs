@@ -7,6 +7,7 @@ use crate::interface::{NodeRequest, Request, RequestKind};
 use crate::log::{RestoreError, Stored};
 use crate::types::{LobbyPolicy, NodeId, Peer, Ticks};
 
+/// # Report what you know about other nodes
 impl Node {
     /// Replaces the nodes that [`Config::bootstrap`](crate::Config::bootstrap) lists, for embedders
     /// that discover them after the start.

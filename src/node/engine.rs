@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 
 use super::history::History;
 use crate::calls::PendingCalls;
-use crate::commands::PendingCalls;
+use crate::commands::Calls;
 use crate::config::Config;
 use crate::delivery::ReceiveWindows;
 use crate::raft::Raft;
@@ -20,7 +20,7 @@ pub(super) struct Engine {
     pub(super) applied: Applied,
     pub(super) execution: RemoteExecutor,
     pub(super) announcer: StoreAnnouncer,
-    pub(super) calls: PendingCalls,
+    pub(super) calls: Calls,
     pub(super) receive_windows: ReceiveWindows,
     /// Whether the application was last informed that it can use its locks.
     pub(super) locks_confirmed: bool,
@@ -46,7 +46,7 @@ impl Engine {
             applied: Applied::default(),
             execution: RemoteExecutor::new(config),
             announcer: StoreAnnouncer::new(config),
-            calls: PendingCalls::default(),
+            calls: Calls::default(),
             receive_windows: ReceiveWindows::new(config),
             raft,
             locks_confirmed: false,

@@ -16,6 +16,7 @@ use crate::interface::{Emission, Status};
 use crate::tables::Directory;
 use crate::types::{Index, Ticks};
 
+/// # Keep the latest changes
 impl Node {
     /// Keeps the latest changes in up to `bytes` of memory, for [`changes_after`](Node::changes_after) and for
     /// [clients](crate::manual::clients) that reconnect.

@@ -6,6 +6,7 @@ use crate::backup::Image;
 use crate::log::Stored;
 use crate::types::EntryId;
 
+/// # Copy the state
 impl Node {
     /// Returns all collections at the last applied entry, for a [backup](crate::backup). O(1).
     ///

@@ -32,6 +32,7 @@ const LIBRARY: &[&[&str]] = &[
     &["calls"],
     &["node"],
     &["clients", "cluster", "describe", "manual", "running_node", "ticker"],
+    &["codecs", "embedding", "events", "operating", "results", "stores", "views"],
     &["lib"],
 ];
 
@@ -51,7 +52,7 @@ const SIMULATOR: &[&[&str]] = &[
     &["exploration"],
     &["simulation"],
     &["deployments", "reports"],
-    &["check"],
+    &["check", "searches", "workloads"],
     &["command"],
     &["lib"],
     &["main"],

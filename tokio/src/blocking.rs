@@ -5,22 +5,15 @@ use std::future::ready;
 
 use hamok::{Call, Codec, EncodeAs, Failure, Jobs, Lock, Queue, Transaction, Updatable};
 use hamok_app::{Job, LockGuard};
-use hamok_server::{LobbyError, Quit};
+use hamok_server::Quit;
 use tokio::task::unconstrained;
 
-use crate::builder::Builder;
-use crate::error::{StartError, StopError};
+use crate::error::StopError;
 use crate::node::Node;
 
-impl Builder {
-    /// Like [`start`](Self::start), but blocks the thread.
-    pub fn blocking_start(self) -> Result<Node, StartError> {
-        // The runtime of the caller cannot run the node meanwhile, even if its time is paused.
-        block_on(self.start_in_runtime(false))
-    }
-}
-
-/// For threads without an executor. Each method fails like its async form.
+/// # Without `async`
+///
+/// These methods are for threads without an executor. Each method fails like its async form.
 ///
 /// ```
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -128,29 +121,9 @@ impl Node {
     pub fn blocking_quit(&self) -> Result<Quit, StopError> {
         block_on(self.quit())
     }
-
-    /// Like [`quit_now`](Self::quit_now), but blocks the thread.
-    pub fn blocking_quit_now(&self) -> Result<Quit, StopError> {
-        block_on(self.quit_now())
-    }
-
-    /// Like [`end`](Self::end), but blocks the thread.
-    pub fn blocking_end(&self) -> Result<(), LobbyError> {
-        block_on(self.end())
-    }
-
-    /// Like [`set_max_players`](Self::set_max_players), but blocks the thread.
-    pub fn blocking_set_max_players(&self, limit: Option<usize>) -> Result<(), LobbyError> {
-        block_on(self.set_max_players(limit))
-    }
-
-    /// Like [`set_closed`](Self::set_closed), but blocks the thread.
-    pub fn blocking_set_closed(&self, is_closed: bool) -> Result<(), LobbyError> {
-        block_on(self.set_closed(is_closed))
-    }
 }
 
-fn block_on<T>(future: impl Future<Output = T>) -> T {
+pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
     // Within a task, tokio could otherwise wait for a yield that never happens.
     pollster::block_on(unconstrained(future))
 }

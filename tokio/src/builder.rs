@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use hamok::{Config, GroupId};
-use hamok_server::{Invitation, Settings, Ticket};
+use hamok_server::Settings;
 
 use crate::sockets::Resolver;
 use crate::stores::{AnyStore, Plain, RemoteStore};
@@ -73,7 +73,10 @@ impl Builder {
             clients: None,
         }
     }
+}
 
+/// # Find the group
+impl Builder {
     /// Sets the addresses of the nodes that create the group. Use the same list on all nodes.
     ///
     /// The group starts when all seeds run. Later, a node needs only one running seed to join, and
@@ -91,108 +94,19 @@ impl Builder {
         self
     }
 
-    /// Founds a [lobby](hamok::manual::lobbies) with a new random name, in place of `seeds` and
-    /// `cluster`. [`Node::invitation`](crate::Node::invitation) lets other players join it.
+    /// Sets the name of the cluster. Default `hamok`.
     ///
-    /// The start fails if the folder contains data. A host that returns calls [`join`](Builder::join).
-    /// To play with other machines, use [`host_encrypted`](Builder::host_encrypted), or add [`tls`](Builder::tls).
-    pub fn host(mut self) -> Self {
-        self.settings.host();
-        self.settings.lobby_key = None;
-        self.lobby = Some(LobbyStart::Host);
+    /// Nodes refuse connections from other clusters. The name protects from mistakes, not from
+    /// attacks. Give each deployment its own name if addresses are reused, as in most clouds.
+    pub fn cluster(mut self, name: impl Into<String>) -> Self {
+        self.settings.cluster = name.into();
         self
     }
 
-    /// Like [`host`](Builder::host), but gives the lobby a random key, which encrypts all connections and admits
-    /// the players.
-    ///
-    /// The invitation contains the key, so the others need no further call. **Everyone who has the invitation
-    /// can read and change all data**; see [Security](hamok::manual::security#lobbies). The key is not stored in
-    /// the data folder, so keep the invitation to return.
-    ///
-    /// A key replaces certificates: the start fails if [`tls`](Builder::tls) is called, too.
-    ///
-    /// The key has 256 bits, and the invitation ends with `/key=` and its 64 hexadecimal digits. If a player has a
-    /// wrong key, or only one side uses TLS, its `ready` fails, and its problem is `Incompatible`.
-    pub fn host_encrypted(self) -> Self {
-        Self { lobby: Some(LobbyStart::HostEncrypted), ..self.host() }
-    }
-
-    /// Joins a [lobby](hamok::manual::lobbies) or returns to it, in place of `seeds` and `cluster`.
-    ///
-    /// The node never founds a group. The start fails if the folder belongs to another lobby. If the
-    /// invitation has a key, all connections are encrypted. A player without an address uses
-    /// [`Node::guest`](crate::Node::guest). [`hamok_server::Settings::join`] states when a player gets a vote.
-    pub fn join(mut self, invitation: Invitation) -> Self {
-        self.settings.join(invitation);
-        self.lobby = Some(LobbyStart::Join);
-        self
-    }
-
-    /// Sets other addresses that lead to this player, such as the forwarded port of its router.
-    ///
-    /// Invitations contain up to 16 addresses of each player. The node does not listen on these, and ignores them
-    /// outside a [lobby](hamok::manual::lobbies).
-    pub fn further_addresses(
-        mut self,
-        addresses: impl IntoIterator<Item = impl Into<String>>,
-    ) -> Self {
-        self.settings.further_addresses = addresses.into_iter().map(Into::into).collect();
-        self
-    }
-
-    /// Limits the [seats](hamok::manual::lobbies#seats) of a new lobby, including that of its host. No limit by default.
-    ///
-    /// Only a [host](Builder::host) uses it. [`Node::set_max_players`](crate::Node::set_max_players) changes it.
-    pub fn max_players(mut self, limit: usize) -> Self {
-        self.settings.max_players = Some(limit);
-        self
-    }
-
-    /// Forbids a new lobby to [switch](hamok::manual::lobbies#format-versions) to a later format version, so that
-    /// players of earlier releases can always join.
-    ///
-    /// Calls that need a later version, such as `ask`, then fail with [`GroupTooOld`](hamok::NotExecuted::GroupTooOld).
-    /// Only a [host](Builder::host) uses it. The lobby stores it, so it also holds after the host has left.
-    pub fn keeps_format_version(mut self) -> Self {
-        self.settings.keeps_format_version = true;
-        self
-    }
-
-    /// Gives a new lobby [one voter instead of two](hamok::manual::lobbies#votes), so that only the crash of that
-    /// player stops it. **A recovery can then lose acknowledged writes.**
-    ///
-    /// Only a [host](Builder::host) uses it. The lobby stores it, so it also holds after the host has left.
-    /// [`hamok_server::Settings::avoids_two_voters`] has the exact rules.
-    pub fn avoids_two_voters(mut self) -> Self {
-        self.settings.avoids_two_voters = true;
-        self
-    }
-
-    /// Lets a player without a vote join a lobby that another one has [recovered](crate::Node::recover), once its own
-    /// group has no majority. It **discards its data** then, and never founds a group.
-    ///
-    /// Its guards end first, and its pending calls end as `Unknown`. The phase of its node is then
-    /// [`Replaced`](crate::LobbyPhase::Replaced), and [`recover`](crate::Node::recover) returns the next node.
-    pub fn follows_recovery(mut self) -> Self {
-        self.settings.follows_recovery = true;
-        self
-    }
-
-    /// Returns to the seat of a stored [ticket](crate::Node::ticket), even if the lobby is full or closed.
-    ///
-    /// The ticket is ignored if it belongs to another lobby, or if the folder has data of this lobby.
-    pub fn ticket(mut self, ticket: Ticket) -> Self {
-        self.settings.ticket = Some(ticket);
-        self
-    }
-
-    /// Lets a player **discard the data** of another lobby or group in its folder.
-    ///
-    /// By default, the start fails with [`StartError::OtherLobby`](crate::StartError::OtherLobby). See
-    /// [`hamok_server::Settings::replaces_other_lobby`].
-    pub fn replaces_other_lobby(mut self) -> Self {
-        self.settings.replaces_other_lobby = true;
+    /// Sets the local address on which the node accepts connections, such as `0.0.0.0:7401`. By
+    /// default, it is the address at which other nodes reach this one.
+    pub fn listen(mut self, address: impl Into<String>) -> Self {
+        self.listen = Some(address.into());
         self
     }
 
@@ -218,25 +132,10 @@ impl Builder {
         self.resolver = Some(Arc::new(resolve));
         self
     }
+}
 
-    /// Founds a new group with the data of this node, if that belongs to the group `lost`.
-    ///
-    /// Use it on one server, when `lost` has permanently lost its majority. Stop all other servers
-    /// first, and start them with empty folders afterwards. **Changes that this server has not
-    /// received are lost**; see [`hamok::Node::recover`].
-    ///
-    /// Start each empty server once the server before it is a ready voter. Several empty servers can found a
-    /// second group while this one is unreachable.
-    ///
-    /// The new group has another id, so this setting has no effect on later starts.
-    ///
-    /// Prefer `hamok recover` or [`Recovery`](crate::admin::Recovery). They choose the newest folder, check
-    /// that the group has stopped, and end what its processes owned.
-    pub fn recover(mut self, lost: GroupId) -> Self {
-        self.settings.recover = Some(lost);
-        self
-    }
-
+/// # Store the data
+impl Builder {
     /// Stores the data of the node in a folder, which is created if it does not exist.
     ///
     /// A change whose call succeeded is then on the disks of a majority. Only one process can use
@@ -290,19 +189,28 @@ impl Builder {
         self
     }
 
-    /// Sets the name of the cluster. Default `hamok`.
-    ///
-    /// Nodes refuse connections from other clusters. The name protects from mistakes, not from
-    /// attacks. Give each deployment its own name if addresses are reused, as in most clouds.
-    pub fn cluster(mut self, name: impl Into<String>) -> Self {
-        self.settings.cluster = name.into();
+    /// Sets what happens if the data in the [folder](Builder::data_dir) is damaged. Default
+    /// [`OnDamage::Fail`].
+    pub fn on_damage(mut self, on_damage: OnDamage) -> Self {
+        self.settings.rejoins_if_damaged = on_damage == OnDamage::Rejoin;
         self
     }
 
-    /// Sets the local address on which the node accepts connections, such as `0.0.0.0:7401`. By
-    /// default, it is the address at which other nodes reach this one.
-    pub fn listen(mut self, address: impl Into<String>) -> Self {
-        self.listen = Some(address.into());
+    /// Founds a new group with the data of this node, if that belongs to the group `lost`.
+    ///
+    /// Use it on one server, when `lost` has permanently lost its majority. Stop all other servers
+    /// first, and start them with empty folders afterwards. **Changes that this server has not
+    /// received are lost**; see [`hamok::Node::recover`].
+    ///
+    /// Start each empty server once the server before it is a ready voter. Several empty servers can found a
+    /// second group while this one is unreachable.
+    ///
+    /// The new group has another id, so this setting has no effect on later starts.
+    ///
+    /// Prefer `hamok recover` or [`Recovery`](crate::admin::Recovery). They choose the newest folder, check
+    /// that the group has stopped, and end what its processes owned.
+    pub fn recover(mut self, lost: GroupId) -> Self {
+        self.settings.recover = Some(lost);
         self
     }
 
@@ -321,32 +229,10 @@ impl Builder {
     pub fn plain_store(self, store: impl hamok::PlainStore + Send + Sync + 'static) -> Self {
         self.remote_store(Plain::new(store))
     }
+}
 
-    /// Serves [clients](hamok::manual::clients) on a separate port.
-    #[cfg(feature = "clients")]
-    pub fn clients(mut self, port: crate::clients::ClientPort) -> Self {
-        self.settings.clients = Some(port.settings.clone());
-        self.settings.client_address.clone_from(&port.advertised);
-        self.clients = Some(port);
-        self
-    }
-
-    /// Sets the memory for the latest changes. They let [`changes_after`](crate::AppNode::changes_after) and
-    /// reconnecting clients continue where they were.
-    ///
-    /// By default, a node that serves clients keeps 64 MiB, and another one keeps none.
-    pub fn history_bytes(mut self, bytes: u64) -> Self {
-        self.settings.history_bytes = Some(bytes);
-        self
-    }
-
-    /// Passes changes only to clients. Only for `hamok serve`, which has no streams, locks or workers.
-    #[doc(hidden)]
-    pub fn omit_change_events(mut self) -> Self {
-        self.settings.omits_change_events = true;
-        self
-    }
-
+/// # Encrypt connections, and serve clients
+impl Builder {
     /// Encrypts and authenticates the connections between nodes. All nodes of the cluster must do so.
     pub fn tls(mut self, tls: Tls) -> Self {
         self.tls = Some(tls);
@@ -366,13 +252,25 @@ impl Builder {
         self
     }
 
-    /// Sets what happens if the data in the [folder](Builder::data_dir) is damaged. Default
-    /// [`OnDamage::Fail`].
-    pub fn on_damage(mut self, on_damage: OnDamage) -> Self {
-        self.settings.rejoins_if_damaged = on_damage == OnDamage::Rejoin;
+    /// Serves [clients](hamok::manual::clients) on a separate port.
+    #[cfg(feature = "clients")]
+    pub fn clients(mut self, port: crate::clients::ClientPort) -> Self {
+        self.settings.clients = Some(port.settings.clone());
+        self.settings.client_address.clone_from(&port.advertised);
+        self.clients = Some(port);
         self
     }
 
+    /// Passes changes only to clients. Only for `hamok serve`, which has no streams, locks or workers.
+    #[doc(hidden)]
+    pub fn omit_change_events(mut self) -> Self {
+        self.settings.omits_change_events = true;
+        self
+    }
+}
+
+/// # Set times and limits
+impl Builder {
     /// Sets the unit of all durations in [`Config`](hamok::Config). Default 50 ms, at least 1 ms.
     ///
     /// With the default, a leader sends a heartbeat every 100 ms, an election starts after 500 to
@@ -416,6 +314,15 @@ impl Builder {
     /// A slower reader loses them, and receives [`Missed::Lagged`](crate::Missed::Lagged).
     pub fn max_stream_bytes(mut self, bytes: u64) -> Self {
         self.settings.stream_bytes = bytes;
+        self
+    }
+
+    /// Sets the memory for the latest changes. They let [`changes_after`](crate::AppNode::changes_after) and
+    /// reconnecting clients continue where they were.
+    ///
+    /// By default, a node that serves clients keeps 64 MiB, and another one keeps none.
+    pub fn history_bytes(mut self, bytes: u64) -> Self {
+        self.settings.history_bytes = Some(bytes);
         self
     }
 

@@ -3,6 +3,37 @@
 //! This crate runs a [server](hamok_server) of [`hamok`] on tokio. It provides the sockets, TLS, the disk
 //! and the time.
 //!
+//! # Main types by task
+//!
+//! | to | use |
+//! |---|---|
+//! | start a server | [`Node::builder`], [`Builder`]; for TLS, [`Tls`] |
+//! | change or read data, linearizably | [`Node::call`] with the methods of [`Map`], [`Queue`], [`Record`], [`Emitter`] and [`RemoteMap`] |
+//! | repeat a call until its outcome is known, without executing it twice | [`Node::retry`] |
+//! | read the data of this node at once | [`Node::read`] |
+//! | change a value by your own rules | [`update`](AppNode::update) |
+//! | change several collections at once | [`Transaction`] |
+//! | wait for a value of a queue | [`next_value`](AppNode::next_value) |
+//! | do something on one server at a time, elect a leader | [`Node::lock`], [`try_lock`](AppNode::try_lock) |
+//! | execute jobs | [`Node::work`], [`work_until`](AppNode::work_until) |
+//! | send a request to a worker, and await its result | [`request`](AppNode::request) and [`serve`](AppNode::serve), with a [`Service`] |
+//! | follow the changes of a collection | [`Node::changes`] |
+//! | receive published events | [`Node::emitted`] |
+//! | keep a remote map in Redis, PostgreSQL or your own store | [`Builder::remote_store`], [`Builder::plain_store`], [`RemoteStore`] |
+//! | observe the leader and the members | [`Node::members`], [`Node::status`], [`Node::events`] |
+//! | start a task, measure time or draw a number, also in the simulator | [`spawn`](AppNode::spawn), [`uptime`](AppNode::uptime), [`system_time`](AppNode::system_time), [`random`](AppNode::random) |
+//! | test the same functions with [simulated faults](hamok::manual::testing) | [`AppNode`] |
+//! | use a group [without joining it](hamok::manual::clients) | `Client` and `ClientPort`, with the feature `clients` |
+//! | call from a game loop, without `async` | [`Pending`], [`Node::blocking_retry`] |
+//! | stop, or leave the group | [`Node::shutdown`], [`Node::leave`], [`Node::quit`] |
+//! | exit when the disk is full | [`Node::stopped`] |
+//! | back up or restore a group | [`admin`] |
+//! | let the players of a game form a lobby | [`lobbies`] |
+//!
+//! This crate exports the collections, and the rest of the core as [`hamok`]. So a program needs no second dependency.
+//!
+//! # A server
+//!
 //! ```no_run
 //! use hamok_tokio::{Map, Node};
 //!
@@ -31,24 +62,6 @@
 //!
 //! Start the program with the address of each seed. The group starts when all seeds run, and needs
 //! a majority of them from then on. The same program with a fourth address joins the group.
-//!
-//! | to | use |
-//! |---|---|
-//! | change or read data, linearizably | [`Node::call`] with the methods of [`Map`], [`Queue`], [`Record`], [`Emitter`] and [`RemoteMap`] |
-//! | repeat a call until its outcome is known, without executing it twice | [`Node::retry`] |
-//! | read the data of this node at once | [`Node::read`] |
-//! | do something on one server at a time, elect a leader | [`Node::lock`], [`try_lock`](AppNode::try_lock) |
-//! | execute jobs | [`Node::work`], [`work_until`](AppNode::work_until) |
-//! | follow the changes of a collection | [`Node::changes`] |
-//! | receive published events | [`Node::emitted`] |
-//! | observe the leader and the members | [`Node::members`], [`Node::status`], [`Node::events`] |
-//! | start a task, measure time or draw a number, also in the simulator | [`spawn`](AppNode::spawn), [`uptime`](AppNode::uptime), [`random`](AppNode::random) |
-//! | test the same functions with [simulated faults](hamok::manual::testing) | [`AppNode`] |
-//! | let players form a [lobby](hamok::manual::lobbies) | [`Builder::host_encrypted`], [`Node::invitation`], [`Node::guest`], [`Builder::join`], [`Node::recover`] |
-//! | use a group [without joining it](hamok::manual::clients) | `Client` and `ClientPort`, with the feature `clients` |
-//! | call from a game loop, without `async` | [`Pending`] |
-//! | stop, or leave the group | [`Node::shutdown`], [`Node::leave`], [`Node::quit`], [`Node::end`] |
-//! | exit when the disk is full | [`Node::stopped`] |
 //!
 //! # Threads
 //!
@@ -87,7 +100,7 @@
 //! | replace a lost disk | Start the program with the same address and an empty folder. |
 //! | use a service name as the seed | Set [`Builder::max_servers`]. |
 //! | back up, restore, or continue after most disks are lost | Use [the command `hamok`](hamok::manual::operation), or [`admin`]. |
-//! | find out why a server is not ready | Read its log, or [`Status::problem`]. |
+//! | find out why a server is not ready | Read its log, or [`Status::problem`](hamok::Status::problem). |
 //! | make another server the leader | Call [`transfer_leadership`]. |
 //!
 //! A node without data finds its group through the [seeds](Builder::seeds). If it has none except
@@ -117,9 +130,16 @@
 //!
 //! [`Node::status`] returns the role, the progress, the sizes of all queues, and more counters.
 
-pub mod admin;
-mod blocking;
+// The reference lists the methods of `Builder` and `Node` in the order of these modules.
+mod start;
+
 mod builder;
+mod node;
+
+mod blocking;
+mod player;
+
+pub mod admin;
 #[cfg(feature = "clients")]
 mod clients;
 mod driver;
@@ -128,13 +148,12 @@ mod health;
 pub mod identity;
 mod inbox;
 mod listen;
+pub mod lobbies;
 mod lobby_loop;
 mod measure;
-mod node;
 mod platform;
 mod report;
 mod sockets;
-mod start;
 mod stderr_log;
 mod stores;
 mod threads;
@@ -144,31 +163,21 @@ mod transport;
 pub use hamok;
 #[doc(no_inline)]
 pub use hamok::{
-    Ascending, Call, Cbor, Codec, Collection, Descending, Emitter, EmitterEvent, EncodeError,
-    Failure, Fence, Field, Fields, GroupId, JobClaim, JobId, JobReceipt, JobTicket, Jobs,
-    JobsEvent, Lease, LeaseEvent, Leases, Lock, LockEvent, LockRequest, Map, MapEvent, MapPrefix,
-    MapRange, MemberChange, MemberRole, NodeId, NotExecuted, Problem, ProblemKind, Pusher, Queue,
-    QueueEvent, Record, RecordEvent, Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule,
-    ScheduleEvent, Service, Severity, Status, Ticks, Transaction, Unknown, Updatable, ValueError,
-    ViewError,
+    Ascending, Call, Cbor, Collection, Descending, Emitter, EncodeError, Failure, Fence, Field,
+    JobId, Jobs, Lease, Leases, Lock, Map, MapPrefix, MapRange, NodeId, NotExecuted, Queue, Record,
+    Refusal, RemoteMap, RunningNode, Schedule, Service, Ticks, Transaction, Unknown, Updatable,
+    ValueError, ViewError, events,
 };
 pub use hamok_app::{
     AppNode, AskError, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe, Pending,
     RequestError, Task,
 };
 pub use hamok_server::os::folder_name;
-pub use hamok_server::{
-    Invitation, InvitationError, LobbyError, LobbyKey, LobbyPhase, LobbyPlayer, LobbyRefusal,
-    LobbySplit, LobbyStatus, Quit, RecoverError, TicketError,
-};
-// `hamok::Ticket` is another type, and a program may import all names of both crates.
-pub use hamok_server::Ticket as LobbyTicket;
 
 pub use crate::builder::{Builder, OnDamage};
 #[cfg(feature = "clients")]
 pub use crate::clients::{Client, ClientPort, Connect, ConnectError};
 pub use crate::error::{StartError, StopError};
-pub use crate::lobby_loop::LobbyLoop;
 pub use crate::node::{Member, Node};
 pub use crate::stderr_log::{LogWriter, StderrLog};
 #[cfg(feature = "postgres")]
@@ -181,3 +190,16 @@ pub use crate::tls::clients::PortCertificate;
 pub use crate::tls::{Tls, TlsError};
 #[cfg(feature = "clients")]
 pub use hamok::clients::{AtMost, ClientEvent, Rights};
+
+// These paths are released, so they must keep compiling. The reference shows each name in its module.
+#[doc(hidden)]
+pub use crate::lobbies::{
+    Invitation, InvitationError, LobbyError, LobbyKey, LobbyLoop, LobbyPhase, LobbyPlayer,
+    LobbyRefusal, LobbySplit, LobbyStatus, LobbyTicket, Quit, RecoverError, TicketError,
+};
+#[doc(hidden)]
+pub use hamok::{
+    Codec, EmitterEvent, Fields, GroupId, JobClaim, JobReceipt, JobTicket, JobsEvent, LeaseEvent,
+    LockEvent, LockRequest, MapEvent, MemberChange, MemberRole, Problem, ProblemKind, Pusher,
+    QueueEvent, RecordEvent, RemoteMapEvent, ScheduleEvent, Severity, Status,
+};

@@ -12,8 +12,7 @@ use hamok::{
 use hamok_app::panics::shielded;
 use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Observe};
 use hamok_future::future;
-use hamok_server::address::NO_ADDRESS;
-use hamok_server::{Handle, Invitation, LobbyError, LobbyStatus, Quit, RecoverError, Ticket};
+use hamok_server::{Handle, Quit};
 use tokio::sync::watch;
 
 use crate::admin::Admin;
@@ -55,7 +54,8 @@ use crate::error::StopError;
 /// [`shutdown`](Node::shutdown) is called or the last handle is dropped.
 /// That drop waits up to three seconds, until the address and the folder are free.
 ///
-/// It dereferences to [`AppNode`], which has further methods, such as [`try_lock`](AppNode::try_lock).
+/// It dereferences to [`AppNode`], which has further methods, such as [`update`](AppNode::update), [`request`](AppNode::request),
+/// [`next_value`](AppNode::next_value) and [`try_lock`](AppNode::try_lock).
 #[derive(Clone, Debug)]
 pub struct Node {
     pub(crate) app: Handle,
@@ -104,6 +104,7 @@ impl Deref for Node {
     }
 }
 
+/// # Start
 impl Node {
     /// Configures a node. `address` is where the other nodes reach it, such as `10.0.0.1:7401` or
     /// `lobby-1.example.com:7401`.
@@ -114,24 +115,19 @@ impl Node {
         Builder::new(address.into())
     }
 
-    /// Configures a player that [joins](Builder::join) a lobby, has no address, and accepts no connections.
-    ///
-    /// It works behind a home router, and continues when its IP address changes. It is a full player, but gets
-    /// no vote, so it cannot take over from the host.
-    ///
-    /// Without a key, `tls` or `allow_unencrypted`, its start fails with `UnencryptedInvitation`, unless the
-    /// invitation has only loopback addresses.
-    pub fn guest(invitation: Invitation) -> Builder {
-        Self::builder(NO_ADDRESS).join(invitation)
-    }
-
     /// Waits until the node is a member of the group, has its data, and votes. See [`AppNode::ready`].
     ///
     /// A player of a lobby that the voters cannot reach becomes ready [without a vote](hamok_server::Settings::join).
     pub async fn ready(&self) -> Result<(), Failure> {
         self.app.ready().await
     }
+}
 
+/// # Change and read data
+///
+/// See also [`update`](AppNode::update), which changes a value by your own rules, and [`next_value`](AppNode::next_value), which
+/// waits for a value of a queue.
+impl Node {
     /// Makes a call and returns its result. See [`AppNode::call`].
     pub async fn call<R>(&self, call: Call<R>) -> Result<R, Failure> {
         self.app.call(call).await
@@ -146,7 +142,12 @@ impl Node {
     pub fn read<R>(&self, read: impl FnOnce(&hamok::Node) -> R) -> R {
         self.app.read(read)
     }
+}
 
+/// # Locks, jobs and requests
+///
+/// See also [`try_lock`](AppNode::try_lock). To await the result of a job, use [`request`](AppNode::request) and [`serve`](AppNode::serve).
+impl Node {
     /// Requests a lock, and waits until this process holds it. See [`AppNode::lock`].
     #[track_caller]
     pub fn lock<T, C: Codec<T>>(
@@ -168,7 +169,10 @@ impl Node {
     {
         self.app.work(jobs, execute)
     }
+}
 
+/// # Follow changes and events
+impl Node {
     /// Returns the changes of a collection from now on. See [`AppNode::changes`].
     pub fn changes<C: Observe>(&self, collection: &C) -> Changes<C> {
         self.app.changes(collection)
@@ -187,13 +191,10 @@ impl Node {
     pub fn events(&self) -> Events {
         self.app.events()
     }
+}
 
-    /// Returns the number of ticks that take this time. See [`AppNode::ticks`].
-    #[must_use]
-    pub fn ticks(&self, time: Duration) -> Ticks {
-        self.app.ticks(time)
-    }
-
+/// # Observe and administer the group
+impl Node {
     /// Returns the node's role, progress, load, counters and problem. See [`AppNode::status`].
     #[must_use]
     pub fn status(&self) -> Status {
@@ -213,6 +214,12 @@ impl Node {
         members.collect()
     }
 
+    /// Returns the number of ticks that take this time. See [`AppNode::ticks`].
+    #[must_use]
+    pub fn ticks(&self, time: Duration) -> Ticks {
+        self.app.ticks(time)
+    }
+
     /// Returns the handle for backups and [administration](crate::admin).
     #[must_use]
     pub fn admin(&self) -> &Admin {
@@ -226,77 +233,10 @@ impl Node {
         let input = hamok::clients::GatewayInput::Disconnect(user.into());
         self.admin.driver.push(hamok_server::Input::Client(input));
     }
+}
 
-    /// Returns an invitation with the addresses of this node and the current members. Returns `None` if the
-    /// node is not in a [lobby](hamok::manual::lobbies).
-    ///
-    /// If the lobby has a [key](Builder::host_encrypted), the text of the invitation is a secret.
-    #[must_use]
-    pub fn invitation(&self) -> Option<Invitation> {
-        self.app.invitation()
-    }
-
-    /// Returns the ticket with which this player can [return](Builder::ticket) without its data folder. Returns
-    /// `None` if the node is not in a lobby.
-    #[must_use]
-    pub fn ticket(&self) -> Option<Ticket> {
-        self.app.ticket()
-    }
-
-    /// Returns what this player is doing, who can take over, and whom the lobby admits. Returns `None` if the node is
-    /// not in a lobby.
-    #[must_use]
-    pub fn lobby_status(&self) -> Option<LobbyStatus> {
-        self.app.lobby_status()
-    }
-
-    /// Sets or removes the limit of the [seats](hamok::manual::lobbies#seats). A lower limit removes no player.
-    ///
-    /// # Errors
-    /// If the node is not in a lobby, or the change is not committed within a request timeout.
-    pub async fn set_max_players(&self, limit: Option<usize>) -> Result<(), LobbyError> {
-        self.app.set_max_players(limit).await
-    }
-
-    /// Closes the lobby to new players, or opens it. Players that have a [seat](hamok::manual::lobbies#seats) can
-    /// always return, as [`Ticket`] describes.
-    ///
-    /// # Errors
-    /// If the node is not in a lobby, or the change is not committed within a request timeout.
-    pub async fn set_closed(&self, is_closed: bool) -> Result<(), LobbyError> {
-        self.app.set_closed(is_closed).await
-    }
-
-    /// Continues a [lobby](hamok::manual::lobbies#after-a-lost-majority) that has lost its majority, and
-    /// returns the node that replaces this one. Call it on each survivor, when the players have decided to
-    /// continue without the others.
-    ///
-    /// **Acknowledged changes may be lost, and survivors that do not reach each other continue as separate groups.**
-    /// [`hamok_server::Handle::recover`] states which survivor keeps its data.
-    ///
-    /// This node then stops, with all its clones, guards and streams. If the future is dropped before that,
-    /// nothing changes. If it is dropped later, the next call returns the new node. Await [`ready`](Node::ready) on the new node before you use its data.
-    ///
-    /// # Errors
-    /// See [`RecoverError`]. This node continues, unless it has stopped.
-    pub async fn recover(&self) -> Result<Self, RecoverError> {
-        Ok(self.replaced_by(self.app.recover().await?))
-    }
-
-    /// Discards the data of this player, and joins the other group of a [split](LobbyStatus::split) lobby. Returns the
-    /// node that replaces this one. [`hamok_server::Handle::switch_group`] has the rules.
-    ///
-    /// # Errors
-    /// See [`RecoverError`]. This node continues, unless it has stopped.
-    pub async fn switch_group(&self) -> Result<Self, RecoverError> {
-        Ok(self.replaced_by(self.app.switch_group().await?))
-    }
-
-    fn replaced_by(&self, app: Handle) -> Self {
-        let admin = Admin { caller: (&*app).into(), ..self.admin.clone() };
-        Self { app, admin, ending: self.ending.clone() }
-    }
-
+/// # Stop
+impl Node {
     /// Waits until the node has stopped, or a [recovery](Node::recover) has replaced it.
     ///
     /// # Errors
@@ -361,33 +301,5 @@ impl Node {
         let result = self.app.quit().await;
         self.stopped().await?;
         result.map_err(StopError::of)
-    }
-
-    /// Leaves the lobby, or [ends](Node::end) it if no other player can get a vote. Call it when the player closes the
-    /// window of a game without saves. **It gives up the seat and the saved match**, which [`shutdown`](Self::shutdown) keeps.
-    ///
-    /// The node begins to stop after two election timeouts, which are 2 seconds by default. On a slow link, it takes up to
-    /// twice as long if the others would lose their majority, so hide the window first. An end adds up to a second. It waits
-    /// at most 250 ms for jobs and guards. A [stranded](crate::LobbyPhase::Stranded) player stops at once. Outside a
-    /// lobby, this is [`quit`](Node::quit) with these shorter times.
-    ///
-    /// # Errors
-    /// As for [`shutdown`](Node::shutdown).
-    pub async fn quit_now(&self) -> Result<Quit, StopError> {
-        let result = self.app.quit_now().await;
-        self.stopped().await?;
-        result.map_err(StopError::of)
-    }
-
-    /// [Ends the lobby](hamok::manual::lobbies#leaving-and-ending) for all players, and waits until this node has
-    /// stopped. The other nodes [stop by themselves](hamok_server::Handle::end). Their folders are then free for the next match.
-    ///
-    /// # Errors
-    /// If the node is not in a lobby, or the end is not committed within a request timeout.
-    pub async fn end(&self) -> Result<(), LobbyError> {
-        self.app.end().await?;
-        // A failure no longer matters to the lobby.
-        let _ = self.stopped().await;
-        Ok(())
     }
 }

@@ -11,6 +11,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::unconstrained;
 
+use crate::blocking::block_on;
 use crate::builder::{Builder, LobbyStart, Place};
 use crate::driver::{Driver, Ending, MAX_OPERATORS, Start, Started, Work};
 use crate::error::StartError;
@@ -32,6 +33,9 @@ struct Starting {
     ending: watch::Receiver<Ending>,
 }
 
+/// # Start
+///
+/// A node needs a [`data_dir`](Builder::data_dir) or [`in_memory`](Builder::in_memory). All other settings are optional.
 impl Builder {
     /// Starts the node on its [thread](crate#threads). Await [`Node::ready`] before you use its data.
     ///
@@ -42,6 +46,12 @@ impl Builder {
     /// See [`StartError`].
     pub async fn start(self) -> Result<Node, StartError> {
         self.start_in_runtime(is_paused()).await
+    }
+
+    /// Like [`start`](Self::start), but blocks the thread.
+    pub fn blocking_start(self) -> Result<Node, StartError> {
+        // The runtime of the caller cannot run the node meanwhile, even if its time is paused.
+        block_on(self.start_in_runtime(false))
     }
 
     /// Starts the node in the runtime of the caller, or else on its thread.

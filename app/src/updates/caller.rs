@@ -31,6 +31,7 @@ struct Typed<U, F, R, E> {
 
 type Updated<R, E> = Result<Result<R, E>, Failure>;
 
+/// # Change a value by your own rules
 impl AppNode {
     /// Changes an entry of a map, or a record, with a function. Returns the result of that function.
     ///

@@ -117,7 +117,7 @@ impl Lock {
         let variables = [
             ("HAMOK_FENCE", fence.to_string()),
             ("HAMOK_FENCE_INDEX", fence.index().get().to_string()),
-            (acquire::ANCESTORS, request::ancestors_of_command()),
+            (acquire::ANCESTORS, acquire::ancestors_of_command()),
         ];
         let spawned = processes.spawn(console, &self.command, &variables);
         spawned.map_err(|error| Failure::not_started(&self.command[0], &error))?;

@@ -43,7 +43,8 @@ struct Exchange {
 impl Folder {
     /// Creates the state of a folder that is not open yet. `path` only appears in messages.
     ///
-    /// Add [`with_overwrites`](Self::with_overwrites), unless the adapter can only append to a file.
+    /// Prefer to add [`with_overwrites`](Self::with_overwrites), which protects the log after a failed sync. Use `new` alone
+    /// only if the adapter can do nothing but append to a file. For ordinary files, prefer `os::Disk` to a `Folder`.
     #[must_use]
     pub fn new(path: PathBuf) -> Self {
         let shared = Shared::default();

@@ -24,6 +24,8 @@ use crate::interface::RequestKind;
 /// Creating a handle is free, and it may be a constant. Handles with the same name refer to the
 /// same queue. The first command on a queue creates it.
 ///
+/// [`pop`](Queue::pop) returns at once. To [wait for a value](crate::manual::queues), use `node.next_value(&QUEUE)` on a server or a client.
+///
 /// Each value is returned by at most one [`pop`](Queue::pop), even if the call is retried or the
 /// leader changes. If a pop ends as [`Unknown`](crate::Failure::Unknown), its value may have been
 /// removed without being returned. If that is not acceptable, [open a session](crate::open_session)

@@ -1,0 +1,20 @@
+//! For games whose players form a [lobby](hamok::manual::lobbies), without a server.
+//!
+//! | to | use |
+//! |---|---|
+//! | host a lobby | [`Builder::host_encrypted`](crate::Builder::host_encrypted), [`Node::invitation`](crate::Node::invitation) |
+//! | join it | [`Node::guest`](crate::Node::guest) or [`Builder::join`](crate::Builder::join), with an [`Invitation`] |
+//! | make calls from a game loop, without `async` | [`LobbyLoop`] |
+//! | choose the screen, and list the players | [`LobbyStatus`], [`LobbyPhase`] |
+//! | continue after the majority is lost | [`Node::recover`](crate::Node::recover), [`LobbySplit`] |
+//! | return to a seat without a data folder | [`LobbyTicket`] |
+//! | close the game | [`Node::quit_now`](crate::Node::quit_now) |
+
+pub use hamok_server::{
+    Invitation, InvitationError, LobbyError, LobbyKey, LobbyPhase, LobbyPlayer, LobbyRefusal,
+    LobbySplit, LobbyStatus, Quit, RecoverError, TicketError,
+};
+// `hamok::Ticket` is another type, and a program may import all names of both crates.
+pub use hamok_server::Ticket as LobbyTicket;
+
+pub use crate::lobby_loop::LobbyLoop;
