@@ -206,6 +206,8 @@ impl Handle {
     ///   another player fails between that check and the commit.
     /// - While all voters leave a lobby without learners, that lobby admits nobody.
     ///
+    /// Any number of players may leave at once.
+    ///
     /// # Errors
     /// If it could not be removed, for example because the remaining voters have no majority. It then
     /// continues to run.
