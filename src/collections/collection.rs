@@ -17,6 +17,14 @@ use crate::types::{Name, NameTooLong, Shape, Ticks};
 ///
 /// A collection is identified by its name, and has one kind. A call through a handle of another
 /// kind is [refused](crate::Refusal::WrongKind) and changes nothing.
+///
+/// # Reserved names
+///
+/// - `"\0clients"` has the leases of clients. Clients can own nothing while a collection of another kind has that name.
+/// - `"\0relays"` lists the members that receive events for their clients.
+/// - `"hamok.lobby"` has the settings of a lobby.
+/// - Names that begin with `"\0turn"` are locks, with which updates take turns at a contested key. A crash can leave an
+///   empty lock until the next update of that key.
 pub trait Collection: sealed::Sealed {
     /// Returns the name of the collection.
     fn name(&self) -> &str {

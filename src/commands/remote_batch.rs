@@ -20,6 +20,9 @@ use crate::types::{Bytes, Index};
 ///
 /// If a batch gets no outcome, the leader repeats its first half, down to one operation. It then keeps the batches of
 /// that map near a size that works. So a store may limit its transactions.
+///
+/// With `hamok-tokio`, return true from `RemoteStore::executes_batches` to get batches. They arrive as
+/// [`RemoteAction::ExecuteBatch`](crate::RemoteAction::ExecuteBatch).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RemoteBatch {
     pub(crate) operations: Vec<(Index, RemoteOperation)>,

@@ -24,6 +24,12 @@ pub enum Input {
     ///
     /// Pass this first, instead of the ticks of that time. The node then does not report its
     /// [locks](crate::Lock) as held until the group has confirmed them again.
+    ///
+    /// After a [pause](crate::manual::bare_core#pauses), it is always safe to pass this input and at most half an
+    /// election timeout of ticks. Do pass some ticks, or time stops for a node whose steps are always late. If your
+    /// clock does not count the sleep of the machine, also pass this input whenever the machine wakes.
+    ///
+    /// A server has a finer rule, with which it keeps its locks through short pauses. `src/ticker.rs` states that rule.
     Resumed,
     /// The process of this node has probably ended, for example because its machine refuses connections.
     ///
@@ -33,6 +39,10 @@ pub enum Input {
     /// An envelope for this node arrived.
     Receive(Envelope),
     /// This write and all earlier ones are durable.
+    ///
+    /// One confirmation covers all earlier writes, so several writes can share one sync. If you confirm a write that is
+    /// not durable, acknowledged changes may be lost. If you never confirm a write, the node stops making progress and
+    /// reports the problem `DiskSlow`, but nothing is lost.
     Persisted(WriteId),
     /// This write failed, and all later ones are void.
     ///

@@ -24,6 +24,8 @@ use crate::types::{Bytes, SortedSet};
 /// waits, with all later ones. It also fails if `read` keeps failing for its keys while other reads work.
 /// [`give_up`](crate::RemoteMap::give_up) ends any other wait.
 ///
+/// A change whose own keys stay unreadable fails after about a second.
+///
 /// # Do not block
 ///
 /// With `hamok-tokio`, all stores of a process share two threads, so two blocked calls delay all remote maps. Use an

@@ -3,6 +3,25 @@
 //! The slots are in no particular place of a list without gaps: when one is removed, the last one
 //! takes its place. Links between them contain the order of insertion. An index finds the slot of a
 //! key.
+//!
+//! # Why this is no `IndexMap`
+//!
+//! A `Map` iterates in insertion order, as an `IndexMap` of the crate indexmap does. But each step must stay short with
+//! millions of entries:
+//!
+//! - **A removal must keep the order.** `shift_remove` of an `IndexMap` takes O(n). Here, links between the entries
+//!   hold the order, so a removal takes O(1).
+//! - **Growth must not cause a long step.** One insertion can rebuild the whole index of an `IndexMap`. The tables grow
+//!   by one page or one small hash table at a time.
+//! - **Readers and snapshots need an earlier state.** A clone of an `IndexMap` copies all entries. Clones of the tables
+//!   share their pages, and a snapshot saves only the entries that change meanwhile.
+//!
+//! For its internal data, the core uses `SortedMap` (`src/types/sorted_map.rs`). It has dozens of such maps, and each
+//! `BTreeMap` would compile to several times as much code. The standard `HashMap` is ruled out, since its order differs
+//! from run to run.
+//!
+//! The simulator needs only fast lookups and a repeatable order, so it uses indexmap. The core does not depend on that
+//! crate, except that a test compares its ordered map with `IndexMap` as the model.
 
 use alloc::boxed::Box;
 use core::hint::black_box;

@@ -38,6 +38,14 @@ use crate::simulation::{Report, Simulation, Test};
 /// calls, jobs and tasks that have always failed. It can read the error of a task that returns a `Result<(), E>` if
 /// `E` is a `Failure`, a boxed error, an `io::Error` or a text.
 ///
+/// The summary has a warning in each of these cases:
+///
+/// - Calls, jobs, requests or tasks have mostly failed, such as those of a client without the right.
+/// - A call has never had its effect, such as a transaction whose condition never holds.
+/// - A task has given up each of its waits for a call, a request or a lock.
+/// - A wait has lasted until the end, as in a deadlock. An idle worker, a stream and a standby for a lock cause no
+///   warning. Neither does a deadlock with a task that also sleeps, or that awaits another task.
+///
 /// A run must only depend on its seed. So a failing seed, the first seed and every 16th after it run twice, and the
 /// test fails if the two runs differ.
 ///
@@ -93,6 +101,13 @@ pub fn check<W: Test>(seeds: Range<u64>, workload: impl Fn() -> W + Sync) {
 }
 
 /// Like [`check`], but `configure` sets the nodes, the faults and the duration of each run.
+///
+/// For example, `check_with(0..100, |run| run.nodes(5).fault(Fault::Stop, 0), …)` runs five servers, none of which is
+/// shut down. `run.time(…)` sets the time with faults.
+///
+/// For an [`Application`](crate::Application), each seed draws a round trip of 0.5 to 50 ms. For your own network, use
+/// `run.round_trip(time)`, `run.bandwidth(bytes_per_second)`, and `run.fault(Fault::Drop, 50_000)` for 5 % loss. The
+/// bandwidth is what each machine can send. All three also apply after the faults have ended.
 ///
 /// ```no_run
 /// # use hamok_sim::{Clients, Profile};

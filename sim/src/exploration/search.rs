@@ -14,6 +14,11 @@ use crate::checkers::{Fork, for_exploration};
 use crate::observation::Violation;
 
 /// Explores everything that can happen within bounds.
+///
+/// The search begins with a group that has a leader. Then clients write, timeouts expire, messages arrive, nodes crash,
+/// and disks become slow. After each event, it checks the rules of Raft and compares the states of all nodes. It does
+/// not check reads, snapshots or membership changes. Messages from one node to another arrive in order, except repeated
+/// ones.
 #[derive(Clone, Copy, Debug)]
 pub struct Exploration {
     /// How much may happen.

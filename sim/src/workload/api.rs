@@ -13,6 +13,12 @@ use crate::observation::{Phase, Violation};
 /// depend on its callbacks and on [`Context::draw`].
 ///
 /// If it panics, for example in an `assert!`, the run ends with a violation.
+///
+/// - [`Context::fail`] ends the run with a failure, too, and [`on_end`](Workload::on_end) can report a violation.
+/// - Ask [`Context::takes_place`] before each operation. The search for a smaller run can then remove the operations
+///   that the failure does not need.
+/// - [`history`](Workload::history) returns the calls that must be linearizable.
+/// - To check a rule of your own after every step, implement [`Checker`](crate::Checker).
 pub trait Workload {
     /// The run begins. Set the first timers here.
     fn on_start(&mut self, context: &mut Context<'_>);

@@ -64,6 +64,19 @@ use crate::types::{ShownTypes, Ticks};
 ///   pushed that job. The events of a job contain its value.
 ///   They omit the reason of a failure.
 ///
+/// # What can block a service
+///
+/// - A limited user whose requests fail or hang, or who never reads its results, only delays its own requests. But if
+///   many users have no room, their waiting results can together stop `serve` from beginning further requests. The log
+///   of the server reports that.
+/// - A transaction with [`complete`](Service::complete) waits while its user has no room. So do not hold a lock that
+///   other requests need during that commit.
+/// - A function that makes a request to its own service needs a second free worker.
+///
+/// A result must fit into one [command](crate::manual::guarantees#limits).
+///
+/// # Example
+///
 /// ```
 /// use hamok::{Cluster, JobResult, Jobs, Service, Ticks};
 ///

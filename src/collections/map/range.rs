@@ -50,6 +50,21 @@ use crate::interface::{Follow, NodeRequest, RequestKind};
 /// A range contains the same entries as every other read. So an entry whose deadline has passed, or whose owner has
 /// ended, keeps its rank until the group removes it.
 ///
+/// # Leaderboards
+///
+/// These variants refer to the [leaderboard of the manual](crate::manual::maps#keep-a-leaderboard), whose map `RANKING`
+/// has the key `(Descending(score), player)`.
+///
+/// - Players with equal scores get different ranks. If they should share one, count the better players instead: the
+///   length of `RANKING.range(score + 1..)`.
+/// - If the player who reached a score first should win, use the key `(Descending(score), Ascending(time), player)`,
+///   and store the time in `SCORES`, too.
+/// - For one leaderboard per season, begin the key with the season, and select it with `prefix_range("spring", ..)`.
+/// - A linearizable rank needs two reads: the score, then `read_rank`. If the score has changed in between, `read_rank`
+///   returns `None`, so read again. Two local reads of one view always agree.
+///
+/// # Example
+///
 /// ```
 /// use hamok::{Ascending, Cluster, Map};
 ///

@@ -166,6 +166,10 @@ impl<K, V, C> RemoteMap<K, V, C> {
     ///   executed the change before, the call may get its true result.
     /// - A [plain store](crate::PlainStore) may still execute a call that is under way.
     ///
+    /// Until the change ends, the waiting calls count against [a limit](crate::manual::guarantees#limits) that all
+    /// remote maps of a node share. While one of its changes waits, a client can only make about 1,000 further changes
+    /// of any collection.
+    ///
     /// Needs format version 7.
     pub fn give_up(&self) -> Call<bool> {
         Call::new(self.request(RemoteCommand::GiveUp), crate::collections::results::flag)

@@ -37,6 +37,12 @@ use crate::world::ExternalStore;
 /// The store of remote maps only has the faults that you add: [`store_outages`](Application::store_outages),
 /// [`store_batch_limit`](Application::store_batch_limit) and [`refuse_keys`](Application::refuse_keys).
 ///
+/// A script adds an outage with `begin_store_outage`. `plain_store` selects a store without transactions.
+///
+/// Most faults wait until one of your tasks has run, and strike before its next call is sent or answered. A
+/// *check-then-act* bug needs another write between a task's read and its write, so some pauses hold a task at that
+/// point. Tasks outside of rounds are held, too, above all those that seldom write.
+///
 /// ```
 /// use hamok::Map;
 /// use hamok_sim::{Application, check};
@@ -88,6 +94,10 @@ impl Application {
     }
 
     /// Changes the settings of each server, as a real program does. Leave the address and the seeds unchanged.
+    ///
+    /// Use `settings.configure(|config| …)` for the `Config`. With `settings.has_disk = false`, random faults only end
+    /// a server while the others can keep the data. `Config::verbose` is always set, since the checkers need its
+    /// events.
     pub fn settings(mut self, change: impl Fn(&mut Settings) + 'static) -> Self {
         self.description.first.settings = Some(Rc::new(change));
         self

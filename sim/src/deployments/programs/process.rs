@@ -19,6 +19,13 @@ use super::rounds::Round;
 /// A simulated server or client, as the functions of an [`Application`](crate::Application) use it.
 ///
 /// It dereferences to [`AppNode`], as a real server or client does. Cloning is cheap.
+///
+/// # The date
+///
+/// A run begins half a minute before the year 2030 in UTC. The [date](AppNode::system_time) of each machine is wrong by
+/// up to a second, and its timers may run a little too fast or too slow. Once a machine has read its date,
+/// `Fault::ClockJump` moves that date forward or back by up to two hours, and later corrects it. A
+/// [`Script`](crate::Script) has `move_date_forward` and `move_date_back`.
 #[derive(Clone)]
 pub struct Process {
     pub(super) node: AppNode,
@@ -64,6 +71,9 @@ impl Process {
     /// Each round gets a number that is unique in the run. It begins after the previous round of this loop has
     /// ended, and often together with rounds of other loops. A round that never ends fails the run. The search for
     /// a smaller run omits the rounds that a failure does not need.
+    ///
+    /// A loop runs one round at a time, so a slow network causes fewer rounds. For rounds that overlap in one process,
+    /// spawn several loops.
     #[track_caller]
     pub fn repeat(&self, mut round: impl AsyncFnMut(u64)) -> impl Future<Output = ()> {
         let place = Location::caller();

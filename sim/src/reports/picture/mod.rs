@@ -23,6 +23,24 @@ use crate::simulation::Report;
 ///
 /// [`html`](Picture::html) returns a web page. The text contains the same.
 ///
+/// # The page
+///
+/// The top of the page shows the whole run: leaders, faults and the latency of calls. Click a moment there to see its
+/// events. Below, each node and each client has a lane. Bands show the roles of the nodes, arrows are messages, and
+/// crossed arrows are lost messages. Events that led to a violation are bright, and others are dimmed. The filters and
+/// the legend are above the picture.
+///
+/// The picture of whole servers also has their notices, and three kinds of lanes:
+///
+/// - `n1` is a node, whose first row states its random id. A copy of a node shares the lane of its original.
+/// - `a1` has the recorded calls of the application in the process of `n1`.
+/// - `cl0` has the recorded calls, the connections and the faults of client 0.
+///
+/// Arrows between nodes are envelopes, not the bytes of connections. The frames of clients are not drawn. If a
+/// violation names no call, log entry or term, the bright events are the notices and the faults before it.
+///
+/// # Example
+///
 /// ```
 /// use hamok_sim::reports::Picture;
 /// use hamok_sim::{Profile, SimTime, Simulation};
