@@ -52,6 +52,17 @@ const PATIENCE_IN_MS = 5000;
  * - Remote maps and published events have their own queues. Locks and workers do not wait behind calls. But the
  *   release of a lock and the end of a job follow the earlier calls.
  *
+ * After an outage or a rejoin:
+ *
+ * - Listeners, subscriptions and schedules continue, but events that were published meanwhile are lost.
+ * - Workers and waits for a lock continue, or fail with `Removed`.
+ * - The signals of guards and of running jobs are aborted.
+ * - If the node has lost its owned entries or its `whenProcessEnds`, the map or schedule emits the error
+ *   `OwnershipLost`, with the keys in `error.result`. Set those keys again if they are still yours.
+ *
+ * Without the option `storage`, each start is a new member, and the former member stays silent. Remove silent members
+ * with `removeRemotePeerId` or the option `removeAfterInMs`. To end for good, await `leave()` and then `close()`.
+ *
  * @example
  * const hamok = new Hamok({ found: true });
  * hamok.start();

@@ -25,6 +25,11 @@ export interface TabsConfig extends Omit<
  * Any number of tabs may close at any time. The data remains in the IndexedDB database
  * `hamok <name>`, even when the last tab is closed. At most 62 tabs can be members.
  *
+ * Acknowledged changes remain until the browser deletes the data of the site. To start anew, call
+ * `indexedDB.deleteDatabase('hamok <name>')` while no tab is a member. If the data is deleted while tabs are open,
+ * reload them.
+ *
+ * All tabs are learners. The voter is one more member of the group.
  * One tab runs the only voter, a visible one if possible. Every tab may be selected, until it calls `close()`. The
  * voter removes tabs that have ended.
  *

@@ -74,6 +74,11 @@ export const nothing = (): void => {};
  * A collection is identified by its id, and exists in the group from its first change. Methods that
  * return a promise go through the group. All others read the state of this node, which may lag behind.
  *
+ * A listener is not called for changes that local reads already showed when you added it. It gets all later changes.
+ * A node that is far behind gets a snapshot, and its listeners then see the differences instead of each change. A node
+ * that restarts from its storage emits its latest changes again. The event `missed` reports changes that have had no
+ * events. If you cache the entries of a remote map, empty the cache after `missed`.
+ *
  * Calls on several keys take an iterable object, and their results have the keys that you passed.
  */
 export abstract class Collection<Events extends EventMap<Events>> extends EventEmitter<

@@ -14,6 +14,7 @@ export function engineModule(): WebAssembly.Module {
 /**
  * Unpacks and compiles the engine in the background. Otherwise the first `new Hamok()` does so, and
  * blocks its thread meanwhile. `import … from 'hamok/async'` calls this function.
+ * With Vite, that import only begins the work, so also `await load()`.
  */
 export async function load(): Promise<void> {
   await selected().compileInBackground();

@@ -146,7 +146,11 @@ export interface HttpServerLike {
 export interface ClientRequest {
   /** The names are in lower case, such as `cookie`. */
   readonly headers: Readonly<Record<string, string | undefined>>;
-  /** The IP address of the client or its proxy. A Unix socket has none, nor has a connection that was reset. */
+  /**
+   * The IP address of the client or its proxy. A Unix socket has none, nor has a connection that was reset.
+   *
+   * Behind a proxy, trust the header `x-forwarded-for` only as far as your own proxy has written it.
+   */
   readonly address: string | undefined;
 }
 

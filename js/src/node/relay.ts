@@ -45,6 +45,9 @@ export interface Relay {
 /**
  * Creates the relay of a server. Pass it the sockets of your WebSocket server.
  *
+ * Each load of a page is a new learner, which the relay removes when the page has ended. To exclude a user, close the
+ * socket and refuse further connections, since a page that is only removed from the group joins again.
+ *
  * @param hamok The result of `startServer`.
  * @example
  * const relay = createRelay(hamok);

@@ -45,6 +45,9 @@ export interface HamokServer extends Hamok {
  * Await `waitUntilReady()` before you use its data. `close()` frees its address and its folder.
  * `stop()` keeps both, and ends all connections. After either, the process can exit.
  *
+ * If its disk fails, the server emits `error` with the code `StorageFailed`, and closes. If its program blocks the
+ * event loop for half of `lockTimeoutInMs`, `held` and `signal.aborted` of its guards and jobs show the loss at once.
+ *
  * @example
  * const hamok = await startServer({
  *   address: '127.0.0.1:7401',
