@@ -34,8 +34,11 @@
 //! data, and continues when the cause is removed.
 //!
 //! A process that nobody reaches within a second cannot be distinguished from one that has ended. A
-//! copy of its folder then counts as a move, and takes its seat. The
-//! [manual](hamok::manual::group#if-a-folder-was-copied) describes the consequences.
+//! copy of its folder then counts as a move, and takes its seat. The original's locks are then released
+//! without the usual delay, and acknowledged changes that the copy lacks have one replica fewer. If the
+//! members detect that the copy is outdated, the copy stops with `DataLost`. In a group of one, the
+//! original and the copy both accept changes. The [manual](hamok::manual::group#if-a-folder-was-copied)
+//! has the remedy.
 //!
 //! # Founding
 //!

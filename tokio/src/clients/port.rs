@@ -27,9 +27,13 @@ use crate::tls::{CurrentValidities, Tls};
 ///
 /// The token of a client determines its [`Rights`]. No client can change the members or the limit of the state.
 ///
+/// After a restart, all clients connect at once. So the port has the longest listen backlog that the system allows,
+/// except on Windows.
+///
 /// The port responds to [health checks](hamok::manual::deployment#health-checks) with HTTP/1.0 or 1.1. They need no
 /// headers, and are not logged. The response is 200 `ready`, or 503 `not ready` if the member has no leader, is
-/// catching up, has halted or was removed, or if its disk keeps it from following the leader.
+/// catching up, has halted or was removed, or if its disk keeps it from following the leader. A server that
+/// still loads its data, or that has `max_clients` connections, ends the connection instead.
 #[must_use = "pass it to `Builder::clients`"]
 pub struct ClientPort {
     pub(crate) settings: GatewaySettings,
