@@ -18,7 +18,8 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 use std::{env, io, thread};
 
-use hamok_tokio::{Builder, LobbyLoop, LobbyPhase, LobbyRefusal, Map, Node};
+use hamok_tokio::lobbies::{LobbyLoop, LobbyPhase, LobbyRefusal};
+use hamok_tokio::{Builder, Map, Node};
 
 /// The owner of each coin.
 const COINS: Map<String, String> = Map::new("coins");

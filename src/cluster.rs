@@ -91,7 +91,7 @@ impl Cluster {
     ///
     /// let cluster = Cluster::with_config(3, |config| config.request_timeout = Ticks::new(200))?;
     /// # let _ = cluster;
-    /// # Ok::<(), hamok::ConfigError>(())
+    /// # Ok::<(), hamok::embedding::ConfigError>(())
     /// ```
     ///
     /// # Errors
@@ -253,7 +253,8 @@ impl Cluster {
     /// 65,536 are kept.
     ///
     /// ```
-    /// use hamok::{Cluster, Event, Map, MapEvent};
+    /// use hamok::events::{Event, MapEvent};
+    /// use hamok::{Cluster, Map};
     ///
     /// const SCORES: Map<String, u64> = Map::new("scores");
     ///

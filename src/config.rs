@@ -299,7 +299,8 @@ impl Config {
     /// Creates a configuration with default values and the latest format version.
     ///
     /// ```
-    /// use hamok::{Bootstrap, Config, Incarnation, NodeId};
+    /// use hamok::embedding::{Bootstrap, Incarnation};
+    /// use hamok::{Config, NodeId};
     ///
     /// let config = Config::latest(NodeId::new(1), Incarnation::new(7), Bootstrap::Found);
     /// assert_eq!(config.newest_version, Config::LATEST_VERSION);

@@ -19,8 +19,9 @@
 //! [The bare core](crate::manual::bare_core) explains how to add real ones, and a disk.
 //!
 //! ```
+//! use hamok::embedding::{Bootstrap, Incarnation, Input, Output, RequestId};
+//! use hamok::{Cbor, Config, Map, Node, NodeId, Ticks};
 //! use std::collections::{BTreeMap, VecDeque};
-//! use hamok::{Bootstrap, Cbor, Config, Incarnation, Input, Map, Node, NodeId, Output, RequestId, Ticks};
 //!
 //! const SCORES: Map<String, u64, Cbor> = Map::new("scores");
 //!

@@ -39,7 +39,9 @@
 //! This program changes each collection on one node, and sees the result on another. The same calls work on a server.
 //!
 //! ```
-//! use hamok::{Cluster, Emitter, Event, Map, MemoryStore, Queue, Record, RemoteMap};
+//! use hamok::events::Event;
+//! use hamok::stores::MemoryStore;
+//! use hamok::{Cluster, Emitter, Map, Queue, Record, RemoteMap};
 //!
 //! #[derive(serde::Serialize, serde::Deserialize)]
 //! struct Game { level: u32 }

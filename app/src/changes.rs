@@ -179,7 +179,8 @@ impl<C> Changes<C> {
     /// # async fn example(node: hamok_app::AppNode) -> Result<(), Box<dyn std::error::Error>> {
     /// use std::collections::BTreeMap;
     ///
-    /// use hamok::{Map, MapEvent};
+    /// use hamok::Map;
+    /// use hamok::events::MapEvent;
     ///
     /// const SCORES: Map<String, u64> = Map::new("scores");
     ///

@@ -5,7 +5,9 @@
 //!
 //! ```
 //! use hamok::backup::Image;
-//! use hamok::{Cluster, GroupId, Incarnation, Map, Peer, Stored};
+//! use hamok::embedding::{Incarnation, Peer, Stored};
+//! use hamok::operating::GroupId;
+//! use hamok::{Cluster, Map};
 //!
 //! const SCORES: Map<String, u64> = Map::new("scores");
 //!

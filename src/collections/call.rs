@@ -220,7 +220,8 @@ impl<R> Ticket<R> {
     /// [`redeem`](Ticket::redeem) returns [`Failure::Partial`] without the results of the executed part.
     ///
     /// ```
-    /// use hamok::{BulkResult, Cluster, Map};
+    /// use hamok::results::BulkResult;
+    /// use hamok::{Cluster, Map};
     ///
     /// const SCORES: Map<String, u64> = Map::new("scores");
     ///

@@ -107,7 +107,8 @@ fn call(admin_request: AdminRequest) -> Call<()> {
 ///   never executed a second time.
 ///
 /// ```
-/// use hamok::{Cluster, Queue, Sequence, open_session};
+/// use hamok::embedding::{Sequence, open_session};
+/// use hamok::{Cluster, Queue};
 ///
 /// const CHORES: Queue<String> = Queue::new("chores");
 ///

@@ -35,7 +35,8 @@ use crate::types::{Index, NameTooLong};
 /// Needs [format version 4](crate::NotExecuted::GroupTooOld).
 ///
 /// ```
-/// use hamok::{Cluster, Failure, Queue, Refusal, set_state_limit};
+/// use hamok::operating::set_state_limit;
+/// use hamok::{Cluster, Failure, Queue, Refusal};
 ///
 /// const LINES: Queue<String> = Queue::new("lines");
 ///

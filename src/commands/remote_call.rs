@@ -45,10 +45,12 @@ use crate::types::{GroupId, Index, Name, RemoteCallId, Term};
 /// ```
 /// use std::collections::BTreeMap;
 ///
-/// use hamok::{
-///     Bytes, Cluster, RemoteAction, RemoteAnswer, RemoteCall, RemoteMap, RemoteOperation, RemoteOutcome,
-///     RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError,
+/// use hamok::codecs::Bytes;
+/// use hamok::stores::{
+///     RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome, RemoteQuery,
+///     RemoteResult, RemoteRow, RemoteVerdict, StoreError,
 /// };
+/// use hamok::{Cluster, RemoteMap};
 ///
 /// const USERS: RemoteMap<u64, String> = RemoteMap::new("users");
 ///

@@ -58,7 +58,8 @@ use crate::tables::Journal;
 /// ```
 /// use std::collections::VecDeque;
 ///
-/// use hamok::{Bootstrap, Config, Incarnation, Input, Node, NodeId, Output, Ticks};
+/// use hamok::embedding::{Bootstrap, Incarnation, Input, Output};
+/// use hamok::{Config, Node, NodeId, Ticks};
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let incarnation = Incarnation::new(0x6f3a_91c2); // Use a new random number for each new node.
@@ -124,7 +125,7 @@ impl NodeView {
         Self(Arc::new(Node(Source::Captured(Box::new(captured)))))
     }
 
-    /// Returns the same state, in which this process has no [fence](LockView::fence) of a lock.
+    /// Returns the same state, in which this process has no [fence](crate::LockView::fence) of a lock.
     #[must_use]
     pub fn without_locks(&self) -> Self {
         Self::new(self.0.0.capture().without_locks())

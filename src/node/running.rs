@@ -31,7 +31,7 @@ impl Node {
     /// Restarts a node from its stored state.
     ///
     /// The node first loads its snapshot. When a leader confirms that the later entries are
-    /// committed, the node applies them again and emits their events again. [`Status::ready`] is
+    /// committed, the node applies them again and emits their events again. [`Status::ready`](crate::Status::ready) is
     /// true when the node has caught up.
     ///
     /// The first [`step`](Node::step) returns a write that replaces the stored file. The node sends
@@ -81,8 +81,8 @@ impl Node {
     ///
     /// - Changes that are not on the disk are lost, even if they were acknowledged.
     /// - Changes that are on the disk take effect, even if they were never committed.
-    /// - Operations on a [`RemoteMap`] whose results are not on the disk are executed again when
-    ///   the new group [adopts](RemoteMap::adopt) the map.
+    /// - Operations on a [`RemoteMap`](crate::RemoteMap) whose results are not on the disk are executed again when
+    ///   the new group [adopts](crate::RemoteMap::adopt) the map.
     ///
     /// From format version 4 on, the log and the ids of jobs continue 10¹² later, so that the new group repeats no
     /// id of a lost change. For this, the call applies the whole log, and replaces it by a snapshot.
@@ -184,7 +184,7 @@ impl Node {
         self.engine().raft.on_backlog(to, since.get());
     }
 
-    /// Returns the number of ticks after which this process must stop using its [locks](Lock), unless
+    /// Returns the number of ticks after which this process must stop using its [locks](crate::Lock), unless
     /// the node receives another confirmation.
     ///
     /// Adapters need this to read a lock between two steps, when ticks may have passed that the node
@@ -194,7 +194,7 @@ impl Node {
         self.0.locks_confirmed_for()
     }
 
-    /// Stops reporting the [locks](Lock) of this process as held, until the group confirms them again.
+    /// Stops reporting the [locks](crate::Lock) of this process as held, until the group confirms them again.
     ///
     /// This is [`Input::Resumed`] without a step; the next step emits its events. Adapters call it
     /// before a read if more time has passed than [`locks_confirmed_for`](Node::locks_confirmed_for).

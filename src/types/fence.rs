@@ -21,7 +21,8 @@ use super::ids::{GroupId, Index, OutOfRange};
 /// The holder of a [lock](crate::manual::locks#protect-what-the-lock-protects) has a fence, too.
 ///
 /// ```
-/// use hamok::{Cluster, Fence, FenceCheck, transfer_leadership};
+/// use hamok::operating::transfer_leadership;
+/// use hamok::{Cluster, Fence, FenceCheck};
 ///
 /// /// A resource outside the group, such as a table in a database.
 /// #[derive(Default)]
@@ -125,7 +126,8 @@ impl Fence {
     /// it has not accepted any.
     ///
     /// ```
-    /// use hamok::{Fence, FenceCheck, GroupId, Index};
+    /// use hamok::operating::{GroupId, Index};
+    /// use hamok::{Fence, FenceCheck};
     ///
     /// let fence = |group, index| Fence::new(GroupId::new(group), Index::new(index), 0);
     /// assert_eq!(fence(1, 7).check(None), FenceCheck::Accept);

@@ -73,8 +73,10 @@ fn links_of_documents_lead_to_files_and_sections_that_exist() {
         let inline = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         let defined = text.lines().filter_map(definition).map(|(_, target)| target);
 
-        // The others are URLs, or paths in rustdoc.
-        let is_file = |target: &&str| !target.contains(':') && !target.starts_with("crate");
+        // The others are URLs, or paths and pages in rustdoc.
+        let is_file = |target: &&str| {
+            !target.contains(':') && !target.starts_with("crate") && !target.contains(".html")
+        };
         for target in inline.chain(defined).filter(is_file) {
             let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
             let path =

@@ -15,6 +15,8 @@ struct Exception {
 const EXCEPTIONS: &[Exception] = &[
     // It tests the constructor.
     Exception { path: "src/config.rs", calls: 1 },
+    // It looks for the constructor in the manual.
+    Exception { path: "tests/ratchet/front.rs", calls: 3 },
     // They only need default settings or the id of a write, and run no group.
     Exception { path: "app/src/client_runner.rs", calls: 1 },
     Exception { path: "js/engine/src/questions.rs", calls: 1 },

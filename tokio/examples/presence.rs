@@ -10,7 +10,8 @@
 
 use std::error::Error;
 
-use hamok_tokio::{AppNode, Map, MapEvent, Node};
+use hamok_tokio::events::MapEvent;
+use hamok_tokio::{AppNode, Map, Node};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
 /// The players and their servers. An entry ends with the process that has written it.

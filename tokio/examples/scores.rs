@@ -1,4 +1,4 @@
-//! The first program of `docs/getting_started.md`. The README shows a part of it.
+//! The first program of `docs/getting_started.md`. The README shows it without its log.
 
 use hamok_tokio::{Cbor, ClientPort, Map, Node, StderrLog, folder_name};
 

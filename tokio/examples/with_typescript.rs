@@ -12,7 +12,7 @@ use std::error::Error;
 use std::path::Path;
 use std::{env, fs};
 
-use hamok::transfer_leadership;
+use hamok::operating::transfer_leadership;
 use hamok_tokio::{Cbor, Lock, LockGuard, Map, Node, Queue, Tls};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};

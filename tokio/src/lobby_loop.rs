@@ -17,7 +17,8 @@ use crate::node::Node;
 ///
 /// ```
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// use hamok_tokio::{LobbyLoop, Map, Node};
+/// use hamok_tokio::lobbies::LobbyLoop;
+/// use hamok_tokio::{Map, Node};
 ///
 /// const COINS: Map<u32, String> = Map::new("coins");
 ///

@@ -111,12 +111,15 @@ fn settings() -> Result<BTreeSet<String>> {
         ("src/config.rs", "pub struct Config {", "    pub "),
         ("src/clients/gateway/mod.rs", "pub struct GatewaySettings {", "    pub "),
         ("tokio/src/builder.rs", "impl Builder {", "    pub fn "),
+        ("tokio/src/player.rs", "impl Builder {", "    pub fn "),
         ("tokio/src/clients/port.rs", "impl ClientPort {", "    pub fn "),
     ] {
         let code = fs::read_to_string(Path::new("..").join(file))?;
-        let (_, body) = code.split_once(start).ok_or(start)?;
-        for line in body.lines().take_while(|line| *line != "}") {
-            names.extend(line.strip_prefix(prefix).and_then(|rest| words(rest).next()));
+        assert!(code.contains(start), "{file} lacks {start}");
+        for body in code.split(start).skip(1) {
+            for line in body.lines().take_while(|line| *line != "}") {
+                names.extend(line.strip_prefix(prefix).and_then(|rest| words(rest).next()));
+            }
         }
     }
     Ok(names)

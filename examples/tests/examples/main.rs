@@ -9,6 +9,8 @@ mod homes;
 mod namespaces;
 mod player;
 mod proxies;
+#[path = "../../../tests/support/readme.rs"]
+mod readme;
 
 use std::path::Path;
 use std::process::Command;
@@ -40,4 +42,5 @@ fn failover_keeps_the_data_while_the_leader_is_killed() {
     let after = r#"scores [("ada", 7), ("bob", 9)], orders ["cake"]"#;
     assert_eq!(shown, [[before; 3], [after; 3]].concat(), "{output}");
     assert!(output.contains("pop       -> tea"), "{output}");
+    assert!(readme::is_excerpt(readme::block_with("is the leader"), &output), "{output}");
 }

@@ -15,7 +15,8 @@
 //! use std::collections::{BTreeMap, VecDeque};
 //! use std::time::Duration;
 //!
-//! use hamok::{Map, RequestId};
+//! use hamok::Map;
+//! use hamok::embedding::RequestId;
 //! use hamok_server::machine::{Input, Machine, Output};
 //! use hamok_server::{Access, Connection, Settings};
 //!

@@ -53,8 +53,9 @@ use crate::simulation::{Report, Simulation, Test};
 /// It then exits the process, because a thread cannot be stopped. Outside Linux, it waits four times as long.
 ///
 /// ```
-/// use hamok::{Map, NodeId, Outcome, Reply};
-/// use hamok_sim::{Context, Workload};
+/// use hamok::embedding::{Outcome, Reply};
+/// use hamok::{Map, NodeId};
+/// use hamok_sim::workloads::{Context, Workload};
 ///
 /// const SCORES: Map<String, u64> = Map::new("scores");
 ///
@@ -110,7 +111,8 @@ pub fn check<W: Test>(seeds: Range<u64>, workload: impl Fn() -> W + Sync) {
 /// bandwidth is what each machine can send. All three also apply after the faults have ended.
 ///
 /// ```no_run
-/// # use hamok_sim::{Clients, Profile};
+/// # use hamok_sim::Profile;
+/// # use hamok_sim::workloads::Clients;
 /// hamok_sim::check_with(0..100, |run| run.profile(Profile::Storm).nodes(5), Clients::new);
 /// ```
 ///

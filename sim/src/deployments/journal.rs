@@ -33,7 +33,7 @@ pub(super) enum Act {
     Connects(String),
     Sends,
     ReceivesEnvelope,
-    /// The node gets [`hamok::Input::PeerEnded`].
+    /// The node gets [`hamok::embedding::Input::PeerEnded`].
     ReportsEndedPeer,
     DropsMessage,
     PassesOperator(Bytes),

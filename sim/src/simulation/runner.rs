@@ -21,8 +21,10 @@ use crate::world::{Recorder, StopReason, World};
 /// [`Report::trace_hash`] is.
 ///
 /// ```
-/// use hamok::{Map, NodeId, Reply};
-/// use hamok_sim::{Context, Profile, Simulation, Workload};
+/// use hamok::embedding::Reply;
+/// use hamok::{Map, NodeId};
+/// use hamok_sim::workloads::{Context, Workload};
+/// use hamok_sim::{Profile, Simulation};
 ///
 /// const SCORES: Map<String, u64> = Map::new("scores");
 ///
@@ -55,7 +57,7 @@ use crate::world::{Recorder, StopReason, World};
 ///     }
 ///
 ///     fn on_reply(&mut self, _: &mut Context<'_>, _client: u64, _token: u64, reply: Reply) {
-///         self.done += u64::from(matches!(reply.outcome(), hamok::Outcome::Done { .. }));
+///         self.done += u64::from(matches!(reply.outcome(), hamok::embedding::Outcome::Done { .. }));
 ///     }
 /// }
 ///

@@ -59,7 +59,8 @@ pub struct RunSize {
 /// seed.
 ///
 /// ```
-/// use hamok_sim::{RunVerdict, SHRINK_STEPS, Simulation, shrink};
+/// use hamok_sim::searches::{SHRINK_STEPS, shrink};
+/// use hamok_sim::{RunVerdict, Simulation};
 ///
 /// let run = |simulation: Simulation| simulation.run_clients().0;
 /// let report = run(Simulation::new(42));

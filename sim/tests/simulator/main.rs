@@ -18,6 +18,8 @@ mod mistakes;
 mod page;
 mod progress;
 mod random_programs;
+#[cfg(feature = "command")]
+mod readme;
 mod reasons;
 mod regressions;
 #[cfg(feature = "command")]

@@ -78,7 +78,8 @@ use crate::types::{ShownTypes, Ticks};
 /// # Example
 ///
 /// ```
-/// use hamok::{Cluster, JobResult, Jobs, Service, Ticks};
+/// use hamok::results::JobResult;
+/// use hamok::{Cluster, Jobs, Service, Ticks};
 ///
 /// const LENGTHS: Service<String, usize> = Service::new(Jobs::new("lengths"));
 ///

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hamok_tokio::hamok::{Bytes, PlainError, PlainPage, PlainStore, StoreError};
+use hamok_tokio::hamok::codecs::Bytes;
+use hamok_tokio::hamok::stores::{PlainError, PlainPage, PlainStore, StoreError};
 use tokio::time::timeout;
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{NoTls, Row};

@@ -60,7 +60,7 @@ impl Admin {
     }
 
     /// Removes the contents of a map, a queue, a record, a job queue or a schedule. Returns the number of
-    /// removed items. See [`hamok::clear_collection`].
+    /// removed items. See [`hamok::operating::clear_collection`].
     pub async fn clear_collection(&self, name: &str) -> Result<u64, Rejection> {
         let kind = self.kind_of(name).await?;
         let call = hamok::clear_collection(name, kind).ok().flatten();
@@ -70,7 +70,7 @@ impl Admin {
         Ok(self.caller.call(call.ok_or_else(refusal)?).await?)
     }
 
-    /// Removes a collection with its contents and its types. See [`hamok::drop_collection`].
+    /// Removes a collection with its contents and its types. See [`hamok::operating::drop_collection`].
     pub async fn drop_collection(&self, name: &str) -> Result<(), Rejection> {
         let call = hamok::drop_collection(name, self.kind_of(name).await?);
         self.caller.call(call.expect("a collection has this name")).await?;

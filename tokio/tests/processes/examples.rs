@@ -22,9 +22,13 @@ fn the_readme_shows_the_first_program() {
     assert!(include_str!("../../../docs/getting_started.md").contains(program));
     assert!(include_str!("../../README.md").contains(program));
 
-    let mut blocks = include_str!("../../../README.md").split("```");
-    let excerpt = blocks.find_map(|block| block.strip_prefix("rust,ignore")).expect("a server");
-    assert!(program.replace("\n    ", "\n").contains(excerpt), "README.md differs from scores.rs");
+    // The README leaves out the log, which needs a third dependency.
+    let lines = program.lines().filter(|line| !line.contains("log"));
+    let shown = lines.collect::<Vec<_>>().join("\n").replace("StderrLog, ", "");
+    assert!(
+        include_str!("../../../README.md").contains(&shown),
+        "README.md differs from scores.rs"
+    );
 }
 
 #[test]

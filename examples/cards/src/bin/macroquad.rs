@@ -11,7 +11,8 @@ use std::error::Error;
 
 use cards::moves::{self, attend, play};
 use cards::rules::{Card, MAX_PLAYERS, Move, Table};
-use hamok_tokio::{Failure, LobbyLoop, LobbyPhase, Node};
+use hamok_tokio::lobbies::{LobbyLoop, LobbyPhase};
+use hamok_tokio::{Failure, Node};
 use macroquad::miniquad::window::{clipboard_get, clipboard_set};
 use macroquad::prelude::*;
 

@@ -42,7 +42,7 @@ use crate::observation::Violation;
 /// use std::time::Duration;
 ///
 /// use hamok::{Map, RunningNode};
-/// use hamok_sim::Servers;
+/// use hamok_sim::workloads::Servers;
 ///
 /// const STARTS: Map<u64, i64> = Map::new("starts");
 ///

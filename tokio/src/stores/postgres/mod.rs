@@ -51,7 +51,7 @@ use super::store::RemoteStore;
 /// Enable the feature `postgres-tls`. Without it, no connection is encrypted, and [`new`](Self::new) refuses a URL that
 /// requires TLS. The options have the meanings that they have in libpq:
 ///
-/// | `sslmode` | uses TLS | checks the authority | checks the host name |
+/// | `sslmode` | uses TLS | checks the CA | checks the host name |
 /// |---|---|---|---|
 /// | `disable` | no | no | no |
 /// | `allow` | if the server refuses a connection without it | with `sslrootcert` | no |
@@ -60,16 +60,16 @@ use super::store::RemoteStore;
 /// | `verify-ca` | yes | yes | no |
 /// | `verify-full` | yes | yes | yes |
 ///
-/// - `sslrootcert` is a PEM file with authorities, or with the certificate of the server. From `require` on, the default
+/// - `sslrootcert` is a PEM file with CAs, or with the certificate of the server. From `require` on, the default
 ///   is `~/.postgresql/root.crt` if it exists, or `%APPDATA%\postgresql\root.crt` on Windows.
-/// - `sslrootcert=system` trusts the authorities of the system, or those in `SSL_CERT_FILE`. It implies `verify-full`.
+/// - `sslrootcert=system` trusts the CAs of the system, or those in `SSL_CERT_FILE`. It implies `verify-full`.
 /// - `sslcert` and `sslkey` are PEM files with a client certificate and its unencrypted key. They have no default.
 /// - `channel_binding=require` needs TLS, and a login with SCRAM. The default is `prefer`.
 /// - `sslmode` has no effect if all hosts are Unix sockets.
 ///
 /// Unlike libpq, the store reads the files once, in `new`, and a named file must exist. It reads no variable such as
 /// `PGSSLMODE`, and no revocation list. The host name must be in the `subjectAltName` of the certificate. A certificate of
-/// X.509 version 1 only works with TLS 1.3, and if its authority is not checked. The dates of a root certificate are not
+/// X.509 version 1 only works with TLS 1.3, and if its CA is not checked. The dates of a root certificate are not
 /// checked. Keys on the curve P-521 do not work, nor does channel binding with a signature of RSA-PSS.
 ///
 /// # Connections

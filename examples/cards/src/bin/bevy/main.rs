@@ -18,7 +18,8 @@ use bevy::prelude::*;
 use bevy::state::app::StatesPlugin;
 use bevy::time::common_conditions::on_timer;
 use cards::rules::{MAX_PLAYERS, Move};
-use hamok_tokio::{LobbyPhase, Node};
+use hamok_tokio::Node;
+use hamok_tokio::lobbies::LobbyPhase;
 
 use self::plugin::{CardsPlugin, Lobby, MakeMove, MoveFailed, Phase, SharedTable, TableChanged};
 

@@ -3,7 +3,8 @@
 use bevy::prelude::*;
 use cards::moves::{self, attend, play};
 use cards::rules::{Move, Table};
-use hamok_tokio::{Failure, LobbyLoop, LobbyPhase, Node};
+use hamok_tokio::lobbies::{LobbyLoop, LobbyPhase};
+use hamok_tokio::{Failure, Node};
 
 /// It receives in `PreUpdate`, and sends in `PostUpdate`.
 pub struct CardsPlugin {

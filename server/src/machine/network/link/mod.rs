@@ -31,5 +31,5 @@ mod window;
 pub(super) const FEATURES: u64 = STREAMS | BUNDLES;
 /// Messages are sent in acknowledged pieces.
 pub(super) const STREAMS: u64 = 1;
-/// A message may be a [`hamok::Bundle`].
+/// A message may be a [`hamok::embedding::Bundle`].
 pub(super) const BUNDLES: u64 = 2;
