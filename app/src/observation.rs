@@ -4,6 +4,8 @@
 //! report costs one read of a thread-local variable.
 
 use std::cell::Cell;
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::time::Duration;
 
 use hamok::describe::{ReadObserver, UntypedCall};
@@ -60,6 +62,8 @@ pub enum Progress {
     NotLocked,
     /// The worker begins this attempt at a job.
     Attempt(JobId, u32),
+    /// The attempt runs again. Other attempts of the same task may have run meanwhile.
+    Resumed,
     /// The attempt has succeeded, or has failed for this reason.
     Attempted(Result<(), String>),
     /// The guard has no fence, or the attempt is interrupted.
@@ -111,6 +115,17 @@ impl Observed {
         {
             (observer.progress)(number, progress());
         }
+    }
+
+    /// Runs the future of an attempt, so that the observer can attribute its calls to that attempt.
+    pub(crate) fn run<F: Future>(
+        &self,
+        mut attempt: Pin<&mut F>,
+    ) -> impl Future<Output = F::Output> {
+        poll_fn(move |context| {
+            self.report(|| Progress::Resumed);
+            attempt.as_mut().poll(context)
+        })
     }
 
     #[inline]

@@ -193,7 +193,10 @@ where
             Err(error) => Err(on_undecodable(receipt.job(), error)),
         })
     };
-    let executed = AssertUnwindSafe(unless(lost(held), job)).catch_unwind().await;
+    let executed = {
+        let job = pin!(unless(lost(held), job));
+        AssertUnwindSafe(observed.run(job)).catch_unwind().await
+    };
     let reason = match executed.map(Option::flatten) {
         Ok(Some(Ok(()))) => return End::Complete,
         // The shutdown may be the cause, since it takes the locks of the job.

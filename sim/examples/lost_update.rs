@@ -53,6 +53,7 @@ pub(crate) fn shop(sell: impl AsyncFn(&AppNode) -> Result<bool, Failure> + 'stat
     })
 }
 
+#[expect(clippy::disallowed_methods, reason = "it reads its arguments before the runs")]
 fn main() {
     if std::env::args().any(|argument| argument == "mended") {
         check(0..10, || shop(sell_mended));

@@ -82,6 +82,7 @@ impl Ledger {
                 | Progress::Declined
                 | Progress::NotLocked
                 | Progress::Attempt(..)
+                | Progress::Resumed
                 | Progress::Lost
                 | Progress::Changed(_)
                 | Progress::Emitted(_)

@@ -3,7 +3,6 @@
 //! A remark states a fact of the run. Whether that fact has caused the failure is only a guess.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use hamok::Index;
 use hamok::describe::Key;
@@ -440,7 +439,9 @@ impl Lines {
         }
     }
 
-    /// Finds the changes and the published events that the reader of a stream has not received.
+    /// Finds the changes that the reader of a stream has not received.
+    ///
+    /// A published event is no suspect, since a reader often has a good reason not to receive it.
     fn follow_streams(&mut self) {
         let mut gaps = BTreeMap::<Reader, Vec<usize>>::new();
         let mut received = BTreeSet::new();
@@ -453,11 +454,9 @@ impl Lines {
             }
         }
 
-        let end = self.all.last().map_or(Duration::ZERO, |line| line.at);
         for position in 0..self.all.len() {
             let line = &self.all[position];
-            let is_event = line.nature.publishes;
-            let keys = if is_event { &line.keys } else { &line.changed };
+            let keys = &line.changed;
 
             let mut names = Vec::new();
             let mut evidence = Vec::new();
@@ -467,12 +466,8 @@ impl Lines {
                 };
                 let gap = gaps.iter().copied().find(|gap| *gap > position);
                 // Without a gap, a change is still on its way, or outside of the stream's prefix.
-                let is_due = if is_event {
-                    line.at + DELIVERY_TIME < end
-                } else {
-                    gap.is_some_and(|gap| !self.catches_up(gap))
-                };
-                let item = (reader.clone(), line.index.filter(|_| !is_event), key.clone());
+                let is_due = gap.is_some_and(|gap| !self.catches_up(gap));
+                let item = (reader.clone(), line.index, key.clone());
                 if is_due && !received.contains(&item) && !line.nature.subscribes {
                     names.push(reader.actor.as_str());
                     evidence.extend(gap);
@@ -512,4 +507,3 @@ impl Reader {
 const REACH: usize = 40;
 /// The number of lines that count as the direct neighbours of one.
 pub(super) const NEAR: usize = 3;
-const DELIVERY_TIME: Duration = Duration::from_secs(1);

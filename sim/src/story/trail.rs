@@ -187,6 +187,16 @@ impl Trail {
         }
     }
 
+    /// Lets a task continue the piece of work of an attempt. With `serve`, one task runs several attempts at once.
+    fn resume_attempt(&mut self, number: u64) {
+        if let Some(act) = self.acts.get(&number)
+            && let Some((begun, Progress::Attempt(..))) = act.steps.first()
+            && let Some(task) = self.now.task
+        {
+            self.tasks[task.0].work = begun.work;
+        }
+    }
+
     /// Records that the tasks of a process will not run again.
     pub(crate) fn end_process(&mut self, actor: &Actor) {
         let stamp = self.stamp();
@@ -248,6 +258,9 @@ impl Trail {
     }
 
     pub(super) fn progress(&mut self, number: u64, progress: Progress) {
+        if matches!(progress, Progress::Resumed) {
+            return self.resume_attempt(number);
+        }
         if matches!(progress, Progress::Attempt(..)) {
             self.next_work();
         }

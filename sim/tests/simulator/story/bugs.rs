@@ -5,7 +5,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::clients::Rights;
-use hamok::{Cbor, Collection, Failure, Jobs, Lock, Map, MapEvent, RemoteMap, Transaction};
+use hamok::{
+    Cbor, Collection, Emitter, Failure, Jobs, Lock, Map, MapEvent, RemoteMap, Service, Transaction,
+};
 use hamok_sim::{Application, Machine, Process, ensure};
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +40,51 @@ pub(super) fn lost_update() -> Application {
         ensure!(node.call(INVOICES.read_len()).await? == 0, "points are missing");
         Ok(())
     })
+}
+
+/// One server runs two requests at once, and each reads the points before the other has written them.
+pub(super) fn lost_update_within_one_server() -> Application {
+    const REWARDS: Service<(), ()> = Service::new(Jobs::new("rewards"));
+    let reward = async |node: &Process| {
+        let points = node.retry(POINTS.read(0)).await?;
+        node.sleep(Duration::from_secs(1)).await;
+        node.retry(POINTS.set(0, points.unwrap_or(0) + 10)).await.map(drop)
+    };
+
+    let application = Application::new(async move |node| {
+        if node.number() == 0 {
+            _ = node.serve(&REWARDS, |_| reward(&node)).await;
+        } else {
+            _ = node.request(&REWARDS, ()).await;
+        }
+    });
+    application.finally(async |node| {
+        assert_eq!(node.retry(POINTS.read(0)).await?, Some(20));
+        Ok(())
+    })
+}
+
+/// A client has had a gap in its stream, and the events of the server are not for that client.
+pub(super) fn unrelated_events() -> Application {
+    const NEWS: Emitter<u64> = Emitter::new("news");
+    let application = Application::new(async |node| {
+        node.repeat(async |round| {
+            _ = node.call(NEWS.notify("sports", round)).await;
+            _ = node.retry(POINTS.set(0, 7)).await;
+        })
+        .await;
+    });
+    let reader = async |client: Process| {
+        let mut news = client.emitted(&NEWS);
+        _ = client.retry(NEWS.subscribe("weather", ())).await;
+        while let Some(item) = news.next().await {
+            if item.is_err() {
+                client.sleep(Duration::from_secs(2)).await;
+                assert_eq!(client.retry(POINTS.read(0)).await, Ok(None));
+            }
+        }
+    };
+    application.clients(1, reader)
 }
 
 pub(super) fn lost_update_in_store() -> Application {

@@ -6,7 +6,7 @@ mod values;
 use std::time::Duration;
 
 use hamok_sim::reports::Picture;
-use hamok_sim::{Application, Fault, Machine, Report, Simulation};
+use hamok_sim::{Application, Fault, Machine, Profile, Report, Simulation};
 
 fn transcript(report: &Report) -> String {
     Picture { report, command: "" }.to_string()
@@ -43,6 +43,23 @@ fn a_lost_update_shows_the_write_that_was_not_seen() {
 #[test]
 fn a_lost_update_is_explained_for_a_remote_map_too() {
     assert_explains(bugs::lost_update_in_store, "baskets.set(", &["has not seen the write"]);
+}
+
+#[test]
+fn requests_that_one_server_runs_at_once_are_told_apart() {
+    let calm = Simulation::new(0).profile(Profile::Calm).record_steps();
+    let text = transcript(&calm.test(bugs::lost_update_within_one_server()));
+    let is_marked = |line: &str| line.starts_with('*') && line.contains("points.set(0, 10)");
+    assert!(text.lines().any(is_marked) && text.contains("has not seen the write"), "{text}");
+}
+
+#[test]
+fn an_event_that_a_reader_has_not_subscribed_to_is_not_marked() {
+    let run = |seed| Simulation::new(seed).record_steps().test(bugs::unrelated_events());
+    let failed = (0..100).map(run).find(|report| !report.passed()).expect("a stream has a gap");
+    let text = transcript(&failed);
+    assert!(text.contains("news.notify(") && text.contains("misses items of news"), "{text}");
+    assert!(!text.contains("no stream of"), "{text}");
 }
 
 #[test]
