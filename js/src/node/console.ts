@@ -120,8 +120,8 @@ class Output {
     if (this.stream.writableLength > this.#workerStreamBytes) return 0;
     if (this.#isBroken()) throw new Error('the output is closed');
 
-    // A pending write keeps the worker alive, so all lines follow before it ends.
-    this.stream.write(bytes, () => this.writeSoon());
+    // A pending write keeps the worker alive, so all lines follow before it ends. A replaced `write` may call back at once.
+    this.stream.write(bytes, () => queueMicrotask(() => this.writeSoon()));
     return bytes.length;
   }
 

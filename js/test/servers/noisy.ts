@@ -2,7 +2,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HamokError, setHamokLogLevel } from 'hamok';
 import { startServer } from 'hamok/node';
@@ -26,6 +26,15 @@ if (ALSO === 'child') spawnSync('true', { stdio: 'inherit' });
 for (let count = 0; count < 2000; count++) {
   hamok.emit('error', 'x'.repeat(1000) as never);
   if (count % 100 === 0) await sleep(1);
+}
+if (ALSO === 'replace') {
+  // A test of the application may do this, while lines still wait.
+  process.stderr.write = (chunk: string | Uint8Array, done?: unknown): boolean => {
+    appendFileSync('replaced', chunk);
+    if (typeof done === 'function') done();
+    return true;
+  };
+  while (!existsSync('replaced')) await sleep(10);
 }
 await hamok.waitUntilReady();
 await hamok.createMap({ mapId: 'scores' }).set('ada', 7);

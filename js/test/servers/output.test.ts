@@ -57,6 +57,7 @@ scenario('a closed pipe only fails the writes of the application', ['bash'], asy
 const WORKER = `worker = new worker_threads.Worker('./noisy.mjs', { stdout: true, stderr: true })`;
 const READ = `worker.stdout.resume(); worker.stderr.pipe(fs.createWriteStream('file'))`;
 const HAS_REPORT = `fs.existsSync('report') && fs.statSync('report').size`;
+const EXIT = `setInterval(() => ${HAS_REPORT} && process.exit(), 50)`;
 
 /** Runs the parent of a worker, which writes the worker's log to a file. Returns the number of dropped lines. */
 async function checkParent(world: World, program: string): Promise<number> {
@@ -80,9 +81,15 @@ scenario('a late parent gets the last lines of a worker', ['bash'], async (world
   assert.ok(dropped > 500, `${dropped}`);
 });
 
+scenario('a replaced stream of a worker gets each waiting line once', ['bash'], async (world) => {
+  const commands = `ALSO=replace $NODE -e "${WORKER}; ${EXIT}"; cat replaced`;
+  const { dropped, printed } = await run(world, commands);
+  const written = printed.match(/^x{1000}$/gm)?.length ?? 0;
+  assert.ok(written > 500 && written + dropped < 2010, `${written} and ${dropped}`);
+});
+
 scenario('a worker drops lines if its parent does not read them', ['bash'], async (world) => {
-  const wait = `setInterval(() => ${HAS_REPORT} && process.exit(), 50)`;
-  const { dropped } = await run(world, `$NODE -e "${WORKER}; ${wait}"`);
+  const { dropped } = await run(world, `$NODE -e "${WORKER}; ${EXIT}"`);
   assert.ok(dropped > 500 && dropped < 1100, `${dropped}`);
 });
 
