@@ -182,6 +182,7 @@ fn addition(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeI
 /// Lets a node ask to join, or give up an earlier request.
 fn request_of_candidate(world: &mut World, peer: Peer, rng: &mut Rng) -> Option<(NodeId, Request)> {
     let now = world.now;
+    let latest = world.statuses().map(|status| status.configuration_index).max();
     let machine = world.machine(peer.id);
     if machine.rejoins && rng.chance(300_000) {
         // The group may admit it before it gives up. It then leaves.
@@ -191,7 +192,10 @@ fn request_of_candidate(world: &mut World, peer: Peer, rng: &mut Rng) -> Option<
         return Some((peer.id, request_of(leave())));
     }
     // A suspended node may lose the request.
-    machine.rejoins |= machine.pause.is_none();
+    if machine.pause.is_none() {
+        machine.rejoins = true;
+        machine.asked_after = latest.unwrap_or_default();
+    }
     machine.rejoins.then(|| (peer.id, request_of(join(rng.chance(700_000)))))
 }
 

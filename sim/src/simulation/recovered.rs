@@ -60,9 +60,13 @@ fn check_outsider(
     let peer = status.identity.peer;
     let is_expected =
         !world.group.was_member(peer) || configuration.absent().any(|absent| absent == peer);
+    // An admission ends a request to join, even if the node only learns of it together with its next removal.
+    let machine = &world.machines[id];
+    let is_asking = machine.rejoins && !world.group.was_member_after(peer, machine.asked_after);
+
     if world.plan.options.stranger == Some(id) {
         Ok(())
-    } else if world.machines[id].rejoins || (is_expected && world.group.returns(peer)) {
+    } else if is_asking || (is_expected && world.group.returns(peer)) {
         Err(format!("{id} has not joined"))
     } else if status.membership == Membership::Removed {
         Ok(())
@@ -311,7 +315,11 @@ mod tests {
         assert_disagreement(&unaware, "reports NotInConfiguration");
         let mut asking = world();
         asking.machine(id).rejoins = true;
+        asking.machine(id).asked_after = status(&mut asking, leader(&aware)).configuration_index;
         assert_disagreement(&asking, "has not joined");
+        // It has asked before a configuration that contains it, and was removed after that one.
+        asking.machine(id).asked_after = hamok::Index::ZERO;
+        assert_eq!(check_recovered(&asking, &all(&asking)), Ok(()));
         let mut new = world();
         new.group = Default::default();
         assert_disagreement(&new, "has not joined");

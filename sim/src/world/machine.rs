@@ -39,6 +39,8 @@ pub(crate) struct Machine {
     pub(crate) past: PastRuns,
     /// It was asked to join the group again, or does so by itself.
     pub(crate) rejoins: bool,
+    /// The index of the latest configuration in any log, when it was last asked to join.
+    pub(crate) asked_after: hamok::Index,
     /// Its node has [stopped](hamok::stop), so it rejects all requests.
     pub(crate) is_stopped: bool,
     /// The number of steps with a write and other outputs. The key of

@@ -16,8 +16,8 @@ pub(crate) struct GroupHistory {
     added: BTreeMap<NodeId, SimTime>,
     /// The latest committed configuration that any node had, and its index.
     latest: Option<(GroupId, Index, Arc<Configuration>)>,
-    /// All incarnations that were members in a committed configuration.
-    members: BTreeSet<Peer>,
+    /// All incarnations that were members in a committed configuration, and the index of the last one.
+    members: BTreeMap<Peer, Index>,
     /// The last configuration that the leader of each term has appended, and its index.
     appended: BTreeMap<Term, (Index, Arc<Configuration>)>,
     /// The incarnations that were asked to leave by themselves. They need not have succeeded.
@@ -42,13 +42,13 @@ impl GroupHistory {
     /// upgraded.
     pub(crate) fn update(&mut self, status: &Status) -> bool {
         // A leader may append the next configuration in the step that commits the former one.
-        if let Some((index, former)) = self.appended.get(&status.term)
-            && *index <= status.committed
+        if let Some((index, former)) = self.appended.get(&status.term).cloned()
+            && index <= status.committed
         {
-            self.members.extend(former.peers());
+            self.add_members(index, &former);
         }
         if is_configuration_committed(status) {
-            self.members.extend(status.configuration.peers());
+            self.add_members(status.configuration_index, &status.configuration);
         } else if status.role == Role::Leader {
             let latest = (status.configuration_index, Arc::clone(&status.configuration));
             self.appended.insert(status.term, latest);
@@ -56,6 +56,13 @@ impl GroupHistory {
         let upgraded = self.version > 0 && status.version > self.version;
         self.version = self.version.max(status.version);
         upgraded
+    }
+
+    fn add_members(&mut self, index: Index, committed: &Configuration) {
+        for peer in committed.peers() {
+            let last = self.members.entry(peer).or_insert(index);
+            *last = index.max(*last);
+        }
     }
 
     /// Checks that a member is only removed while a request for this is pending.
@@ -102,7 +109,12 @@ impl GroupHistory {
 
     /// Returns whether this incarnation was ever a member in a committed configuration.
     pub(crate) fn was_member(&self, peer: Peer) -> bool {
-        self.members.contains(&peer)
+        self.members.contains_key(&peer)
+    }
+
+    /// Returns whether this incarnation was a member in a committed configuration after this index.
+    pub(crate) fn was_member_after(&self, peer: Peer, index: Index) -> bool {
+        self.members.get(&peer).is_some_and(|last| *last > index)
     }
 
     /// Records that a node is asked to leave by itself.
