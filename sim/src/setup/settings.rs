@@ -100,7 +100,7 @@ impl Settings {
         option("steps", self.steps);
         option("search-steps", unless(self.search_steps, defaults.search_steps));
         for (fault, &ppm) in &self.faults {
-            option(fault.name(), Some(u64::from(ppm)));
+            line.push_str(&format!(" --{} {}", fault.name(), rate_as_text(ppm)));
         }
         for code in &self.unchecked {
             line.push_str(&format!(" --without {code}"));
@@ -115,6 +115,16 @@ impl Settings {
             line.push_str(&format!(" --election-timeout {}", with_unit(time)));
         }
         line
+    }
+}
+
+/// Prefers whole percentages to parts per million.
+fn rate_as_text(ppm: u32) -> String {
+    const PERCENT: u32 = 10_000;
+    if ppm > 0 && ppm.is_multiple_of(PERCENT) {
+        format!("{}%", ppm / PERCENT)
+    } else {
+        ppm.to_string()
     }
 }
 

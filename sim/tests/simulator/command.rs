@@ -72,6 +72,7 @@ fn the_first_run_of_the_readme_says_what_has_happened_and_what_was_verified() {
         "cut off",
         "is elected",
         "succeed again, after",
+        "--crash-all 50%",
     ] {
         assert!(out.contains(part), "{part:?} is not in {out}");
     }
