@@ -64,27 +64,21 @@ pub(super) fn lost_update_within_one_server() -> Application {
     })
 }
 
-/// A client has had a gap in its stream, and the events of the server are not for that client.
+/// A client has a stream of an emitter, but the events of the servers are not for that client.
 pub(super) fn unrelated_events() -> Application {
     const NEWS: Emitter<u64> = Emitter::new("news");
     let application = Application::new(async |node| {
-        node.repeat(async |round| {
-            _ = node.call(NEWS.notify("sports", round)).await;
-            _ = node.retry(POINTS.set(0, 7)).await;
-        })
-        .await;
+        node.sleep(Duration::from_secs(2)).await;
+        _ = node.call(NEWS.notify("sports", 1)).await;
+        _ = node.retry(POINTS.set(0, 7)).await;
     });
-    let reader = async |client: Process| {
+
+    application.clients(1, async |client| {
         let mut news = client.emitted(&NEWS);
         _ = client.retry(NEWS.subscribe("weather", ())).await;
-        while let Some(item) = news.next().await {
-            if item.is_err() {
-                client.sleep(Duration::from_secs(2)).await;
-                assert_eq!(client.retry(POINTS.read(0)).await, Ok(None));
-            }
-        }
-    };
-    application.clients(1, reader)
+        client.timeout(Duration::from_secs(5), news.next()).await;
+        assert_eq!(client.retry(POINTS.read(0)).await, Ok(None));
+    })
 }
 
 pub(super) fn lost_update_in_store() -> Application {

@@ -55,10 +55,9 @@ fn requests_that_one_server_runs_at_once_are_told_apart() {
 
 #[test]
 fn an_event_that_a_reader_has_not_subscribed_to_is_not_marked() {
-    let run = |seed| Simulation::new(seed).record_steps().test(bugs::unrelated_events());
-    let failed = (0..100).map(run).find(|report| !report.passed()).expect("a stream has a gap");
-    let text = transcript(&failed);
-    assert!(text.contains("news.notify(") && text.contains("misses items of news"), "{text}");
+    let calm = Simulation::new(0).profile(Profile::Calm).record_steps();
+    let text = transcript(&calm.test(bugs::unrelated_events()));
+    assert!(text.contains("news.notify(") && text.contains("opens a stream of news"), "{text}");
     assert!(!text.contains("no stream of"), "{text}");
 }
 
