@@ -9,6 +9,7 @@
 //! | to | use |
 //! |---|---|
 //! | keep values by key | [`Map`]; for parts of it, [`MapPrefix`] and [`MapRange`] |
+//! | let an entry expire (TTL) | [`Map::expires_after`], [`Ticks`] |
 //! | keep more entries than fit into memory, in Redis or PostgreSQL | [`RemoteMap`] |
 //! | pass each value to one consumer, who may wait for it | [`Queue`] |
 //! | share one struct, whose fields change separately | [`Record`], [`Field`] |

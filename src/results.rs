@@ -10,7 +10,7 @@
 //! | a [`Service`](crate::Service) | [`JobTicket`], [`JobResult`], [`RequestState`] |
 //! | a [`Transaction`](crate::Transaction) | [`Results`], [`ConditionFailed`] |
 //!
-//! A call without a result returns a [`Failure`](crate::Failure).
+//! A call that fails returns a [`Failure`](crate::Failure).
 
 pub use crate::collections::{
     BulkResult, ClaimedJob, ConditionFailed, Cursor, Delivered, Fields, InstanceError, JobResult,

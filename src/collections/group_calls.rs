@@ -19,6 +19,8 @@ use crate::types::{Index, MemberChange, NodeId, RequestId, SessionId};
 /// share one change. A call without an effect needs a majority, too. Every node emits
 /// [`Event::MembersChanged`](crate::Event) for each new configuration.
 ///
+/// To remove a dead server, pass `[MemberChange::Remove(id)]`. The [status](crate::Status::configuration) has the ids.
+///
 /// A node sends a change only after its earlier ones have ended. So to remove several members quickly,
 /// pass them to one call. While the members change, the leader keeps one waiting request of each node.
 /// If the call times out meanwhile, its outcome is `Unknown`, and the change may still be made.

@@ -83,6 +83,8 @@ pub struct EntryId {
 }
 
 /// A duration in ticks. The embedder decides how long a tick is.
+///
+/// On a server, a tick takes 50 ms by default, and `node.ticks(Duration::from_secs(3600))` converts a duration.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]

@@ -12,6 +12,7 @@
 //! | repeat a call until its outcome is known, without executing it twice | [`Node::retry`] |
 //! | read the data of this node at once | [`Node::read`] |
 //! | change a value by your own rules | [`update`](AppNode::update) |
+//! | let an entry expire (TTL) | [`Map::expires_after`] with [`Node::ticks`] |
 //! | change several collections at once | [`Transaction`] |
 //! | wait for a value of a queue | [`next_value`](AppNode::next_value) |
 //! | do something on one server at a time, elect a leader | [`Node::lock`], [`try_lock`](AppNode::try_lock) |
@@ -24,13 +25,15 @@
 //! | start a task, measure time or draw a number, also in the simulator | [`spawn`](AppNode::spawn), [`uptime`](AppNode::uptime), [`system_time`](AppNode::system_time), [`random`](AppNode::random) |
 //! | test the same functions with [simulated faults](hamok::manual::testing) | [`AppNode`] |
 //! | use a group [without joining it](hamok::manual::clients) | `Client` and `ClientPort`, with the feature `clients` |
+//! | [limit what a client may do](hamok::manual::rights) | [`clients::Rights`](hamok::clients::Rights), which the function of `ClientPort::with_check` returns |
 //! | call from a game loop, without `async` | [`Pending`], [`Node::blocking_retry`] |
 //! | stop, or leave the group | [`Node::shutdown`], [`Node::leave`], [`Node::quit`] |
 //! | exit when the disk is full | [`Node::stopped`] |
 //! | back up or restore a group | [`admin`] |
 //! | let the players of a game form a lobby | [`lobbies`] |
 //!
-//! This crate exports the collections, and the rest of the core as [`hamok`]. So a program needs no second dependency.
+//! This crate exports the collections, and the rest of the core as [`hamok`]. So a program needs no second dependency:
+//! add `use hamok_tokio::hamok;` to an example that names `hamok`.
 //!
 //! # A server
 //!
@@ -60,7 +63,7 @@
 //! }
 //! ```
 //!
-//! Start the program with the address of each seed. The group starts when all seeds run, and needs
+//! Run the program three times, each with the address of one seed and its own folder. The group starts when all seeds run, and needs
 //! a majority of them from then on. The same program with a fourth address joins the group.
 //!
 //! # Threads

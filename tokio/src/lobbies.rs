@@ -5,10 +5,11 @@
 //! | host a lobby | [`Builder::host_encrypted`](crate::Builder::host_encrypted), [`Node::invitation`](crate::Node::invitation) |
 //! | join it | [`Node::guest`](crate::Node::guest) or [`Builder::join`](crate::Builder::join), with an [`Invitation`] |
 //! | make calls from a game loop, without `async` | [`LobbyLoop`] |
-//! | choose the screen, and list the players | [`LobbyStatus`], [`LobbyPhase`] |
+//! | choose the screen, and list the players | [`Node::lobby_status`](crate::Node::lobby_status), [`LobbyPhase`] |
 //! | continue after the majority is lost | [`Node::recover`](crate::Node::recover), [`LobbySplit`] |
-//! | return to a seat without a data folder | [`LobbyTicket`] |
-//! | close the game | [`Node::quit_now`](crate::Node::quit_now) |
+//! | return to a seat without a data folder | [`LobbyTicket`], which signatures call `Ticket` |
+//! | close the window, and keep the match | [`Node::shutdown`](crate::Node::shutdown) |
+//! | give up the match, and close the window | [`Node::quit_now`](crate::Node::quit_now) |
 
 pub use hamok_server::{
     Invitation, InvitationError, LobbyError, LobbyKey, LobbyPhase, LobbyPlayer, LobbyRefusal,

@@ -62,7 +62,8 @@ impl AppNode {
     /// - Each result is linearizable, also an error of the function. After an error, nothing is stored, emitted or renewed.
     /// - A change takes effect at most once. Like [`retry`](AppNode::retry), the call has no limit of time.
     /// - A value that the function leaves unchanged keeps its stored bytes. A changed one loses the fields that its type lacks.
-    /// - The deadline and the owner of an entry are those that [`update_if`](hamok::Map::update_if) would give it.
+    /// - A created or changed entry gets the deadline and the owner of the handle, as with
+    ///   [`expires_after`](hamok::Map::expires_after). A handle without them leaves both unchanged.
     /// - The updates of one key in one process take effect in the order in which their futures are first polled. Until an update
     ///   returns, it has no order with other calls.
     /// - If the future is dropped before its change is sent, the update has no effect. Later it may still take effect. A commit that

@@ -26,7 +26,7 @@ use crate::collections::{
 };
 use crate::types::Bytes;
 
-/// What a client may do. The program of a member returns it for a token.
+/// What a client may do. The program of a member returns it for a token, as in `ClientPort::with_check` of `hamok-tokio`.
 ///
 /// The client of a [`user`](Rights::user) is *limited*: it may do only what the other methods permit, within the
 /// [`UserLimits`]. The [manual](crate::manual::rights) has the table of all calls.

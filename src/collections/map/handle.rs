@@ -32,6 +32,9 @@ use crate::types::Ticks;
 /// Creating a handle is free, and it may be a constant. Handles with the same name refer to the
 /// same map. The first command on a map creates it.
 ///
+/// To change a value by your own rules, such as "a bid must be higher", use [`update`](crate::manual::rules). It retries
+/// after a conflict, whereas [`update_if`](Map::update_if) returns `false`.
+///
 /// - **Changes** take effect at most once and are linearizable. They are atomic unless they exceed
 ///   [`Config::max_keys`](crate::Config) or [`Config::max_values`](crate::Config). Each method
 ///   returns a [`Call`], which any node executes as an [`Input::Request`](crate::Input).
