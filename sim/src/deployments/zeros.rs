@@ -52,15 +52,23 @@ impl Deployment<'_> {
 
     /// A power cut loses an early sector of the last appends, and keeps the later ones. SP requires that the server starts.
     pub(super) fn cut_power_in_long_write(&mut self) {
-        let n = self.any();
+        let mut n = self.any();
+        let Some(any) = self.running(n) else { return };
+        let leads = |pid: &_| self.world.status(*pid).role == hamok::Role::Leader;
+        let writer = self.pids().into_iter().find(leads).unwrap_or(any);
+
+        // The calls of one step share a write, but only on the leader. A record holds 1 MiB, so five large values need two.
+        let calls = self.rng.between(2, 5);
+        let mut extra_bytes = 0;
+        if calls == 5 {
+            extra_bytes = 250_000;
+            n = (0..self.machines.len()).find(|n| self.running(*n) == Some(writer)).unwrap_or(n);
+        }
         let (Some(pid), Some(folder)) = (self.running(n), self.machines[n].folder) else { return };
 
-        // The calls of one step of the leader share a write, whose size exceeds that of a record.
-        let leads = |pid: &_| self.world.status(*pid).role == hamok::Role::Leader;
-        let writer = self.pids().into_iter().find(leads).unwrap_or(pid);
         let mut bytes = 0;
-        for key in 0..self.rng.between(2, 5) {
-            let size = self.rng.magnitude(1_000, 100_000) as usize;
+        for key in 0..calls {
+            let size = extra_bytes + self.rng.magnitude(1_000, 100_000) as usize;
             bytes += size;
             let call = VALUES.set(key % 3, "x".repeat(size));
             self.world.spawn(writer, async |node| drop(node.call(call).await));
@@ -85,7 +93,7 @@ impl Deployment<'_> {
         }
     }
 
-    /// Only a change of the term or a truncation gives a write several records. So this tries the past appends of each log.
+    /// A change of the term or a truncation gives a short write several records. That is rare, so this tries the past appends of each log.
     pub(super) fn check_past_power_cuts(&mut self) {
         let mut refusal = None;
         for folder in self.machines.iter().filter_map(|machine| machine.folder) {
