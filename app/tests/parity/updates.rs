@@ -359,6 +359,22 @@ fn a_caller_that_is_not_polled_delays_no_other_and_a_dropped_one_is_withdrawn() 
 }
 
 #[test]
+fn a_refusal_sees_each_write_before_its_beginning_although_its_batch_has_an_older_read() {
+    let mut group = Group::new(0);
+    let node = group.connect(trusted());
+    group.call(&node, COUNTS.set(0, 1));
+    let refuse = || node.update(&COUNTS, 0, |count| Err::<(), _>(*count));
+
+    let mut earlier = pin!(refuse());
+    assert_eq!(earlier.as_mut().now_or_never(), None);
+    group.pass(2);
+    group.on_member(COUNTS.set(0, 2));
+
+    assert_eq!(group.wait(refuse()), Ok(Err(Some(2))));
+    assert_eq!(group.wait(earlier), Ok(Err(Some(1))), "the read was before the write");
+}
+
+#[test]
 fn an_update_that_is_dropped_after_its_function_but_before_its_commit_is_withdrawn() {
     let mut group = Group::new(0);
     let node = group.member.clone();
