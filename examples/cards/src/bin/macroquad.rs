@@ -144,5 +144,5 @@ fn place_in_hand(at: usize, hand: &[Card]) -> Rect {
 fn draw_card(card: Card, Rect { x, y, w, h }: Rect) {
     draw_rectangle(x, y, w, h, [RED, DARKGREEN, BLUE, GOLD][usize::from(card.colour)]);
     draw_rectangle_lines(x, y, w, h, 6.0, WHITE);
-    draw_text(&card.rank.to_string(), x + w * 0.3, y + h * 0.65, h * 0.64, WHITE);
+    draw_text(card.rank.to_string(), x + w * 0.3, y + h * 0.65, h * 0.64, WHITE);
 }
