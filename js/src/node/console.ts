@@ -117,7 +117,9 @@ class Output {
 
   /** The stream of a worker would buffer without a limit while its parent does not read. */
   #passToParent(bytes: Buffer): number {
-    if (this.stream.writableLength > this.#workerStreamBytes) return 0;
+    // A replaced `write` gets the new lines at once, so the waiting ones must not depend on the parent.
+    const isFull = this.stream.writableLength > this.#workerStreamBytes;
+    if (isFull && this.canBypassStream()) return 0;
     if (this.#isBroken()) throw new Error('the output is closed');
 
     // A pending write keeps the worker alive, so all lines follow before it ends. A replaced `write` may call back at once.
