@@ -85,6 +85,7 @@ impl Checks {
         if let Some(workload) = &mut self.workload {
             workload.start(pid, process, &handle);
         }
+        process.new_nodes.push(handle.clone());
         process.handle = Some(handle);
     }
 

@@ -33,6 +33,8 @@ pub(super) struct Process {
     pub(super) port: Option<Port>,
     pub(super) contract: Contract,
     pub(super) handle: Option<Handle>,
+    /// The nodes that have started since a check took this list, oldest first. A recovery replaces a node.
+    pub(super) new_nodes: Vec<Handle>,
     /// The result that the server has reported.
     pub(super) stopped: Option<Result<(), Error>>,
     pub(super) sockets: BTreeMap<Connection, EndId>,
@@ -133,6 +135,7 @@ impl Process {
             contract: Contract::default(),
             is_copy: false,
             handle: None,
+            new_nodes: Vec::new(),
             sockets: BTreeMap::new(),
             inputs: Vec::new(),
             lookups: Vec::new(),
@@ -228,6 +231,7 @@ impl Process {
         self.server = None;
         self.program = None;
         self.handle = None;
+        self.new_nodes.clear();
         self.tasks = Tasks::default();
     }
 }

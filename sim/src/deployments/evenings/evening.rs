@@ -20,7 +20,7 @@ use crate::setup::servers::ServerSetup;
 pub(super) const ONLINE: Map<u64, ()> = Map::new("online").owned();
 pub(super) const CHAIRS: Lock<u64> = Lock::new("chairs").with_permits(32);
 /// The reserved map of a lobby. Its status does not show all rules.
-pub(super) const STORED_RULES: Map<String, u64> = Map::new("hamok.lobby");
+const STORED_RULES: Map<String, u64> = Map::new("hamok.lobby");
 
 pub(super) struct Evening<'a> {
     pub(super) world: &'a mut World,
@@ -306,6 +306,20 @@ impl Call {
 }
 
 impl Present {
+    /// Reads a node, which is still possible after it has ended.
+    pub(super) fn new(n: usize, pid: Pid, node: Handle, now: Duration) -> Self {
+        let status = node.status();
+        let lobby = node.lobby_status().expect("it is a player");
+        let stored = node.read(|view| view.map(&STORED_RULES).contains_key("avoids_two_voters"));
+        let rules = Rules {
+            group: status.group,
+            is_closed: lobby.is_closed,
+            max_players: lobby.max_players,
+            avoids_two_voters: stored == Ok(true),
+        };
+        Self { n, pid, status, rules, lobby, node, since: now }
+    }
+
     pub(super) fn peer(&self) -> Peer {
         self.status.identity.peer
     }

@@ -76,14 +76,19 @@ impl Evening<'_> {
         self.settle(Conduct::FollowAdvice);
     }
 
-    /// Judges a player whose node has been replaced since the last look.
+    /// Judges a player whose node has been replaced.
     pub(super) fn on_replaced(&mut self, before: &Present, after: &Present, call: Option<Call>) {
         let n = after.n;
         let is_pressed = matches!(call, Some(Call::Recover | Call::SwitchGroup));
         self.run_of(n).is_steady = false;
         self.acted_at = self.world.now();
 
-        if self.run_of(n).kept_data.is_some() {
+        if let Some(kept) = &self.run_of(n).kept_data {
+            // With its former identity, it also has its data again.
+            if kept.former.peer() == after.peer() {
+                self.run_of(n).kept_data = None;
+                self.note(n, "returns to its data");
+            }
             return;
         }
 
@@ -100,16 +105,6 @@ impl Evening<'_> {
             let text = format!("player {n} leaves its group without a press");
             self.world.require(is_pressed || may_follow, DATA, text);
             self.run_of(n).kept_data = Some(KeptData { former: before.clone(), is_pressed });
-        }
-    }
-
-    /// Ends the judgement of a departure if the player has its former identity again, and therefore its data.
-    pub(super) fn look_for_return(&mut self, player: &Present) {
-        let has_returned = |kept: &mut KeptData| kept.former.peer() == player.peer();
-        if self.run_of(player.n).kept_data.take_if(has_returned).is_some() {
-            // The next look then finds another node, and judges that departure.
-            let sequel = if player.node.is_replaced() { ", and leaves again at once" } else { "" };
-            self.note(player.n, format_args!("returns to its data{sequel}"));
         }
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hamok::ProblemKind;
 
-use super::evening::{CHAIRS, Evening, ONLINE, Present, Rules, STORED_RULES};
+use super::evening::{CHAIRS, Evening, ONLINE, Present, Rules};
 use super::reach::Bound;
 use super::rules::{ADMISSION, SILENCE, SILENCE_TIME, VOTES};
 use crate::deployments::pid::Pid;
@@ -75,26 +75,26 @@ impl Evening<'_> {
             return;
         }
 
-        let status = self.world.status(pid);
-        let node = self.world.node(pid);
-        let lobby = node.lobby_status().expect("it is a player");
-        let stored = node.read(|view| view.map(&STORED_RULES).contains_key("avoids_two_voters"));
-        let rules = Rules {
-            group: status.group,
-            is_closed: lobby.is_closed,
-            max_players: lobby.max_players,
-            avoids_two_voters: stored == Ok(true),
-        };
-        let mut present = Present { n, pid, status, rules, lobby, node: node.clone(), since: now };
-        match before.iter().find(|former| former.pid == pid) {
-            Some(former) if former.node.is_replaced() && !present.node.is_replaced() => {
-                self.on_replaced(former, &present, call)
+        // A node may start and be replaced between two looks, so each one is judged.
+        let mut former = before.iter().find(|former| former.pid == pid).cloned();
+        for node in std::mem::take(&mut self.world.processes[pid.0].new_nodes) {
+            let started = Present::new(n, pid, node, now);
+            match &former {
+                Some(former) => self.on_replaced(former, &started, call),
+                None => self.on_started(n, started.status.last.index.get() > 0),
             }
-            Some(former) if has_same_role(former, &present) => present.since = former.since,
-            Some(_) => {}
-            None => self.on_started(n, present.status.last.index.get() > 0),
+            if started.node.is_replaced() {
+                self.note(n, "had a node that is already replaced");
+            }
+            self.check_arrival(&started, before);
+            former = Some(started);
         }
-        self.look_for_return(&present);
+
+        let former = former.expect("its node has started");
+        let mut present = Present::new(n, pid, self.world.node(pid).clone(), now);
+        if has_same_role(&former, &present) {
+            present.since = former.since;
+        }
         self.check_arrival(&present, before);
 
         if present.status.ready && self.run_of(n).entered_as != Some(present.status.identity) {

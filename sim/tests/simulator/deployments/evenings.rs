@@ -28,9 +28,24 @@ fn each_kind_of_event_occurs() {
 #[test]
 fn a_player_that_returns_to_its_data_and_leaves_again_at_once_has_discarded_nothing() {
     let trace = evening(1_401_000_224);
-    let (_, later) =
-        trace.split_once("returns to its data, and leaves again at once").expect("it occurs");
+    let later = after_missed_node(&trace, "returns to its data");
     assert!(later.contains("has followed a recovery"), "its second departure is judged");
+}
+
+/// It leaves before the first look at it, and the host of the other group leaves, too.
+#[test]
+fn a_player_that_follows_a_recovery_right_after_its_start_keeps_its_data() {
+    let trace = evening(1_801_002_953);
+    let later = after_missed_node(&trace, "player 1 returns with its folder");
+    assert!(later.contains("player 1 returns to its data"), "{trace}");
+}
+
+/// Returns the rest of a trace after an event whose node was replaced by the next look.
+fn after_missed_node<'a>(trace: &'a str, event: &str) -> &'a str {
+    let missed = "had a node that is already replaced";
+    let (earlier, later) = trace.split_once(missed).expect("a node is missed");
+    assert!(earlier.lines().rev().take(30).any(|line| line.contains(event)), "{trace}");
+    later
 }
 
 /// It is admitted, and removed before it has any data. So it never applies the end, and its screen must tell it to quit.
