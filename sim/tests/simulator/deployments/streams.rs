@@ -1,10 +1,13 @@
 //! A stream of changes reports what it cannot deliver.
 
-use hamok::{Config, Map, MapEvent};
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use hamok::{Config, Event, Map, MapEvent};
 use hamok_sim::Missed;
 use hamok_sim::deployments::{Cut, Spec, World};
 
-use super::{SECOND, newcomer};
+use super::{SECOND, newcomer, three_with_disks};
 
 const FLAGS: Map<u8, bool> = Map::new("flags");
 
@@ -49,4 +52,30 @@ fn changes_that_arrive_in_a_snapshot_are_reported() {
         let first = changes.try_take().expect("the map has changed");
         assert_eq!(first.err(), is_restored.then_some(Missed::Restored));
     }
+}
+
+#[test]
+fn a_stream_waits_while_its_node_is_cut_off_and_an_event_tells_of_the_outage() {
+    let world = &mut World::new(1);
+    let (_, _, nodes) = three_with_disks(world);
+    let leader = world.leader(&nodes).expect("the group is ready");
+    let (writer, reader) = (nodes[leader], nodes[(leader + 1) % 3]);
+
+    let mut events = world.node(reader).events();
+    let mut changes = world.node(reader).changes(&FLAGS);
+    let result = Rc::new(RefCell::new(None));
+    let slot = Rc::clone(&result);
+    world.spawn(reader, async move |_| {
+        slot.replace(Some(changes.next().await));
+    });
+
+    world.cut(reader, Cut::Host, 30 * SECOND);
+    world.call(writer, async |it| it.retry(FLAGS.set(1, true)).await).expect("two voters are left");
+    world.run_for(25 * SECOND);
+    assert_eq!(*result.borrow(), None);
+    let is_outage = |event| matches!(event, Ok(Event::LeaderChanged { leader: None, .. }));
+    assert!(std::iter::from_fn(|| events.try_take()).any(is_outage));
+
+    world.wait_until("the stream continues", |_| result.borrow().is_some());
+    assert_eq!(result.take(), Some(Some(Ok(MapEvent::Insert { key: 1, value: true }))));
 }
