@@ -66,6 +66,7 @@ pub(crate) struct Work {
 #[derive(Clone, Debug)]
 pub(crate) struct Remark {
     pub(crate) at: Duration,
+    #[cfg_attr(not(feature = "command"), expect(dead_code, reason = "only the picture shows it"))]
     pub(crate) server: Option<usize>,
     pub(crate) text: String,
     pub(crate) is_fault: bool,
