@@ -244,7 +244,7 @@ impl Node {
     /// that its supervisor starts it again.
     pub async fn stopped(&self) -> Result<(), StopError> {
         // Unless another node continues, the same result follows once the address is free.
-        if self.app.stopped().await.is_ok() && self.app.is_replaced() {
+        if self.app.stopped().await.is_ok() && self.app.is_replaced() && !self.app.has_stopped() {
             return Ok(());
         }
         let mut ending = self.ending.clone();
@@ -262,6 +262,7 @@ impl Node {
     /// under way get their values while the group responds. Other pending calls fail.
     ///
     /// Await it before `main` returns. [`LockGuard::lost`] returns when the shutdown begins.
+    /// If a recovery has replaced this node, this stops the next one, unless [`recover`](Node::recover) has returned it.
     ///
     /// # Errors
     /// If the node had already stopped because of a failure, or the disk does not respond for five

@@ -149,8 +149,9 @@ impl Handle {
         let result = self.request_recovery(press)?;
         let _replaced = shielded(result).await.ok().transpose()?;
 
-        let successor = self.overview.state().successor.take();
-        let Successor { app, overview } = successor.ok_or(RecoverError::Stopped)?;
+        let mut state = self.overview.state();
+        let Successor { app, overview } = state.successor.take().ok_or(RecoverError::Stopped)?;
+        state.is_successor_taken = true;
         Ok(Self { app, overview, ..self.clone() })
     }
 
@@ -160,14 +161,22 @@ impl Handle {
         self.overview.state().is_replaced
     }
 
+    /// Returns whether the server has stopped, and not only replaced this node. Only for `hamok-tokio`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_stopped(&self) -> bool {
+        self.overview.stopping.result().is_some()
+    }
+
     /// Waits until the server has stopped, or a [recovery](Handle::recover) has ended this handle.
     ///
     /// # Errors
     /// If it stopped because of a failure, such as a full disk.
     pub async fn stopped(&self) -> Result<(), Error> {
         loop {
-            let ended = self.overview.ended.listen();
-            if let Some(result) = self.overview.state().ending.clone() {
+            let ended = self.overview.stopping.ended.listen();
+            let of_node = self.overview.state().ending.clone();
+            if let Some(result) = of_node.or_else(|| self.overview.stopping.result()) {
                 return result;
             }
             shielded(ended).await;
@@ -179,9 +188,16 @@ impl Handle {
     /// The process first [winds down](AppNode::wind_down). A leader then transfers its leadership, so that
     /// the group continues without an election timeout. Pending calls fail.
     ///
+    /// A [replaced](Self::is_replaced) handle also stops the server, unless [`recover`](Self::recover) has returned the
+    /// next handle before this call. The same holds for [`quit`](Self::quit) and [`quit_now`](Self::quit_now).
+    ///
     /// # Errors
     /// If the server had already stopped because of a failure, or the disk does not respond for five seconds.
     pub async fn shutdown(&self) -> Result<(), Error> {
+        if self.overview.state().is_successor_taken {
+            return self.stopped().await;
+        }
+
         let _wound_down = self.wind_down(self.shutdown_timeout).await;
         if self.status().role == Role::Leader {
             // Without another voter that has caught up, the group needs an election later.
@@ -239,6 +255,10 @@ impl Handle {
     }
 
     async fn quit_with(&self, deadline: Command, patience: Duration) -> Result<Quit, Error> {
+        if self.overview.state().is_successor_taken {
+            return self.stopped().await.map(|()| Quit::Stopped);
+        }
+
         let is_urgent = matches!(deadline, Command::StopSoon);
         self.overview.state().quits.push(deadline);
         self.overview.waker.wake_by_ref();
@@ -345,9 +365,17 @@ impl Handle {
     }
 
     async fn stop(&self, reason: Stop) -> Result<(), Error> {
-        self.overview.state().request.get_or_insert(reason);
+        let stopping = &self.overview.stopping;
+        stopping.ask(reason);
         self.overview.waker.wake_by_ref();
-        self.stopped().await
+
+        loop {
+            let ended = stopping.ended.listen();
+            if let Some(result) = stopping.result() {
+                return result;
+            }
+            shielded(ended).await;
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! What a server shares with its handles.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::Waker;
 use std::time::Duration;
 
@@ -21,7 +21,16 @@ pub(crate) struct Overview {
     platform: Arc<dyn Platform>,
     state: Mutex<State>,
     pub(crate) waker: Waker,
-    /// Notified when [`State::ending`] is set.
+    pub(crate) stopping: Arc<Stopping>,
+}
+
+/// How the server stops. Its nodes share this, since a recovery may replace the node during a call that stops it.
+#[derive(Default)]
+pub(crate) struct Stopping {
+    /// What a handle asks of the server.
+    pub(crate) request: OnceLock<Stop>,
+    result: Mutex<Option<Result<(), Error>>>,
+    /// Notified when the result or a [`State::ending`] is set.
     pub(crate) ended: Event,
 }
 
@@ -43,14 +52,14 @@ pub(crate) struct State {
     pub(crate) lobby_calls: Vec<(LobbyCall, LobbyCaller)>,
     /// The deadlines that calls of `quit` and `quit_now` have set since the last step.
     pub(crate) quits: Vec<Command>,
-    /// What a handle asks of the server.
-    pub(crate) request: Option<Stop>,
     /// The calls of `recover` and `switch_group` that wait for a decision. The last one counts.
     pub(crate) recoveries: Vec<(Press, oneshot::Sender<Recovered>)>,
     /// Whether a recovery has ended the node, and the server continues with another one.
     pub(crate) is_replaced: bool,
     /// That node, once it runs, until a call of `recover` takes it.
     pub(crate) successor: Option<Successor>,
+    /// Whether such a call has taken it. The handles of this node then no longer stop the server.
+    pub(crate) is_successor_taken: bool,
     pub(crate) ending: Option<Result<(), Error>>,
 }
 
@@ -81,16 +90,33 @@ pub(crate) enum Stop {
     Left,
 }
 
+impl Stopping {
+    /// Stores a request, unless there is an earlier one.
+    pub(crate) fn ask(&self, reason: Stop) {
+        self.request.get_or_init(|| reason);
+    }
+
+    /// Stores how the server has ended, unless that is known.
+    pub(crate) fn end(&self, result: Result<(), Error>) {
+        self.result.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(result);
+        self.ended.notify(usize::MAX);
+    }
+
+    pub(crate) fn result(&self) -> Option<Result<(), Error>> {
+        self.result.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
 impl Overview {
     pub(crate) fn new(platform: Arc<dyn Platform>, waker: Waker) -> Self {
-        Self { platform, state: Mutex::default(), waker, ended: Event::new() }
+        Self { platform, state: Mutex::default(), waker, stopping: Arc::default() }
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Stores how the server has ended, unless that is known.
+    /// Stores how the node has ended, unless that is known.
     pub(crate) fn end(&self, result: Result<(), Error>) {
         let mut state = self.state();
         state.ending.get_or_insert(result);
@@ -101,14 +127,15 @@ impl Overview {
 
         self.state().recoveries.clear();
         self.state().lobby_calls.clear();
-        self.ended.notify(usize::MAX);
+        self.stopping.ended.notify(usize::MAX);
     }
 
     /// Records that a recovery replaces the node. Returns the overview for the next node.
     pub(crate) fn replace(&self) -> Self {
         self.state().is_replaced = true;
         self.state().lobby.phase = LobbyPhase::Replaced;
-        Self::new(Arc::clone(&self.platform), self.waker.clone())
+        let next = Self::new(Arc::clone(&self.platform), self.waker.clone());
+        Self { stopping: Arc::clone(&self.stopping), ..next }
     }
 
     /// Offers the node that has replaced this one to the calls of `recover`.

@@ -138,7 +138,7 @@ impl Relay {
 
     /// Stops a server whose node has left its group, and moves its log aside.
     pub fn stop_after_leaving(&mut self) {
-        self.server.overview().state().request = Some(Stop::Left);
+        self.server.overview().stopping.ask(Stop::Left);
     }
 
     /// Makes a [step](Server::step) of the server and of each page.

@@ -232,7 +232,7 @@ impl Server {
         let mut state = self.overview().state();
         state.recoveries.retain(|(_, call)| !call.is_canceled());
         let last = state.recoveries.last().map(|(press, _)| *press);
-        let wanted = last.filter(|_| state.request.is_none());
+        let wanted = last.filter(|_| self.overview().stopping.request.get().is_none());
         drop(state);
 
         if mem::replace(&mut self.press, wanted) != wanted {
@@ -246,11 +246,19 @@ impl Server {
 
     /// Returns the input that stops the server, if a handle has asked for that or the last one is gone.
     fn wanted_stop(&mut self) -> Option<machine::Input> {
-        if !matches!(self.machine.phase, Phase::Running) {
+        let request = self.overview().stopping.request.get().copied();
+        // In a recovery, the next node need not start.
+        let may_stop = match self.machine.phase {
+            Phase::Running => true,
+            Phase::Claiming(_) => request == Some(Stop::Requested),
+            Phase::Opening | Phase::Leaving { .. } | Phase::Closing { .. } | Phase::Stopped => {
+                false
+            }
+        };
+        if !may_stop {
             return None;
         }
 
-        let request = self.overview().state().request;
         match request {
             Some(Stop::Left) => Some(machine::Input::StopAfterLeaving),
             None if !self.machine.slot.backend().is_unused() => None,
@@ -397,6 +405,7 @@ impl Server {
         for overview in self.former.iter().chain([self.overview()]) {
             overview.end(result.clone());
         }
+        self.overview().stopping.end(result.clone());
     }
 }
 

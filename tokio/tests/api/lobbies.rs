@@ -196,3 +196,29 @@ fn a_game_loop_sees_who_is_connected_and_continues_on_the_next_node()
     assert_eq!(results, [Ok(None), Ok(Some(()))]);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_shutdown_frees_the_folder_although_the_player_has_followed_a_recovery_unnoticed()
+-> Result<(), Box<dyn std::error::Error>> {
+    let folder = TempDir::new()?;
+    let host = Node::builder("127.0.0.1:0").host().in_memory().start().await?;
+    let invitation = host.invitation().ok_or("no lobby")?;
+    let friend = Node::builder("127.0.0.1:0").join(invitation.clone()).in_memory().start().await?;
+    friend.ready().await?;
+    let guest = || Node::guest(invitation.clone()).data_dir(folder.path());
+    let former = guest().follows_recovery().start().await?;
+    former.ready().await?;
+
+    drop(host);
+    let stranded = LobbyPhase::Stranded { can_recover: true };
+    while friend.lobby_status().is_some_and(|lobby| lobby.phase != stranded) {
+        sleep(Duration::from_millis(50)).await;
+    }
+    let _friend = friend.recover().await?;
+    former.stopped().await?;
+    assert_eq!(former.lobby_status().map(|lobby| lobby.phase), Some(LobbyPhase::Replaced));
+
+    former.shutdown().await?;
+    guest().start().await?.shutdown().await?;
+    Ok(())
+}

@@ -126,6 +126,12 @@ impl Evening<'_> {
         };
 
         self.note(n, format_args!("completes {:?}: {result:?}", pending.call));
+        let must_stop = matches!(pending.call, Call::Quit | Call::QuitNow | Call::Shutdown)
+            || matches!(pending.call, Call::Leave | Call::End) && result.is_ok();
+        let pid = self.run_of(n).pid;
+        let text = format!("player {n} still runs after {:?}", pending.call);
+        self.world.require(!(must_stop && self.world.has_node(pid)), DEPARTURES, text);
+
         match result {
             Ok(()) => self.on_success(n, &pending),
             Err(error) => self.on_failure(n, &pending, &error),
@@ -135,9 +141,6 @@ impl Evening<'_> {
     fn on_success(&mut self, n: usize, pending: &PendingCall) {
         match pending.call {
             Call::Leave | Call::Quit | Call::QuitNow | Call::End => {
-                let pid = self.run_of(n).pid;
-                let text = format!("player {n} still runs after {:?}", pending.call);
-                self.world.require(!self.world.has_node(pid), DEPARTURES, text);
                 self.players[n].contents = Contents::Free;
                 self.game.departed.insert(n);
             }
