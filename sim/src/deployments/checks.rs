@@ -85,7 +85,9 @@ impl Checks {
         if let Some(workload) = &mut self.workload {
             workload.start(pid, process, &handle);
         }
-        process.new_nodes.push(handle.clone());
+        if let Some(new_nodes) = &mut process.new_nodes {
+            new_nodes.push(handle.clone());
+        }
         process.handle = Some(handle);
     }
 

@@ -33,8 +33,8 @@ pub(super) struct Process {
     pub(super) port: Option<Port>,
     pub(super) contract: Contract,
     pub(super) handle: Option<Handle>,
-    /// The nodes that have started since a check took this list, oldest first. A recovery replaces a node.
-    pub(super) new_nodes: Vec<Handle>,
+    /// The nodes that have started since a check took them, oldest first. `None` unless a check wants them.
+    pub(super) new_nodes: Option<Vec<Handle>>,
     /// The result that the server has reported.
     pub(super) stopped: Option<Result<(), Error>>,
     pub(super) sockets: BTreeMap<Connection, EndId>,
@@ -135,7 +135,7 @@ impl Process {
             contract: Contract::default(),
             is_copy: false,
             handle: None,
-            new_nodes: Vec::new(),
+            new_nodes: None,
             sockets: BTreeMap::new(),
             inputs: Vec::new(),
             lookups: Vec::new(),
@@ -231,7 +231,7 @@ impl Process {
         self.server = None;
         self.program = None;
         self.handle = None;
-        self.new_nodes.clear();
+        self.new_nodes = None;
         self.tasks = Tasks::default();
     }
 }

@@ -53,6 +53,7 @@ impl Evening<'_> {
 
         let follows_recovery = spec.settings.follows_recovery;
         let pid = self.world.launch(spec);
+        self.world.processes[pid.0].new_nodes = Some(Vec::new());
         player.run = Some(Run {
             pid,
             start,

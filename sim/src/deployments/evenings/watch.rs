@@ -77,7 +77,8 @@ impl Evening<'_> {
 
         // A node may start and be replaced between two looks, so each one is judged.
         let mut former = before.iter().find(|former| former.pid == pid).cloned();
-        for node in std::mem::take(&mut self.world.processes[pid.0].new_nodes) {
+        let new_nodes = self.world.processes[pid.0].new_nodes.replace(Vec::new());
+        for node in new_nodes.expect("its launch has asked for them") {
             let started = Present::new(n, pid, node, now);
             match &former {
                 Some(former) => self.on_replaced(former, &started, call),
