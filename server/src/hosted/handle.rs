@@ -152,6 +152,10 @@ impl Handle {
         let mut state = self.overview.state();
         let Successor { app, overview } = state.successor.take().ok_or(RecoverError::Stopped)?;
         state.is_successor_taken = true;
+        drop(state);
+
+        // Another call of `recover` may never be polled again.
+        self.overview.end(Ok(()));
         Ok(Self { app, overview, ..self.clone() })
     }
 
@@ -188,20 +192,18 @@ impl Handle {
     /// The process first [winds down](AppNode::wind_down). A leader then transfers its leadership, so that
     /// the group continues without an election timeout. Pending calls fail.
     ///
-    /// A [replaced](Self::is_replaced) handle also stops the server, unless [`recover`](Self::recover) has returned the
+    /// A [replaced](Self::is_replaced) handle stops the newest node, unless [`recover`](Self::recover) has returned the
     /// next handle before this call. The same holds for [`quit`](Self::quit) and [`quit_now`](Self::quit_now).
     ///
     /// # Errors
     /// If the server had already stopped because of a failure, or the disk does not respond for five seconds.
     pub async fn shutdown(&self) -> Result<(), Error> {
-        if self.overview.state().is_successor_taken {
-            return self.stopped().await;
-        }
+        let Some(node) = self.node_to_stop() else { return self.stopped().await };
 
-        let _wound_down = self.wind_down(self.shutdown_timeout).await;
-        if self.status().role == Role::Leader {
+        let _wound_down = node.wind_down(self.shutdown_timeout).await;
+        if node.status().role == Role::Leader {
             // Without another voter that has caught up, the group needs an election later.
-            let _ = self.call(transfer_leadership(None)).await;
+            let _ = node.call(transfer_leadership(None)).await;
         }
         self.stop(Stop::Requested).await
     }
@@ -255,18 +257,32 @@ impl Handle {
     }
 
     async fn quit_with(&self, deadline: Command, patience: Duration) -> Result<Quit, Error> {
-        if self.overview.state().is_successor_taken {
+        let Some(node) = self.node_to_stop() else {
             return self.stopped().await.map(|()| Quit::Stopped);
-        }
+        };
 
         let is_urgent = matches!(deadline, Command::StopSoon);
-        self.overview.state().quits.push(deadline);
+        node.overview.state().quits.push(deadline);
         self.overview.waker.wake_by_ref();
 
         // The lobby may also end after this has failed, so the result comes from the server.
-        let _ = self.leave_with(self.shutdown_timeout.min(patience), is_urgent).await;
+        let _ = node.leave_with(self.shutdown_timeout.min(patience), is_urgent).await;
         self.stop(Stop::Requested).await?;
-        Ok(if self.overview.state().has_left { Quit::Left } else { Quit::Stopped })
+        Ok(if node.overview.state().has_left { Quit::Left } else { Quit::Stopped })
+    }
+
+    /// Returns the handle of the newest node, or `None` if `recover` has passed the next one to the program.
+    fn node_to_stop(&self) -> Option<Self> {
+        if self.overview.state().is_successor_taken {
+            return None;
+        }
+
+        let mut node = self.clone();
+        loop {
+            let successor = node.overview.state().successor.clone();
+            let Some(Successor { app, overview }) = successor else { return Some(node) };
+            node = Self { app, overview, ..node };
+        }
     }
 
     async fn leave_with(&self, patience: Duration, is_urgent: bool) -> Result<(), Failure> {

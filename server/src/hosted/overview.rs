@@ -66,6 +66,7 @@ pub(crate) struct State {
 pub(crate) type LobbyCaller = oneshot::Sender<Result<(), LobbyError>>;
 
 /// The node with which a server continues after a recovery.
+#[derive(Clone)]
 pub(crate) struct Successor {
     pub(crate) app: AppNode,
     pub(crate) overview: Arc<Overview>,
@@ -118,13 +119,7 @@ impl Overview {
 
     /// Stores how the node has ended, unless that is known.
     pub(crate) fn end(&self, result: Result<(), Error>) {
-        let mut state = self.state();
-        state.ending.get_or_insert(result);
-        if !state.is_replaced {
-            state.lobby.phase = LobbyPhase::Over;
-        }
-        drop(state);
-
+        self.state().ending.get_or_insert(result);
         self.state().recoveries.clear();
         self.state().lobby_calls.clear();
         self.stopping.ended.notify(usize::MAX);
@@ -134,6 +129,10 @@ impl Overview {
     pub(crate) fn replace(&self) -> Self {
         self.state().is_replaced = true;
         self.state().lobby.phase = LobbyPhase::Replaced;
+        // Another thread may have made them during this step.
+        let late_calls = std::mem::take(&mut self.state().lobby_calls);
+        drop(late_calls);
+
         let next = Self::new(Arc::clone(&self.platform), self.waker.clone());
         Self { stopping: Arc::clone(&self.stopping), ..next }
     }

@@ -19,7 +19,7 @@ use super::runners::Runners;
 use crate::address::NO_ADDRESS;
 use crate::error::Error;
 use crate::limits::Limits;
-use crate::lobby::RecoverError;
+use crate::lobby::{LobbyPhase, RecoverError};
 use crate::machine::finding::Finding;
 use crate::machine::health::{Certificate, DiskSpace};
 use crate::machine::io::Command;
@@ -403,6 +403,7 @@ impl Server {
 
     fn end_handles(&self, result: &Result<(), Error>) {
         for overview in self.former.iter().chain([self.overview()]) {
+            overview.state().lobby.phase = LobbyPhase::Over;
             overview.end(result.clone());
         }
         self.overview().stopping.end(result.clone());

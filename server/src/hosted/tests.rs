@@ -3,6 +3,7 @@
 mod frames;
 mod setbacks;
 mod splits;
+mod stops;
 mod versions;
 
 use std::collections::BTreeSet;

@@ -3,10 +3,10 @@
 use super::*;
 use LobbyPhase::{Playing, Stranded, Superseded};
 
-const SCORE: Map<(), i64> = Map::new("score");
+pub(super) const SCORE: Map<(), i64> = Map::new("score");
 
 /// Returns a lobby with the score 10, whose players have `follows_recovery`.
-fn party(homes: &[&'static str], avoids_two_voters: bool) -> Party {
+pub(super) fn party(homes: &[&'static str], avoids_two_voters: bool) -> Party {
     let mut party = Party::default();
     for home in homes {
         let player = party.start(home, |settings| {
@@ -33,7 +33,7 @@ fn sizes(party: &Party, player: usize) -> Option<(usize, usize)> {
     lobby(party, player).split.map(|split| (split.players, split.other_players))
 }
 
-fn recover_when_offered(party: &mut Party, player: usize) {
+pub(super) fn recover_when_offered(party: &mut Party, player: usize) {
     party.wait(|party| phase(party, player) == Stranded { can_recover: true });
     assert_eq!(party.call(player, recover), Ok(()));
 }
@@ -43,7 +43,7 @@ async fn switch_group(node: Handle) -> Result<(), RecoverError> {
 }
 
 /// The host has slept, and the others have recovered and reached 110.
-fn after_sleep_of_host(homes: &[&'static str]) -> Party {
+pub(super) fn after_sleep_of_host(homes: &[&'static str]) -> Party {
     let mut party = party(homes, true);
     party.without(0, |party| {
         recover_when_offered(party, 1);
@@ -284,60 +284,4 @@ fn a_player_joins_the_chosen_group_although_that_still_lists_the_leader_of_its_o
     assert_eq!(party.call(3, recover), Ok(()));
     party.run_for(15);
     assert_eq!(screen(&party, 3), (Playing, 110));
-}
-
-#[test]
-fn a_player_that_quits_has_stopped_even_if_it_has_returned_to_its_data_meanwhile() {
-    let mut party = after_sleep_of_host(&["open", "open"]);
-    assert_eq!(party.call(0, recover), Ok(()));
-    let joining = party.node(0);
-    party.crash(1);
-    party.run_for(4);
-    assert_eq!(phase(&party, 0), LobbyPhase::Joining);
-
-    assert_eq!(party.call(0, quit), Quit::Stopped);
-    assert!(joining.is_replaced());
-    assert!(has_stopped(&party, 0));
-}
-
-#[test]
-fn a_shutdown_stops_the_server_until_the_program_has_taken_the_next_node() {
-    for is_taken in [false, true] {
-        let mut party = party(&["open", "open", GUEST], true);
-        let former = party.node(2);
-        party.crash(0);
-        recover_when_offered(&mut party, 1);
-        party.wait(|_| former.is_replaced());
-        party.run_for(5);
-
-        let next = is_taken.then(|| Pending::new(recover_to_next(former.clone())).try_take());
-        assert_eq!(next.flatten().is_some(), is_taken);
-        let mut shutdown = Pending::new(async move { former.shutdown().await });
-        party.wait(|_| shutdown.try_take().is_some());
-        assert_eq!(has_stopped(&party, 2), !is_taken);
-    }
-}
-
-/// A game's loop no longer polls its calls once it blocks to quit.
-#[test]
-fn a_shutdown_does_not_wait_for_a_press_that_nobody_polls() {
-    let mut party = after_sleep_of_host(&["open", "open"]);
-    let former = party.node(0);
-    let mut press = Pending::new(recover(former.clone()));
-    assert_eq!(press.try_take(), None);
-    party.wait(|_| former.is_replaced());
-    party.run_for(5);
-
-    let mut shutdown =
-        Pending::new(async move { former.shutdown().await.and(former.stopped().await) });
-    party.wait(|_| matches!(shutdown.try_take(), Some(Ok(()))));
-    assert!(has_stopped(&party, 0));
-}
-
-async fn recover_to_next(node: Handle) -> Handle {
-    node.recover().await.unwrap()
-}
-
-fn has_stopped(party: &Party, player: usize) -> bool {
-    matches!(party.server(player).machine.phase, crate::machine::lifecycle::Phase::Stopped)
 }
