@@ -426,8 +426,11 @@ impl Network {
 
     /// Returns the outage that affects what an end sends.
     fn outage(&self, sender: EndId) -> Option<Outage> {
-        let from = self.ends[sender.0].host;
-        let to = self.ends[sender.other().0].host;
+        self.outage_between(self.ends[sender.0].host, self.ends[sender.other().0].host)
+    }
+
+    /// Returns the outage that affects what one host sends to another one.
+    pub(super) fn outage_between(&self, from: usize, to: usize) -> Option<Outage> {
         if from == to {
             return None;
         }

@@ -90,6 +90,35 @@ fn a_guest_with_later_changes_does_not_follow_a_lone_recovery() {
     assert!(sizes(&party, 3).is_some());
 }
 
+/// A founder that the others can dial comes before one with more data, so a person has accepted this loss.
+#[test]
+fn a_guest_follows_the_recovery_of_a_founder_that_knew_of_its_longer_log() {
+    let mut party = party(&["open", "open", GUEST], true);
+    party.set_offline(&[1]);
+    play(&mut party, 0, 100);
+    party.wait(|party| screen(party, 2) == (Playing, 110));
+
+    party.set_offline(&[0]);
+    party.run_for(15);
+    assert_eq!(lobby(&party, 2).founder, Some(party.id(1)));
+
+    recover_when_offered(&mut party, 1);
+    party.wait(|party| screen(party, 2) == (Playing, 10));
+}
+
+#[test]
+fn a_guest_does_not_follow_a_founder_that_had_missed_its_changes_and_could_not_reach_it() {
+    let mut party = party(&["open", "open", GUEST], true);
+    party.set_offline(&[1]);
+    play(&mut party, 0, 100);
+    recover_when_offered(&mut party, 1);
+
+    party.set_offline(&[0]);
+    party.run_for(30);
+    assert!(matches!(screen(&party, 2), (Stranded { .. } | Superseded, 110)));
+    assert!(sizes(&party, 2).is_some());
+}
+
 #[test]
 fn a_former_host_stays_superseded_and_sends_a_newcomer_on() {
     let mut party = after_sleep_of_host(&["open", "open"]);

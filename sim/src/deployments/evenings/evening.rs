@@ -6,7 +6,7 @@ use std::fmt::Display;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{GroupId, Identity, Lock, Map, NodeId, Peer, Role, Status};
+use hamok::{GroupId, Identity, Index, Lock, Map, NodeId, Peer, Role, Status, Term};
 use hamok_server::{Handle, Invitation, LobbyStatus, Ticket};
 
 use crate::deployments::homes::{Advertised, Resident, Router};
@@ -66,10 +66,13 @@ pub(super) struct Match {
 }
 
 /// The recovery that has founded a group.
+#[derive(Clone, Copy)]
 pub(super) struct Origin {
     pub(super) parent: Option<GroupId>,
     /// How many writes had begun by then.
     pub(super) writes: usize,
+    /// The most recent log of a survivor. The person who recovers accepts the loss of what the founder lacks of it.
+    pub(super) newest_log: LogEnd,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,10 +126,19 @@ pub(super) struct Run {
     pub(super) call: Option<PendingCall>,
     pub(super) follows_recovery: bool,
     pub(super) kept_data: Option<KeptData>,
+    /// The most recent log among the players of its group that it may have reached since it has lost its leader.
+    pub(super) newest_log: LogEnd,
     /// The processes in its group when the lobby was last settled.
     pub(super) companions: Vec<Pid>,
     /// The players with which it was ever connected in a settled lobby.
     pub(super) met: BTreeSet<Peer>,
+}
+
+/// The last entry of a log. A more recent log has a greater one.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LogEnd {
+    term: Term,
+    index: Index,
 }
 
 /// What a player had before it began to join another group.
@@ -322,6 +334,10 @@ impl Present {
 
     pub(super) fn peer(&self) -> Peer {
         self.status.identity.peer
+    }
+
+    pub(super) fn log_end(&self) -> LogEnd {
+        LogEnd { term: self.status.last.term, index: self.status.last.index }
     }
 
     pub(super) fn leads(&self) -> bool {

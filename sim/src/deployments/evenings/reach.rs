@@ -1,4 +1,4 @@
-//! Who can reach whom, according to the routers.
+//! Who can reach whom, according to the routers and the outages.
 
 use super::evening::{Evening, Present};
 use crate::deployments::homes::Route;
@@ -42,6 +42,20 @@ impl Evening<'_> {
         reached
     }
 
+    /// Returns the players whose packets may arrive at this one now, despite the outages.
+    pub(super) fn heard_by(&self, player: &Present) -> Vec<&Present> {
+        let arrives = |from: &Present, to: &Present| {
+            let [from, to] = [from, to].map(|it| self.players[it.n].resident.host);
+            self.world.network.outage_between(from, to).is_none()
+        };
+
+        let mut heard = self.reached_by(player, Bound::Possible);
+        heard.retain(|other| {
+            self.present.iter().any(|relay| arrives(other, relay) && arrives(relay, player))
+        });
+        heard
+    }
+
     /// Returns whether a player reaches a majority of its voters.
     pub(super) fn reaches_majority(&self, player: &Present, bound: Bound) -> bool {
         self.has_majority_among(player, bound, |_| true)
@@ -50,9 +64,8 @@ impl Evening<'_> {
     /// Returns whether a player certainly reaches a majority, without the voters that cannot help. Such a voter has a
     /// longer log, so it votes for no other, and it reaches no majority of the voters in that log.
     pub(super) fn reaches_usable_majority(&self, player: &Present) -> bool {
-        let rank = |player: &Present| (player.status.last.term, player.status.last.index);
         let can_help = |other: &Present| {
-            rank(other) <= rank(player) || self.reaches_majority(other, Bound::Possible)
+            other.log_end() <= player.log_end() || self.reaches_majority(other, Bound::Possible)
         };
         self.has_majority_among(player, Bound::Certain, can_help)
     }

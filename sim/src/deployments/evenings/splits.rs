@@ -7,7 +7,7 @@ use hamok::GroupId;
 use hamok_server::LobbyPhase;
 
 use super::actions::{ALL, Action};
-use super::evening::{Call, Evening, KeptData, Origin, Present};
+use super::evening::{Call, Evening, KeptData, LogEnd, Origin, Present};
 use super::rules::DATA;
 use super::verdict::Conduct;
 use crate::deployments::faults::Cut;
@@ -76,12 +76,32 @@ impl Evening<'_> {
         self.settle(Conduct::FollowAdvice);
     }
 
+    /// Records which logs a player without a leader can know of, if it recovers.
+    pub(super) fn look_at_survivors(&mut self) {
+        for position in 0..self.present.len() {
+            let player = &self.present[position];
+            let n = player.n;
+            if player.status.leader.is_some() {
+                self.run_of(n).newest_log = LogEnd::default();
+                continue;
+            }
+
+            let mut survivors = self.heard_by(player);
+            survivors.retain(|other| other.status.group == player.status.group);
+            let newest = survivors.iter().map(|other| other.log_end()).max();
+
+            let run = self.run_of(n);
+            run.newest_log = run.newest_log.max(newest.expect("a player hears itself"));
+        }
+    }
+
     /// Judges a player whose node has been replaced.
     pub(super) fn on_replaced(&mut self, before: &Present, after: &Present, call: Option<Call>) {
         let n = after.n;
         let is_pressed = matches!(call, Some(Call::Recover | Call::SwitchGroup));
         self.run_of(n).is_steady = false;
         self.acted_at = self.world.now();
+        let newest_log = std::mem::take(&mut self.run_of(n).newest_log);
 
         if let Some(kept) = &self.run_of(n).kept_data {
             // With its former identity, it also has its data again.
@@ -98,7 +118,8 @@ impl Evening<'_> {
                 DATA,
                 format_args!("player {n} recovers without a press"),
             );
-            let origin = Origin { parent: before.status.group, writes: self.begun_writes().len() };
+            let writes = self.begun_writes().len();
+            let origin = Origin { parent: before.status.group, writes, newest_log };
             self.game.origins.insert(after.status.group, origin);
         } else {
             let may_follow = self.run_of(n).follows_recovery && before.status.leader.is_none();
@@ -118,7 +139,8 @@ impl Evening<'_> {
         };
         self.note(player.n, "has followed a recovery");
 
-        let Some(writes) = self.writes_before_descent(player.status.group, former.status.group)
+        let Some(Origin { writes, newest_log, .. }) =
+            self.descent(player.status.group, former.status.group)
         else {
             let text =
                 format!("player {} follows a group that does not descend from its own", player.n);
@@ -131,7 +153,7 @@ impl Evening<'_> {
         let text = format!("player {} discards {later} writes from after the recovery", player.n);
         self.world.require(later == 0, DATA, text);
 
-        // The founder may also have missed writes before its recovery, while it was offline.
+        // The founder may also have missed writes before its recovery.
         let mut group = others.iter().filter(|it| it.status.group == player.status.group);
         let leader = group.find(|it| it.leads() && it.status.ready);
         let count_lost = |leader: &Present| {
@@ -140,8 +162,12 @@ impl Evening<'_> {
             })
         };
         let lost = leader.map_or(0, count_lost);
-        let text = format!("player {} discards {lost} writes that its new group lacks", player.n);
-        self.world.require(lost == 0, DATA, text);
+        if lost > 0 && former.log_end() <= newest_log {
+            self.note(player.n, format_args!("loses {lost} writes with the other survivors"));
+        } else {
+            let text = format!("player {} discards {lost} writes that no survivor had", player.n);
+            self.world.require(lost == 0, DATA, text);
+        }
     }
 
     /// Players that have played together, and can still connect, have one group in the end.
@@ -158,16 +184,12 @@ impl Evening<'_> {
         Ok(())
     }
 
-    /// Returns how many writes had begun at the recovery through which a group descends from another one.
-    fn writes_before_descent(
-        &self,
-        mut group: Option<GroupId>,
-        ancestor: Option<GroupId>,
-    ) -> Option<usize> {
+    /// Returns the recovery through which a group descends from another one.
+    fn descent(&self, mut group: Option<GroupId>, ancestor: Option<GroupId>) -> Option<Origin> {
         loop {
             let origin = self.game.origins.get(&group)?;
             if origin.parent == ancestor {
-                return Some(origin.writes);
+                return Some(*origin);
             }
             group = origin.parent;
         }

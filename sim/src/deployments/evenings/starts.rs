@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hamok_server::Error;
 
-use super::evening::{Call, Contents, Evening, Run, Start};
+use super::evening::{Call, Contents, Evening, LogEnd, Run, Start};
 use super::rules::{DATA, FOLDERS};
 use crate::deployments::checks::STOPS;
 use crate::deployments::deployment::configure;
@@ -62,6 +62,7 @@ impl Evening<'_> {
             call: None,
             follows_recovery,
             kept_data: None,
+            newest_log: LogEnd::default(),
             companions: Vec::new(),
             met: BTreeSet::new(),
         });

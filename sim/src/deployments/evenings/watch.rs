@@ -29,6 +29,7 @@ impl Evening<'_> {
             self.look_at(n, &before);
         }
         self.look_at_quitters();
+        self.look_at_survivors();
 
         for player in &self.present {
             self.world.judge(self.check_refusal(player));

@@ -40,6 +40,13 @@ fn a_player_that_follows_a_recovery_right_after_its_start_keeps_its_data() {
     assert!(later.contains("player 1 returns to its data"), "{trace}");
 }
 
+/// The only player that the others can dial has been paused, and founds the group with fewer writes than they have.
+#[test]
+fn a_survivor_follows_a_recovery_whose_founder_has_a_shorter_log() {
+    let trace = evening(1_902_002_754);
+    assert!(trace.contains("player 2 loses 47 writes with the other survivors"), "{trace}");
+}
+
 /// Returns the rest of a trace after an event whose node was replaced by the next look.
 fn after_missed_node<'a>(trace: &'a str, event: &str) -> &'a str {
     let missed = "had a node that is already replaced";
