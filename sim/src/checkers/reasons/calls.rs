@@ -27,6 +27,8 @@ pub(crate) struct Process {
     read: u64,
     /// The number of its last durable write, and the tick of that confirmation.
     confirmed: (u64, u64),
+    /// Whether a write has failed. All later confirmations are void.
+    has_failed_write: bool,
     /// The end of the last snapshot that it has loaded.
     loaded: Index,
     closed: BTreeSet<String>,
@@ -80,6 +82,7 @@ impl Process {
         }
         for event in events(step) {
             self.is_stopped |= matches!(event, Event::Stopped);
+            self.has_failed_write |= matches!(event, Event::StorageFailed { .. });
             if let Event::Closed { collection } = event {
                 self.closed.insert(format!("{collection:?}"));
             } else if let Event::SnapshotLoaded { last } = event {
@@ -92,6 +95,7 @@ impl Process {
     pub(crate) fn update_disk(&mut self, step: &Step<'_>, now: impl Fn() -> u64) {
         for input in step.inputs {
             if let Input::Persisted(write) = input
+                && !self.has_failed_write
                 && write.life() == step.life
                 && write.number() > self.confirmed.0
             {
