@@ -81,6 +81,10 @@ impl Evening<'_> {
         for position in 0..self.present.len() {
             let player = &self.present[position];
             let n = player.n;
+            // Its recovery is decided, although the next node may take seconds to start.
+            if player.node.is_replaced() {
+                continue;
+            }
             if player.status.leader.is_some() {
                 self.run_of(n).newest_log = LogEnd::default();
                 continue;
