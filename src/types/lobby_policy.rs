@@ -22,8 +22,8 @@ pub struct LobbyPolicy {
     pub default_version: u8,
     /// The latest format version that a call can demand.
     pub max_version: u8,
-    /// The members that are known to support both versions. A switch does not wait for their replies.
-    pub may_be_silent: Vec<Peer>,
+    /// The members that have announced that they support both versions. A switch does not wait for their replies.
+    pub announced: Vec<Peer>,
     /// Whether this player reports to its leader that it supports nothing later than `default_version`.
     pub hides_later_versions: bool,
 }

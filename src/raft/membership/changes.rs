@@ -257,7 +257,7 @@ impl Leader {
         for peer in core.configurations.others().iter() {
             if self.is_responsive(core, *peer) {
                 supported = supported.min(self.progress.get(peer)?.capabilities?.versions);
-            } else if core.seats.lobby()?.may_be_silent.contains(peer) {
+            } else if core.seats.lobby()?.announced.contains(peer) {
                 supported.schema = current.schema;
             } else {
                 // The next process of a silent member may support less.

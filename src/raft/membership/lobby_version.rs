@@ -9,6 +9,7 @@
 //!
 //! Requests need version 6, and work better with version 7. So a lobby takes 7 for them if all players support it. To show
 //! its own support, the caller first demands 7 for one election timeout. A leader of release 0.1.4 ignores that demand.
+//! Those replies may be lost, so a demand does not lower the version that a player has announced to the leader's server.
 
 use super::replaceable::Demand;
 use crate::commands::{REQUESTS_FROM_VERSION, WAITING_RESULTS_FROM_VERSION};
@@ -87,13 +88,19 @@ impl Leader {
         }
 
         let reports = || {
-            let capabilities = self.progress.values().filter_map(|progress| progress.capabilities);
-            capabilities.map(|capabilities| capabilities.versions.format)
+            self.progress
+                .iter()
+                .filter_map(|(peer, progress)| Some((peer, progress.capabilities?.versions.format)))
         };
-        let allowed = policy.max_version.min(core.config.newest_version);
-        let supported = reports().map(|report| report & !DEMAND).fold(allowed, u8::min);
 
-        let demands = reports().filter_map(|report| report.checked_sub(DEMAND));
+        let mut supported = policy.max_version.min(core.config.newest_version);
+        for (peer, report) in reports() {
+            if report < DEMAND || !policy.announced.contains(peer) {
+                supported = supported.min(report & !DEMAND);
+            }
+        }
+
+        let demands = reports().filter_map(|(_, report)| report.checked_sub(DEMAND));
         let demands =
             demands.chain(core.demanded_version()).map(|version| preferred(version, supported));
         demands.filter(|version| *version <= supported).fold(policy.default_version, u8::max)

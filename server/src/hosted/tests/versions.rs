@@ -41,6 +41,24 @@ fn a_request_switches_to_version_7_if_all_players_support_it_and_otherwise_to_6(
     }
 }
 
+/// The caller's first replies, which demand version 7, never arrive.
+#[test]
+fn a_request_switches_to_version_7_although_the_link_of_its_caller_fails_for_a_moment() {
+    let mut party = Party::new(&["open", GUEST]);
+    party.run_for(5);
+
+    party.set_offline(&[1]);
+    let node = party.node(1);
+    let mut request =
+        Pending::new(async move { node.retry(MOVES.request(1, Ticks::new(100))).await.is_ok() });
+    assert_eq!(request.try_take(), None);
+    party.run_for(1);
+
+    party.set_offline(&[]);
+    party.wait(|_| request.try_take() == Some(true));
+    assert_eq!(version(&party, 0), 7);
+}
+
 #[test]
 fn a_call_fails_while_a_player_lacks_its_version_and_causes_no_later_switch() {
     let mut party = Party::new(&["open", GUEST]);

@@ -19,7 +19,7 @@ pub(super) fn policy(view: &View, phase: Phase, reach: Reach, decides: bool) -> 
         demoted: None,
         default_version: versions::default_version(view, decides),
         max_version: versions::max_version(view, decides),
-        may_be_silent: versions::may_be_silent(view, decides),
+        announced: versions::announced(view, decides),
         hides_later_versions: versions::hides_later_versions(view),
     };
     if !decides {

@@ -42,8 +42,8 @@ fn version_of_absent(absent: &Absent) -> u8 {
     absent.newest_version.unwrap_or(if absent.was_met { TRUNKS_VERSION } else { OPEN_VERSION })
 }
 
-/// Returns the members for which a switch does not wait, since they have announced their version.
-pub(super) fn may_be_silent(view: &View, decides: bool) -> Vec<Peer> {
+/// Returns the members that have announced their version. [`max_version`] respects it.
+pub(super) fn announced(view: &View, decides: bool) -> Vec<Peer> {
     let lowest = default_version(view, decides);
     let is_known = |member: &&Member| decides && member.newest_version >= Some(lowest);
     view.members.iter().filter(is_known).map(|member| member.peer).collect()
