@@ -116,9 +116,12 @@ impl Players {
         self.known.contains_key(&id)
     }
 
-    /// Returns the latest format version that the last process of a player has announced.
+    /// Returns the latest format version that the last process of a player has announced. While two are in its seat, the
+    /// lower one counts.
     pub(crate) fn newest_version(&self, id: NodeId) -> Option<u8> {
-        self.known.get(&id)?.newest_version
+        let known = self.known.get(&id)?;
+        let others = self.in_seat(id).filter(|other| other.process != known.process);
+        others.map(|other| other.newest_version).fold(known.newest_version, Option::min)
     }
 
     /// Whether a refusal at the address of a node concerns that node. A router refuses connections, too, and a private
