@@ -15,7 +15,7 @@ use super::identity::survey::Survey;
 use super::io::Output;
 use super::lobby::{
     Absent, Action, CallFailure, Event, Member, Player, Recovery, RequestNumber, Role, Rules,
-    Sighting, Timeouts, View, group_to_join, ranked_entry,
+    Sighting, Timeouts, View, group_to_join, last_entry_of, ranked_entry,
 };
 use super::network::Network;
 use super::slot::Slot;
@@ -137,6 +137,7 @@ impl PlayerDriver {
                 }
                 Action::SetReach(reach) => {
                     network.own.profile.last_entry = Some(ranked_entry(&status, reach));
+                    network.own.profile.log_end = Some(last_entry_of(&status));
                     network.own.profile.cuts.clone_from(&self.view.rules.cuts);
                 }
                 Action::SetProblem(found) => *problem = SurveyProblem(found),

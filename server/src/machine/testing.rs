@@ -104,6 +104,12 @@ pub(crate) fn card(text: &str) -> Card {
             "rival" => profile.rival = Some(value.into()),
             "index" => profile.progress = Some(Progress { index: number(), is_ready: false }),
             "lobby" => profile.last_entry = Some(LastEntry { term: 1, index: number() }),
+            // It follows `lobby`, and makes the player a guest, whose ranked entry has no term.
+            "last_term" => {
+                let ranked = profile.last_entry.as_mut().expect("`lobby` comes first");
+                profile.log_end = Some(LastEntry { term: number(), index: ranked.index });
+                ranked.term = 0;
+            }
             _ => panic!("unknown word {word:?}"),
         }
     }

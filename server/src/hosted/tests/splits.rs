@@ -107,6 +107,21 @@ fn a_guest_follows_the_recovery_of_a_founder_that_knew_of_its_longer_log() {
 }
 
 #[test]
+fn a_guest_follows_the_recovery_of_a_founder_that_has_missed_an_election() {
+    let mut party = party(&["open", "open", "open", GUEST], false);
+    party.set_offline(&[2]);
+    let next = Some(party.id(1));
+    party.call(0, move |node| async move { node.call(transfer_leadership(next)).await }).unwrap();
+    play(&mut party, 1, 100);
+    party.wait(|party| screen(party, 3) == (Playing, 110));
+
+    party.set_offline(&[0, 1]);
+    party.run_for(15);
+    recover_when_offered(&mut party, 2);
+    party.wait(|party| screen(party, 3) == (Playing, 10));
+}
+
+#[test]
 fn a_guest_does_not_follow_a_founder_that_had_missed_its_changes_and_could_not_reach_it() {
     let mut party = party(&["open", "open", GUEST], true);
     party.set_offline(&[1]);

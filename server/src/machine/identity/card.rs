@@ -78,7 +78,10 @@ pub(crate) struct Profile {
     /// In a lobby: the recoveries that have led to its group. Follows after the digest. Releases up to 0.1.4 send none.
     #[serde(skip)]
     pub(crate) cuts: Vec<Cut>,
-    /// In a reply. Follows after the cuts. Releases up to 0.1.4 send none.
+    /// In a lobby: its true last entry, whoever reaches it. Follows after the cuts. Releases up to 0.1.4 send none.
+    #[serde(skip)]
+    pub(crate) log_end: Option<LastEntry>,
+    /// In a reply. Follows after `log_end`. Releases up to 0.1.4 send none.
     #[serde(skip)]
     pub(crate) release: Option<Release>,
 }
@@ -94,7 +97,7 @@ pub struct Release {
     pub newest_version: u8,
 }
 
-/// Where a recovery has left a group. No survivor had a later term or index.
+/// Where a recovery has left a group: the end of the most recent log of a survivor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Cut {
     pub(crate) group: GroupId,

@@ -12,7 +12,7 @@ use super::sides::Side;
 use super::sighting::{Majority, Sighting, Survivor};
 use super::view::View;
 use crate::lobby::{LobbyPhase, LobbySplit, RecoverError};
-use crate::machine::identity::card::{Cut, LastEntry};
+use crate::machine::identity::card::Cut;
 
 /// Follows the surveys of a player.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -263,9 +263,9 @@ impl Observer {
         } else {
             let players = self.company.unwrap_or(view.members.len());
             let rank = seen.own.rank().of_child(seen.survivors, players);
-            // Another survivor may have a longer log. Its changes are lost, but they precede the recovery.
-            let end = LastEntry { term: seen.term, index: seen.own.index };
-            Some(Ok(Recovery::Found { rank, cut: Cut { group: seen.own.group, end } }))
+            // Another survivor may have a later entry. Its changes are lost, but they precede the recovery.
+            let cut = Cut { group: seen.own.group, end: seen.newest_entry };
+            Some(Ok(Recovery::Found { rank, cut }))
         }
     }
 
@@ -378,7 +378,7 @@ fn second_group(own: &Side, rival: &Side) -> Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::identity::card::Card;
+    use crate::machine::identity::card::{Card, LastEntry};
     use crate::machine::identity::survey::Survey;
     use crate::machine::lobby::last_entry_of;
     use crate::machine::lobby::testing::view;
@@ -428,6 +428,29 @@ mod tests {
                 "{results}"
             );
             assert_problems(second.problem, problem, results);
+        }
+    }
+
+    /// With the index 600, a guest could discard the entries from 41 on, which term 3 writes after the recovery.
+    #[test]
+    fn a_cut_ends_with_the_most_recent_log_of_a_survivor_and_not_with_the_longest() {
+        let mut status = status(None);
+        (status.term, status.last.term) = (hamok::Term::new(3), hamok::Term::new(3));
+        status.last.index = hamok::Index::new(40);
+
+        for (results, term, index) in [
+            ("d group=1 lobby=600 last_term=2", 3, 40),
+            ("d group=1 lobby=41 last_term=3", 3, 41),
+            ("d group=1 lobby=30 last_term=4", 4, 30),
+            ("d group=0 lobby=50 last_term=4", 3, 40),
+        ] {
+            let mut observer = observer();
+            let mut see =
+                |time| observer.see(&card(ME), &status, &survey("", results), ms(time)).of_recover;
+            assert_eq!(see(7_000), None);
+
+            let Some(Ok(Recovery::Found { cut, .. })) = see(8_000) else { panic!("{results}") };
+            assert_eq!(cut.end, LastEntry { term, index }, "{results}");
         }
     }
 

@@ -26,7 +26,8 @@ pub(crate) struct Sighting {
     /// The one that would found the next group.
     pub(super) first: Survivor,
     pub(super) has_data: bool,
-    pub(super) term: u64,
+    /// The end of the most recent log in this group. The longest one may end with entries that a later leader has replaced.
+    pub(super) newest_entry: LastEntry,
     /// The last entry of this player that may contain a call. It is only exact beside a rival, and without a leader.
     pub(super) last_change: LastEntry,
     /// Names the voters that can restore the majority. `None` if too many run again without their data.
@@ -86,7 +87,7 @@ impl Sighting {
             replies: survey.replies.len(),
             first,
             has_data: status.last.index.get() > 0,
-            term: status.term.get(),
+            newest_entry: newest_entry(me, status, survey),
             last_change,
             missing: may_return
                 .then(|| missing_voters(me, status, survey, majority == Majority::Disputed)),
@@ -94,6 +95,12 @@ impl Sighting {
                 .or_else(|| diagnosis::delay(me, status, survey)),
         }
     }
+}
+
+fn newest_entry(me: &Card, status: &Status, survey: &Survey) -> LastEntry {
+    let group = survey.cards().filter(|card| card.group() == me.group());
+    let ends = group.filter_map(|card| card.profile.as_ref()?.log_end);
+    ends.fold(legacy::last_entry_of(status), LastEntry::max)
 }
 
 fn majority(me: &Card, status: &Status, survey: &Survey) -> Majority {

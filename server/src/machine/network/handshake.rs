@@ -251,7 +251,8 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
     let mut frame = postcard::to_extend(&fields, start).expect("it is plain data");
     if let Some(profile) = profile {
         // A field is also sent if a later one is.
-        let sends_cuts = !profile.cuts.is_empty() || profile.release.is_some();
+        let sends_log_end = profile.log_end.is_some() || profile.release.is_some();
+        let sends_cuts = !profile.cuts.is_empty() || sends_log_end;
         let sends_digest = profile.token_digest.is_some() || sends_cuts;
         let sends_vacated = profile.has_trunks || sends_digest;
         if profile.client_address.is_some() || sends_vacated {
@@ -265,6 +266,9 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
         }
         if sends_cuts {
             frame = postcard::to_extend(&profile.cuts, frame).expect("it is plain data");
+        }
+        if sends_log_end {
+            frame = postcard::to_extend(&profile.log_end, frame).expect("it is plain data");
         }
         if let Some(release) = &profile.release {
             frame = postcard::to_extend(release, frame).expect("it is plain data");
@@ -326,6 +330,8 @@ fn decode<T: for<'a> Deserialize<'a>>(frame: &[u8]) -> Result<Decoded<T>, Handsh
             profile.token_digest = token_digest;
             let (cuts, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
             profile.cuts = cuts;
+            let (log_end, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+            profile.log_end = log_end;
             let release = postcard::from_bytes::<Release>(rest).ok();
             profile.release = release.filter(|release| release.name.len() <= MAX_RELEASE_BYTES);
 

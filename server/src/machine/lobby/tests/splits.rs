@@ -261,6 +261,7 @@ impl World {
         let first =
             self.reached(n, group).max_by_key(|it| (!self.seats[*it].is_guest, self.index(*it)));
         let is_led = own.led_at.is_some();
+        let newest_entry = LastEntry { term: 1, index: own.index };
         Sighting {
             survivors: own.players,
             own,
@@ -274,7 +275,7 @@ impl World {
                 has_data: true,
             },
             has_data: true,
-            term: 1,
+            newest_entry,
             last_change: LastEntry { term: 1, index: self.index(n) },
             missing: None,
             delay: None,
