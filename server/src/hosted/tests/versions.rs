@@ -59,18 +59,6 @@ fn a_request_switches_to_version_7_although_the_link_of_its_caller_fails_for_a_m
     assert_eq!(version(&party, 0), 7);
 }
 
-/// The leader still counts its former process as present.
-#[test]
-fn a_player_that_returns_with_an_older_game_and_requests_at_once_gets_version_6() {
-    let mut party = Party::new(&["open", GUEST]);
-    party.run_for(5);
-    party.restart(1, |settings| settings.configure(|config| config.newest_version = 6));
-
-    let request = async |node: Handle| node.retry(MOVES.request(1, Ticks::new(100))).await.is_ok();
-    assert!(party.call(1, request));
-    assert_eq!(version(&party, 0), 6);
-}
-
 #[test]
 fn a_call_fails_while_a_player_lacks_its_version_and_causes_no_later_switch() {
     let mut party = Party::new(&["open", GUEST]);

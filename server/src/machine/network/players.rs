@@ -184,3 +184,33 @@ impl Presence {
         self.dialed.contains(&other.process) || other.dialed.contains(&self.process)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lower_version_counts_while_two_processes_have_one_seat() {
+        let id = NodeId::new(1);
+        let presence = |process, newest_version| Presence {
+            process,
+            id,
+            addresses: Vec::new(),
+            dialed: BTreeSet::new(),
+            dialed_by: BTreeSet::new(),
+            distant: BTreeSet::new(),
+            newest_version,
+        };
+
+        for later in [Some(7), Some(6), None] {
+            let mut players = Players::default();
+            let mut present = BTreeMap::from([(1, presence(1, Some(7)))]);
+            players.set_present(present.clone(), |_| true);
+            assert_eq!(players.newest_version(id), Some(7));
+
+            present.insert(2, presence(2, later));
+            players.set_present(present, |_| true);
+            assert_eq!(players.newest_version(id), later);
+        }
+    }
+}
