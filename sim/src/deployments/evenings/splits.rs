@@ -99,13 +99,30 @@ impl Evening<'_> {
         }
     }
 
+    /// Records the group that a player has founded since the last look. Others may already have joined it.
+    pub(super) fn look_at_founder(&mut self, before: &Present) {
+        let new_nodes = self.world.processes[before.pid.0].new_nodes.as_ref();
+        let Some(after) = new_nodes.and_then(|nodes| nodes.first()).map(|node| node.status())
+        else {
+            return;
+        };
+
+        if after.identity.peer == before.peer()
+            && let Some(run) = &self.players[before.n].run
+        {
+            let writes = self.begun_writes().len();
+            let origin = Origin { parent: before.status.group, writes, newest_log: run.newest_log };
+            self.game.origins.insert(after.group, origin);
+        }
+    }
+
     /// Judges a player whose node has been replaced.
     pub(super) fn on_replaced(&mut self, before: &Present, after: &Present, call: Option<Call>) {
         let n = after.n;
         let is_pressed = matches!(call, Some(Call::Recover | Call::SwitchGroup));
         self.run_of(n).is_steady = false;
         self.acted_at = self.world.now();
-        let newest_log = std::mem::take(&mut self.run_of(n).newest_log);
+        self.run_of(n).newest_log = LogEnd::default();
 
         if let Some(kept) = &self.run_of(n).kept_data {
             // With its former identity, it also has its data again.
@@ -122,9 +139,6 @@ impl Evening<'_> {
                 DATA,
                 format_args!("player {n} recovers without a press"),
             );
-            let writes = self.begun_writes().len();
-            let origin = Origin { parent: before.status.group, writes, newest_log };
-            self.game.origins.insert(after.status.group, origin);
         } else {
             let may_follow = self.run_of(n).follows_recovery && before.status.leader.is_none();
             let text = format!("player {n} leaves its group without a press");

@@ -25,6 +25,9 @@ impl Evening<'_> {
     /// Updates the present players.
     pub(super) fn look(&mut self) {
         let before = std::mem::take(&mut self.present);
+        for player in &before {
+            self.look_at_founder(player);
+        }
         for n in 0..self.players.len() {
             self.look_at(n, &before);
         }

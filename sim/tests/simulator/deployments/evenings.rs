@@ -47,6 +47,15 @@ fn a_survivor_follows_a_recovery_whose_founder_has_a_shorter_log() {
     assert!(trace.contains("player 2 loses 47 writes with the other survivors"), "{trace}");
 }
 
+/// Both happen between two looks, and the founder is looked at last.
+#[test]
+fn a_player_that_follows_a_recovery_at_once_has_joined_a_descendant() {
+    let trace = evening(2_004_004_963);
+    let (_, later) = trace.split_once("founding a new group").expect("a player recovers");
+    let followed = later.find("player 1 has followed a recovery").expect("another one follows");
+    assert!(later.find("player 2 completes Recover: Ok") > Some(followed), "{trace}");
+}
+
 /// Returns the rest of a trace after an event whose node was replaced by the next look.
 fn after_missed_node<'a>(trace: &'a str, event: &str) -> &'a str {
     let missed = "had a node that is already replaced";
