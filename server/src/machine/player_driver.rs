@@ -194,6 +194,11 @@ impl PlayerDriver {
         problem
     }
 
+    /// Whether the player has decided in this step to end its node.
+    pub(crate) fn ends_node(&self) -> bool {
+        self.actions.iter().any(|action| matches!(action, Action::Recover(_)))
+    }
+
     pub(crate) fn gives_up_at(&self) -> Option<Duration> {
         self.player.gives_up_at(&self.view)
     }

@@ -147,6 +147,10 @@ impl Running {
         {
             self.on_surveyed(slot, endpoint, &survey);
         }
+        // The player has judged its data without these messages, so it must not accept changes from them.
+        if self.lobby.as_ref().is_some_and(PlayerDriver::ends_node) {
+            self.stepper().drop_messages();
+        }
 
         storage.warn_if_hung(&mut endpoint.network.context);
         // Another disk may take longer, for example to write a large snapshot. But no node can take over

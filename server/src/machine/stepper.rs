@@ -218,6 +218,11 @@ impl Stepper {
         }
     }
 
+    /// Drops the messages that wait for the node's next step.
+    pub(crate) fn drop_messages(&mut self) {
+        self.inputs.retain(|input| !matches!(input, hamok::Input::Receive(_)));
+    }
+
     pub(crate) fn has_inputs(&self) -> bool {
         !self.inputs.is_empty()
     }

@@ -56,6 +56,19 @@ fn a_player_that_follows_a_recovery_at_once_has_joined_a_descendant() {
     assert!(later.find("player 2 completes Recover: Ok") > Some(followed), "{trace}");
 }
 
+/// Its former leader wakes, and sends changes from after the recovery in the step in which the guest follows.
+#[test]
+fn a_player_that_has_decided_to_follow_accepts_no_more_changes() {
+    let plan = ServerProfile::Evenings.plan(&Settings::new(), 2_004_008_506);
+    let run = simulate(Simulation::new(2_004_008_506).plan(plan), true);
+    assert!(run.report.passed(), "{}", run.report);
+
+    let decision = run.trace.lines().find(|line| line.contains("discarding the data"));
+    let (step, _) = decision.and_then(|line| line.split_once("Warn")).expect("the guest follows");
+    let leader_returns = format!("{step}accepted a connection peer=198.51.100.1:7401");
+    assert!(run.trace.contains(&leader_returns), "{}", run.trace);
+}
+
 /// Returns the rest of a trace after an event whose node was replaced by the next look.
 fn after_missed_node<'a>(trace: &'a str, event: &str) -> &'a str {
     let missed = "had a node that is already replaced";
