@@ -39,6 +39,7 @@ impl Evening<'_> {
             LobbyPhase::Joining if player.lobby.has_no_reply => {
                 reached.iter().all(|other| other.status.group.is_none()).then_some(Call::Shutdown)
             }
+            LobbyPhase::Joining if self.is_told_of_distant_leader(player) => Some(Call::Shutdown),
             LobbyPhase::Refused(LobbyRefusal::Removed) => {
                 self.game.dismissed.contains(&player.peer().id).then_some(Call::Leave)
             }
@@ -61,6 +62,14 @@ impl Evening<'_> {
             | LobbyPhase::Leaving
             | LobbyPhase::Over => None,
         }
+    }
+
+    /// Returns whether a player reads that the network to the host is at fault, and no single relay leads to any leader.
+    fn is_told_of_distant_leader(&self, player: &Present) -> bool {
+        let problem = player.status.problem.as_ref();
+        problem.is_some_and(|it| it.to_string().contains("check the network to the host"))
+            && self.present.iter().any(Present::leads)
+            && !self.reached_by(player, Bound::Possible).iter().any(|other| other.leads())
     }
 
     /// Returns whether a leader is right to refuse a player.

@@ -69,6 +69,16 @@ fn a_player_that_has_decided_to_follow_accepts_no_more_changes() {
     assert!(run.trace.contains(&leader_returns), "{}", run.trace);
 }
 
+/// After two recoveries, the only voter is behind a router, and the player would need two relays to reach it.
+#[test]
+fn a_player_that_reaches_members_but_no_leader_is_told_to_check_the_network() {
+    let trace = evening(2_005_002_293);
+    let (earlier, _) =
+        trace.rsplit_once("player 4 follows the advice of Joining").expect("it stops");
+    let screen = earlier.lines().rev().find(|line| line.contains("7402  Waiting"));
+    assert!(screen.is_some_and(|line| line.contains("check the network to the host")), "{trace}");
+}
+
 /// Returns the rest of a trace after an event whose node was replaced by the next look.
 fn after_missed_node<'a>(trace: &'a str, event: &str) -> &'a str {
     let missed = "had a node that is already replaced";
