@@ -30,14 +30,20 @@ impl Evening<'_> {
         self.pass(self.calm_at.saturating_sub(self.world.now()));
         // A slow link is only over once it has sent what waits.
         self.pass(self.world.network.busy_until().saturating_sub(self.world.now()));
-        let deadline = self.world.now() + Duration::from_micros(self.setup.recovery_time);
+        let recovery_time = Duration::from_micros(self.setup.recovery_time);
+        let mut deadline = self.world.now() + recovery_time;
 
         let workload = self.world.checks.workload.as_ref().expect("an evening has one");
         let writes = workload.ledger.borrow().keys.clone();
 
         let mut disturbed_at = self.world.now();
         while self.world.now() < disturbed_at + SETTLING_TIME {
+            let ended = self.ended.len();
             self.pass(2 * LOOK);
+            // A player that stops may have been a voter or a relay, so the others begin again. None returns meanwhile.
+            if self.ended.len() > ended {
+                deadline = self.world.now() + recovery_time;
+            }
             let Err(mut violation) = self.find_obstacle(&writes) else { continue };
 
             disturbed_at = self.world.now();

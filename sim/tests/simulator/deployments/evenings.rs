@@ -79,6 +79,16 @@ fn a_player_that_reaches_members_but_no_leader_is_told_to_check_the_network() {
     assert!(screen.is_some_and(|line| line.contains("check the network to the host")), "{trace}");
 }
 
+/// Four groups take 45 s to become one. Then two relays stop, and a guest needs 10 s to notice that, and 5 s to quit.
+#[test]
+fn the_time_to_settle_begins_again_when_a_player_stops() {
+    let trace = evening(2_005_010_549);
+    let time_of = |line: &str| line.split_whitespace().next()?.parse::<f64>().ok();
+    let settled = trace.lines().filter(|line| line.contains("the lobby is settled"));
+    let times = Vec::from_iter(settled.filter_map(time_of));
+    assert!(times.windows(2).any(|pair| pair[1] - pair[0] > 80.0), "{times:?}");
+}
+
 /// Returns the rest of a trace after an event whose node was replaced by the next look.
 fn after_missed_node<'a>(trace: &'a str, event: &str) -> &'a str {
     let missed = "had a node that is already replaced";
