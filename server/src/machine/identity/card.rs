@@ -78,7 +78,8 @@ pub(crate) struct Profile {
     /// In a lobby: the recoveries that have led to its group. Follows after the digest. Releases up to 0.1.4 send none.
     #[serde(skip)]
     pub(crate) cuts: Vec<Cut>,
-    /// In a lobby: its true last entry, whoever reaches it. Follows after the cuts. Releases up to 0.1.4 send none.
+    /// In a lobby: the last entry of its log. Unlike `last_entry`, it is never lowered. Follows after the cuts.
+    /// Releases up to 0.1.4 send none.
     #[serde(skip)]
     pub(crate) log_end: Option<LastEntry>,
     /// In a reply. Follows after `log_end`. Releases up to 0.1.4 send none.

@@ -435,7 +435,7 @@ mod tests {
     #[test]
     fn a_cut_ends_with_the_most_recent_log_of_a_survivor_and_not_with_the_longest() {
         let mut status = status(None);
-        (status.term, status.last.term) = (hamok::Term::new(3), hamok::Term::new(3));
+        status.last.term = hamok::Term::new(3);
         status.last.index = hamok::Index::new(40);
 
         for (results, term, index) in [

@@ -42,7 +42,7 @@ fn version_of_absent(absent: &Absent) -> u8 {
     absent.newest_version.unwrap_or(if absent.was_met { TRUNKS_VERSION } else { OPEN_VERSION })
 }
 
-/// Returns the members that have announced their version. [`max_version`] respects it.
+/// Returns the members that have announced their version. [`max_version`] is no later than any of those versions.
 pub(super) fn announced(view: &View, decides: bool) -> Vec<Peer> {
     let lowest = default_version(view, decides);
     let is_known = |member: &&Member| decides && member.newest_version >= Some(lowest);
