@@ -13,6 +13,9 @@ pub(crate) struct Timeline {
     pub(crate) calls: Vec<TimedCall>,
     /// The faults, if they occur one at a time.
     pub(crate) faults: Vec<Range<u64>>,
+    /// The time after a successful write at which the next one is due, if the writers keep a pace. While all servers are down,
+    /// so are their writers, and no call shows the stall.
+    pub(crate) pace: Option<u64>,
     /// From this time on, the run has another network. So later calls do not count.
     pub(crate) measured_until: Option<u64>,
     /// Whether the nodes have the settings of real servers. Otherwise a seed has drawn extreme ones.
@@ -29,7 +32,7 @@ pub(crate) struct TimedCall {
 
 /// The measurements of one or more runs.
 ///
-/// A *stall* is a time in which writes wait or fail, and none succeeds.
+/// A *stall* is a time in which writes wait or fail, and none succeeds. A write that is overdue counts as waiting.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Timing {
     /// Those of the successful calls.
@@ -106,12 +109,14 @@ impl Timeline {
         let mut writes = writes.peekable();
         let mut stalls = Vec::new();
         let mut previous = 0;
+        let mut due = u64::MAX;
         for end in ends {
             while writes.next_if(|write| write.ended.is_some_and(|at| at <= previous)).is_some() {}
             if let Some(first) = writes.peek() {
-                stalls.push(first.begun.clamp(previous, end)..end);
+                stalls.push(first.begun.min(due).clamp(previous, end)..end);
             }
             previous = end;
+            due = self.pace.map_or(u64::MAX, |pace| end + pace);
         }
         stalls
     }
@@ -185,6 +190,13 @@ mod tests {
         let endless = [write(10, 20, true), write(100, 150, false), write(700, 800, false)];
         assert_eq!(longest_stall(&endless), Some(700));
         assert_eq!(longest_stall(&[read]), None);
+    }
+
+    #[test]
+    fn a_stall_begins_when_a_write_is_due() {
+        let calls = vec![write(200, 210, true), write(260, 270, true), write(900, 910, true)];
+        let timeline = Timeline { calls, pace: Some(50), ..Timeline::default() };
+        assert_eq!(timeline.stalls(), [200..210, 260..270, 320..910]);
     }
 
     #[test]

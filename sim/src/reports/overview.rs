@@ -39,11 +39,9 @@ pub(super) fn add(lines: &mut Lines, report: &Report, tally: &Tally, wall: u64) 
         lines.add("", format_args!("this seed limits each node to {pending} pending requests"));
     }
 
-    // Drawn settings make these times meaningless. The story has the stalls of its faults.
+    // Drawn settings make these times meaningless.
     let timing = report.timeline.timing();
-    if !remarks.is_empty() {
-        timing::add_latency(lines, &timing);
-    } else if timing.has_real_settings {
+    if timing.has_real_settings {
         timing::add(lines, &timing);
     }
 

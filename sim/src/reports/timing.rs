@@ -17,7 +17,7 @@ pub(super) fn add(lines: &mut Lines, timing: &Timing) {
     }
 }
 
-pub(super) fn add_latency(lines: &mut Lines, Timing { latencies, .. }: &Timing) {
+fn add_latency(lines: &mut Lines, Timing { latencies, .. }: &Timing) {
     if latencies.count() > 0 {
         let calls = counted(latencies.count(), "successful call");
         lines.add("latency", format_args!("{}, of {calls}", spread(latencies, 99)));

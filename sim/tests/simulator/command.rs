@@ -51,8 +51,22 @@ fn real_servers_stall_for_about_an_election_timeout_when_the_leader_is_cut_off()
 
     let (_, out, _) = output(&format!("run {run} --save measured.json"));
     assert!(out.contains("writes succeed again, after a pause of"), "{out}");
+    assert!(out.contains("during each of 1 fault: median"), "{out}");
     assert!(output("replay measured.json").1.starts_with("passed"));
     assert_eq!(output("run --real-servers --duplicate 1%").0, Some(2));
+}
+
+#[test]
+fn writes_stall_while_all_servers_are_down() {
+    let outages = [("--crash-all 100%", 9_900_000), ("--nodes 1 --stop 100%", 200_000)];
+    for (faults, shortest) in outages {
+        let (code, result) = json_of(&format!("run --real-servers --time 8s {faults}"));
+        assert_eq!(code, Some(0));
+        assert_eq!(result["operations"]["total"]["unknown"], 0, "the fault interrupts no write");
+
+        let stall = result["timing_micros"]["stall_of_fault"]["longest"].as_u64();
+        assert!((shortest..14_000_000).contains(&stall.expect("it has one")), "{result}");
+    }
 }
 
 /// Returns the arguments of the first run in the README.

@@ -67,6 +67,7 @@ pub fn measure(simulation: Simulation) -> (Report, Tally) {
 
     let is_recorded = simulation.records_steps;
     let mut report = simulation.test(writers);
+    report.timeline.pace = Some(PAUSE.as_micros() as u64);
     add_findings(&mut report, &book.borrow(), servers);
     if is_recorded && report.passed() {
         draw(&mut report);

@@ -50,7 +50,7 @@ impl Test for Application {
         let Series { faults, remarks, .. } = series;
         let is_measurement = report.plan.is_measurement();
         report.timeline =
-            Timeline { calls, faults, measured_until: None, has_real_settings: is_measurement };
+            Timeline { calls, faults, has_real_settings: is_measurement, ..Timeline::default() };
         report.work =
             Some(Work { rounds: stage.rounds, calls: tally, efforts, remarks, verified: None });
 
