@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{Peer, Status};
+use hamok::{Peer, ProblemKind, Status};
 use hamok_server::{Command, Input};
 
 use super::causes::Cause;
@@ -77,6 +77,29 @@ impl Deployment<'_> {
     /// Lets the player that was added last leave.
     pub(super) fn dismiss_guest(&mut self) {
         self.retire(self.machines.len() - 1, Ending::Leaves);
+    }
+
+    /// Whether a new server takes the id of a member that stays silent.
+    pub(super) fn inherits_ids(&self) -> bool {
+        self.plan.dialect == Dialect::FirstRelease && !self.plan.has_disks
+    }
+
+    /// Restarts each new server that has taken the id of a member which a fault had only silenced.
+    pub(super) fn restart_false_successors(&mut self) {
+        if !self.inherits_ids() || !self.causes.is_present(Cause::Fault) {
+            return;
+        }
+
+        for n in 0..self.machines.len() {
+            let Some(pid) = self.running(n) else { continue };
+            let status = self.world.status(pid);
+            let is_copy = status.problem.is_some_and(|it| it.kind() == ProblemKind::CopiedData);
+            if is_copy && status.group.is_none() {
+                let address = self.machines[n].address.clone();
+                self.note_action(&format!("restarts {address}, which reports CopiedData"));
+                self.end(n, Ending::Stays);
+            }
+        }
     }
 
     pub(super) fn note_action(&mut self, action: &str) {

@@ -48,9 +48,8 @@ impl Deployment<'_> {
     fn check_twins(&mut self) {
         let has_twin =
             self.group.is_some_and(|group| self.world.audit.forked_groups.contains(&group));
-        // A new server takes the id of a member that stays silent.
-        let inherits_ids = self.plan.dialect == Dialect::FirstRelease && !self.plan.has_disks;
-        self.world.require(!has_twin || inherits_ids, COPIES, "a member has existed twice");
+        let is_explained = !has_twin || self.inherits_ids();
+        self.world.require(is_explained, COPIES, "a member has existed twice");
     }
 
     /// Ends all causes of problems, except for strangers that still run.
@@ -98,6 +97,7 @@ impl Deployment<'_> {
             }
 
             self.world.run_for(Duration::from_millis(200));
+            self.restart_false_successors();
             self.supervise(1_000_000);
         }
     }

@@ -1,7 +1,8 @@
 //! Servers that move, and servers that replace others.
 
 use hamok::{Cluster, Event, Ticks, transfer_leadership};
-use hamok_sim::deployments::{Cut, Dialect, Spec, World};
+use hamok_sim::deployments::{Cut, Dialect, ServerProfile, Spec, World, simulate};
+use hamok_sim::{Settings, Simulation};
 
 use super::{MS, SECOND, newcomer, three_with_disks};
 
@@ -135,6 +136,22 @@ fn beside_the_first_release_a_new_server_takes_only_the_id_of_a_member_that_stay
         let [old_id, new_id] = [silent, new].map(|pid| world.status(pid).identity.peer.id);
         assert_eq!(old_id == new_id, inherits, "{outage:?}");
     }
+}
+
+/// A member is paused for twelve seconds, and wakes before the group has replaced it.
+#[test]
+fn beside_the_first_release_a_restart_helps_a_server_that_has_the_id_of_a_running_member() {
+    let seed = 82_193_551;
+    let plan = ServerProfile::Deployments.plan(&Settings::new(), seed);
+    let run = simulate(Simulation::new(seed).plan(plan), false);
+    assert!(run.report.passed(), "{}", run.report);
+
+    let restarts = run.trace.matches("which reports CopiedData").count();
+    assert!(
+        run.trace.contains("already runs as the same member") && restarts == 1,
+        "{}",
+        run.trace
+    );
 }
 
 /// The first release does not name its group, so the two servers only see that their members differ.
