@@ -1,8 +1,9 @@
 //! What the group has changed, as the first node has applied it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::{Change, Entry, Identity, Index, Stored};
+use hamok::{Change, CollectionKind, Entry, Identity, Index, Stored};
 
 /// In the order of the log.
 #[derive(Default)]
@@ -46,6 +47,15 @@ impl Commits {
         {
             last.changes.push(change.clone());
         }
+    }
+
+    /// Returns the names of the queues of values and of jobs.
+    pub(super) fn queues(&self) -> BTreeSet<&str> {
+        let changes = self.0.iter().flat_map(|commit| &commit.changes);
+        let is_of_queue = |change: &&Change| {
+            matches!(change.kind(), CollectionKind::Queue | CollectionKind::Jobs)
+        };
+        changes.filter(is_of_queue).map(Change::collection).collect()
     }
 }
 

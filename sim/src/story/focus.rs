@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::describe::Key;
 
+use super::commits::Commits;
 use super::line::{Kind, Line};
 use super::suspects::{Lines, NEAR};
 use super::trail::Trail;
@@ -14,6 +15,8 @@ pub(super) struct Focus {
     pub(super) last_lines: Vec<usize>,
     /// How close each line is to the failure, up to [`EXACT`]. 0 if no data leads from it to the failure.
     pub(super) relevance: Vec<u32>,
+    /// The keys that the message of the failure names.
+    named: BTreeSet<Key>,
 }
 
 /// The relevance of keys, by their collection.
@@ -21,8 +24,9 @@ pub(super) struct Focus {
 struct Keys<'a>(BTreeMap<&'a str, BTreeMap<&'a Key, u32>>);
 
 impl Focus {
-    pub(super) fn of(trail: &Trail, lines: &Lines, message: &str) -> Self {
-        let mut focus = Self { last_lines: Vec::new(), relevance: vec![0; lines.all.len()] };
+    pub(super) fn of(trail: &Trail, commits: &Commits, lines: &Lines, message: &str) -> Self {
+        let relevance = vec![0; lines.all.len()];
+        let mut focus = Self { last_lines: Vec::new(), relevance, named: BTreeSet::new() };
         let mut keys = Keys::default();
         for task in trail.failed_tasks() {
             let last = lines.all.iter().rposition(|line| line.stamp.task == Some(task));
@@ -40,18 +44,60 @@ impl Focus {
         focus.last_lines.sort_by(|a, b| b.cmp(a));
 
         // A check often reads a whole collection. Its message may name the entry that is wrong.
-        let named = named_words(message);
+        let words = named_words(message);
         let has_read = !keys.0.is_empty();
+        let mut named = BTreeSet::new();
         for key in lines.all.iter().flat_map(|line| &line.keys) {
-            if is_named(key, &named) && (!has_read || keys.relevance(key) >= READ) {
-                keys.raise(key, EXACT);
+            if is_named(key, &words) && (!has_read || keys.relevance(key) >= READ) {
+                named.insert(key);
             }
+        }
+        for key in focus.without_coincidences(named, &words, commits, lines) {
+            keys.raise(key, EXACT);
+            focus.named.insert(key.clone());
         }
 
         for _ in 0..EXACT / STEP {
             focus.follow(lines, &mut keys);
         }
         focus
+    }
+
+    /// Returns whether a line writes to the collection of a named key, but only to other keys.
+    pub(super) fn writes_other_key(&self, line: &Line) -> bool {
+        self.named.iter().any(|named| {
+            let mut written =
+                line.changed.iter().filter(|key| key.collection == named.collection).peekable();
+            let is_named = |key: &Key| self.named.iter().any(|named| named.overlaps(key));
+            written.peek().is_some() && !written.any(is_named)
+        })
+    }
+
+    /// A number in the message may equal a key of one collection, and by chance a value of a queue or the id of a job.
+    ///
+    /// The message may name its collection. Otherwise a check that has read a queue, and then continued with a map, has
+    /// probably found nothing wrong in that queue.
+    fn without_coincidences<'a>(
+        &self,
+        mut named: BTreeSet<&'a Key>,
+        words: &BTreeSet<&str>,
+        commits: &Commits,
+        lines: &Lines,
+    ) -> BTreeSet<&'a Key> {
+        let is_meant = |key: &&Key| has_all_words(&key.collection, words);
+        if named.iter().any(is_meant) {
+            named.retain(is_meant);
+            return named;
+        }
+
+        let is_candidate = |used: &&Key| named.iter().any(|key| key.collection == used.collection);
+        let last =
+            self.last_lines.iter().flat_map(|last| &lines.all[*last].keys).find(is_candidate);
+        let queues = commits.queues();
+        if last.is_some_and(|key| !queues.contains(key.collection.as_str())) {
+            named.retain(|key| !queues.contains(key.collection.as_str()));
+        }
+        named
     }
 
     /// Goes one step back, from the keys to the pieces of work that have written them.
@@ -118,8 +164,12 @@ fn named_words(message: &str) -> BTreeSet<&str> {
 }
 
 fn is_named(key: &Key, named: &BTreeSet<&str>) -> bool {
-    let mut own = words(&key.text).peekable();
-    !key.is_prefix && own.peek().is_some() && own.all(|word| named.contains(word))
+    !key.is_prefix && has_all_words(&key.text, named)
+}
+
+fn has_all_words(text: &str, named: &BTreeSet<&str>) -> bool {
+    let mut own = words(text).peekable();
+    own.peek().is_some() && own.all(|word| named.contains(word))
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {

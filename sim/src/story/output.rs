@@ -20,7 +20,8 @@ pub(crate) fn add_story(
     let mut narrator = Narrator::new(trail, commits);
     narrator.narrate();
     let lines = Lines::new(narrator.lines, trail);
-    let selection = Selection::of(&lines, &Focus::of(trail, &lines, failure.unwrap_or_default()));
+    let focus = Focus::of(trail, commits, &lines, failure.unwrap_or_default());
+    let selection = Selection::of(&lines, &focus);
 
     let table = |positions: &[usize], is_summary: bool| {
         let names = Vec::from_iter(positions.iter().map(|line| name_of(trail, &lines.all[*line])));

@@ -26,6 +26,8 @@ impl<'a> Selection<'a> {
             selection.show(lines.all[position].folded_into.unwrap_or(position));
         }
         selection.show_suspects(focus);
+        // A wrong mark is worse than none.
+        selection.causes.retain(|cause| !focus.writes_other_key(&lines.all[*cause]));
 
         // The search for a smaller run has left the faults that the failure needs.
         let faults = Vec::from_iter(selection.of_kind(Mention::Fault));

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use hamok::clients::Rights;
 use hamok::{
-    Cbor, Collection, Emitter, Failure, Jobs, Lock, Map, MapEvent, RemoteMap, Service, Transaction,
+    Cbor, Collection, Emitter, Failure, Jobs, Lock, Map, MapEvent, Queue, RemoteMap, Service,
+    Transaction,
 };
 use hamok_sim::{Application, Machine, Process, ensure};
 use serde::{Deserialize, Serialize};
@@ -446,6 +447,40 @@ fn with_check_of_invoices(application: Application) -> Application {
         let orders = node.read(|view| view.map(&ORDERS).len());
         let invoices = node.read(|view| view.map(&INVOICES).len());
         ensure!(orders == invoices, "an invoice is missing");
+        Ok(())
+    })
+}
+
+/// It checks the capacity of a table before its update. The keys of its map and the values of its queue are both numbers.
+pub(super) fn overbooked_table(reads_queue_last: bool) -> Application {
+    const TABLES: Map<u64, u64> = Map::new("guests");
+    const KITCHEN: Queue<u64> = Queue::new("kitchen");
+    const CHAIRS: u64 = 12;
+
+    let application = Application::new(async |node| {
+        node.repeat(async |order| {
+            let table = node.random(0..3);
+            if node.read(|view| view.map(&TABLES).get(table).ok().flatten()) < Some(CHAIRS) {
+                let seat = move |guests: &mut Option<u64>, also: &mut Transaction| {
+                    also.add(KITCHEN.push(order));
+                    *guests.get_or_insert(0) += 1;
+                    Ok::<(), ()>(())
+                };
+                _ = node.update_with(&TABLES, table, seat).await;
+            }
+        })
+        .await
+    });
+
+    application.finally(async move |node| {
+        let orders = || node.read(|view| view.queue(&KITCHEN).len());
+        ensure!(orders() > 0, "nothing was ordered");
+        let tables = node.read(|view| Vec::from_iter(view.map(&TABLES).iter().flatten()));
+        ensure!(!reads_queue_last || orders() > 0, "nothing was ordered");
+
+        for (table, guests) in tables {
+            ensure!(guests <= CHAIRS, "table {table} is overbooked");
+        }
         Ok(())
     })
 }

@@ -41,6 +41,40 @@ fn a_lost_update_shows_the_write_that_was_not_seen() {
 }
 
 #[test]
+fn only_writes_to_the_named_key_are_marked_although_a_queue_has_the_same_number() {
+    for reads_queue_last in [false, true] {
+        let mut marks = 0;
+        let mut failures = 0;
+        for seed in 0..20 {
+            let run =
+                |simulation: Simulation| simulation.test(bugs::overbooked_table(reads_queue_last));
+            let Some(violation) = run(Simulation::new(seed)).verdict.violation().cloned() else {
+                continue;
+            };
+            let is_named =
+                |table: &u64| violation.to_string().contains(&format!("table {table} is"));
+            let table = (0..3).find(is_named).expect("the message names a table");
+            failures += 1;
+
+            let text = transcript(&run(Simulation::new(seed).record_steps()));
+            for line in
+                text.lines().filter(|line| line.starts_with('*') && line.contains("guests.update("))
+            {
+                assert!(
+                    line.contains(&format!("update({table})")),
+                    "seed {seed}, table {table}: {line}"
+                );
+                marks += 1;
+            }
+        }
+
+        // If the check has read the queue last, the number may mean either, so nothing is marked.
+        assert!(failures >= 3, "{failures}");
+        assert!(reads_queue_last || marks >= failures, "{marks} marks in {failures} reports");
+    }
+}
+
+#[test]
 fn a_lost_update_is_explained_for_a_remote_map_too() {
     assert_explains(bugs::lost_update_in_store, "baskets.set(", &["has not seen the write"]);
 }
