@@ -1,7 +1,7 @@
 //! Standard output, real time and exit codes.
 
 use std::fmt::{self, Display};
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
 
@@ -52,6 +52,18 @@ pub(super) fn print(text: &str) -> Result<(), Error> {
 /// Prints a line to standard error. A failure is ignored, since it cannot be reported anywhere.
 pub(super) fn note(text: &str) {
     _ = writeln!(io::stderr(), "{text}");
+}
+
+/// Fails if a file with results could not be written. It leaves an existing file as it is, and creates none.
+pub(super) fn check_writable(path: &Path) -> Result<(), Error> {
+    let opened = match fs::metadata(path) {
+        // To open a pipe would wait for its reader, and to close it would end that reader.
+        Ok(found) if !found.is_file() && !found.is_dir() => Ok(()),
+        Ok(_) => File::options().append(true).open(path).map(drop),
+        Err(_) if path.is_symlink() => Ok(()),
+        Err(_) => File::create_new(path).map(drop).and_then(|()| fs::remove_file(path)),
+    };
+    opened.map_err(|error| Error::internal(&path.display(), &error))
 }
 
 /// Writes a file with results. Returns its path.

@@ -17,6 +17,7 @@ use super::runs::{self, Origin};
 
 pub(super) fn replay(arguments: &ReplayArguments) -> Result<Exit, Error> {
     let saved = SavedRun::read(&arguments.file)?;
+    runs::check_paths(&arguments.output)?;
     let execution = saved.repeat(None)?;
     runs::present(&execution, &saved.origin(&execution.report), &arguments.output)
 }
@@ -25,12 +26,6 @@ pub(super) fn replay(arguments: &ReplayArguments) -> Result<Exit, Error> {
 pub(super) fn shrink(arguments: &ShrinkArguments) -> Result<Exit, Error> {
     let ShrinkArguments { file, steps, show, output } = arguments;
     let saved = SavedRun::read(file)?;
-    let execution = saved.repeat(Some(*steps))?;
-
-    if execution.report.verdict.violation().is_none() {
-        note("note: the run has no violation, so there is nothing to shrink");
-    }
-
     let files = RunOutputArguments {
         save: None,
         history: None,
@@ -38,6 +33,13 @@ pub(super) fn shrink(arguments: &ShrinkArguments) -> Result<Exit, Error> {
         shrinking: ShrinkingArguments { shrink_steps: *steps },
         output: output.clone(),
     };
+    runs::check_paths(&files)?;
+
+    let execution = saved.repeat(Some(*steps))?;
+    if execution.report.verdict.violation().is_none() {
+        note("note: the run has no violation, so there is nothing to shrink");
+    }
+
     runs::present(&execution, &saved.origin(&execution.report), &files)
 }
 

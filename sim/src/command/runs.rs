@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use super::arguments::{RunArguments, RunOutputArguments};
 use super::execution::{Execution, Options, execute, schedule_of};
-use super::output::{Error, Exit, note, print, style};
+use super::output::{Error, Exit, check_writable, note, print, style};
 use super::{failures, showing};
 
 /// Where a run comes from.
@@ -27,6 +27,8 @@ pub(super) fn run(arguments: &RunArguments) -> Result<Exit, Error> {
         arguments.settings.warn_for_servers();
     }
 
+    check_paths(&arguments.output)?;
+
     let settings = arguments.settings.settings();
     let scenario = arguments.settings.scenario();
     let command = match scenario {
@@ -39,7 +41,21 @@ pub(super) fn run(arguments: &RunArguments) -> Result<Exit, Error> {
     present(&execution, &Origin { command, file: None, difference: None }, &arguments.output)
 }
 
+/// A run may take minutes, so a wrong path is reported before it.
+pub(super) fn check_paths(arguments: &RunOutputArguments) -> Result<(), Error> {
+    let RunOutputArguments { save, history, show, output, .. } = arguments;
+    for path in [save, history, &show.html].into_iter().flatten() {
+        // A failure creates its folder first.
+        if path.parent() != Some(&output.out) || output.out.exists() {
+            check_writable(path)?;
+        }
+    }
+    Ok(())
+}
+
 /// Prints the result of a run, and saves the requested files. A failing run is shrunk first.
+///
+/// A file that cannot be written keeps neither the result nor the other files from the user.
 pub(super) fn present(
     execution: &Execution,
     origin: &Origin<'_>,
@@ -49,7 +65,7 @@ pub(super) fn present(
     let Origin { command, file, difference } = origin;
     let Execution { report, tally, wall, .. } = execution;
 
-    let mut files = Vec::new();
+    let mut files = Files::default();
     let mut shrunk = None;
     let name = match file.and_then(Path::file_stem) {
         Some(stem) => stem.to_string_lossy().replace(".small", ""),
@@ -57,39 +73,63 @@ pub(super) fn present(
     };
     if let RunVerdict::Violated(_) = report.verdict {
         if file.is_none() {
-            files.push(failures::save(&output.out, &Schedule::of(report))?);
-            files.extend(failures::save_details(&output.out, execution)?);
+            files.add(failures::save(&output.out, &Schedule::of(report)).map(|path| [path]));
+            files.add(failures::save_details(&output.out, execution));
         }
         shrunk = failures::search_smaller(report, shrinking.shrink_steps);
     }
     if let Some(shrunk) = &shrunk {
-        files.extend(failures::save_smaller(&output.out, &name, &shrunk.report)?);
+        files.add(failures::save_smaller(&output.out, &name, &shrunk.report));
     }
 
     if let Some(path) = save {
-        failures::save_schedule(path, report)?;
+        files.add(failures::save_schedule(path, report).map(|_| None));
     }
     if let Some(path) = history {
-        failures::save_history(path, &execution.history)?;
+        files.add(failures::save_history(path, &execution.history).map(|_| None));
     }
-    match &shrunk {
-        None => showing::show(show, report, command, output.verbose)?,
+    files.add(match &shrunk {
+        None => showing::show(show, report, command, output.verbose),
         Some(shrunk) => {
             let command = failures::replay_command(&output.out, &name);
-            showing::show(show, &shrunk.report, &command, output.verbose)?;
+            showing::show(show, &shrunk.report, &command, output.verbose)
         }
-    }
-    files.extend(show.html.iter().map(|path| path.display().to_string()));
+    });
 
-    let result =
-        RunResult { report, tally, wall: *wall, files: &files, shrunk: shrunk.as_ref(), command };
+    let result = RunResult {
+        report,
+        tally,
+        wall: *wall,
+        files: &files.listed,
+        shrunk: shrunk.as_ref(),
+        command,
+    };
     let style = style(output.format, output.verbose);
     let text = result.render_replay(style, difference.as_deref());
-    if report.plan.scenario().is_some() {
-        return print_for_servers(&result, style, text);
+    let exit = if report.plan.scenario().is_some() {
+        print_for_servers(&result, style, text)?
+    } else {
+        print(&text)?;
+        Exit::of(report)
+    };
+    files.error.map_or(Ok(exit), Err)
+}
+
+/// The files that a run has written, or has failed to write.
+#[derive(Default)]
+struct Files {
+    /// The paths that the result lists.
+    listed: Vec<String>,
+    error: Option<Error>,
+}
+
+impl Files {
+    fn add(&mut self, written: Result<impl IntoIterator<Item = String>, Error>) {
+        match written {
+            Ok(paths) => self.listed.extend(paths),
+            Err(error) => _ = self.error.get_or_insert(error),
+        }
     }
-    print(&text)?;
-    Ok(Exit::of(report))
 }
 
 /// Release 0.1.2 has reported a run of whole servers as a swarm of one seed. Its exit codes and its JSON fields

@@ -12,14 +12,16 @@ use super::execution::{Execution, Options, execute};
 use super::output::{Error, print, save};
 
 /// Repeats a run to record it, and shows it as requested. `command` is the one that the page shows.
+///
+/// Returns the path of the page.
 pub(super) fn show(
     arguments: &ShowArguments,
     report: &Report,
     command: &str,
     is_verbose: bool,
-) -> Result<(), Error> {
+) -> Result<Option<String>, Error> {
     if arguments.html.is_none() && !arguments.trace {
-        return Ok(());
+        return Ok(None);
     }
 
     let options = Options { records_steps: true, is_verbose };
@@ -28,11 +30,11 @@ pub(super) fn show(
     if arguments.trace {
         print(&log.unwrap_or_else(|| picture.to_string()))?;
     }
-    if let Some(path) = &arguments.html {
-        save(path, |file| file.write_all(picture.html().as_bytes()))?;
-        open(path);
-    }
-    Ok(())
+
+    let Some(path) = &arguments.html else { return Ok(None) };
+    let saved = save(path, |file| file.write_all(picture.html().as_bytes()))?;
+    open(path);
+    Ok(Some(saved))
 }
 
 /// Opens a page in the browser, if someone can see it.

@@ -178,6 +178,41 @@ fn servers_have_the_report_and_the_files_of_nodes() {
 }
 
 #[test]
+fn a_path_that_cannot_be_written_is_reported_before_the_run() {
+    assert_eq!(output(&format!("run {SHORT} --save early.json")).0, Some(0));
+    let commands = [
+        "run --time 1000h --html",
+        "run --time 1000h --save",
+        "run --time 1000h --history",
+        "replay early.json --html",
+        "shrink early.json --html",
+    ];
+    for command in commands {
+        let (code, out, err) = output(&format!("{command} missing/file"));
+        assert_eq!((code, out.as_str()), (Some(70), ""), "{command}");
+        assert!(err.contains("missing/file") && err.lines().count() == 1, "{command}: {err}");
+    }
+
+    // The check neither empties a file nor leaves one.
+    let saved = fs::read(scratch("early.json")).expect("it was saved");
+    output("run --save early.json --history early.jsonl --html missing/file");
+    assert_eq!(fs::read(scratch("early.json")).ok(), Some(saved));
+    assert!(!scratch("early.jsonl").exists());
+}
+
+/// Each write to `/dev/full` fails, as on a disk that fills up during the run.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_file_that_fails_after_the_run_loses_neither_the_verdict_nor_the_other_files() {
+    _ = fs::remove_file(scratch("late.html"));
+    let (code, out, err) = output(&format!("run {SHORT} --save /dev/full --html late.html"));
+
+    assert_eq!(code, Some(70));
+    assert!(out.starts_with("passed") && err.contains("/dev/full"), "{out}{err}");
+    assert!(scratch("late.html").exists());
+}
+
+#[test]
 fn a_failing_run_of_servers_is_shrunk_replayed_and_drawn() {
     assert_eq!(output("run --profile clients --steps 1 --save hasty.json").0, Some(0));
     let saved = fs::read(scratch("hasty.json")).expect("it was saved");
