@@ -63,23 +63,33 @@ impl Outcome {
         self.moves.iter().filter(|it| it.player != self.actor)
     }
 
-    /// Returns the time in which the others have waited without any move ending, in stretches longer than `usual`.
+    /// Returns the total time of the [stalls](Self::stalls).
     pub(super) fn standstill(&self, usual: Duration) -> Duration {
-        let mut spans: Vec<Range<Duration>> =
-            self.of_others().filter_map(|it| Some(it.begun..it.end?.at)).collect();
+        self.stalls(usual).iter().map(|stall| stall.end - stall.start).sum()
+    }
+
+    /// Returns the periods longer than `usual` in which the others have waited without any move ending.
+    ///
+    /// A move of the actor counts, too. While the actor gets its turn, it is not silent.
+    pub(super) fn stalls(&self, usual: Duration) -> Vec<Range<Duration>> {
+        let mut spans = Vec::new();
+        for made in &self.moves {
+            let Some(end) = made.end else { continue };
+            spans.push(if made.player == self.actor { end.at..end.at } else { made.begun..end.at });
+        }
         spans.sort_by_key(|span| span.end);
 
-        let mut total = Duration::ZERO;
+        let mut stalls = Vec::new();
         let mut last_end = Duration::ZERO;
         for (position, span) in spans.iter().enumerate() {
             let oldest = spans[position..].iter().map(|it| it.start).min().expect("it has one");
-            let stretch = span.end - oldest.max(last_end);
-            if stretch > usual {
-                total += stretch;
+            let start = oldest.max(last_end);
+            if span.end - start > usual {
+                stalls.push(start..span.end);
             }
             last_end = span.end;
         }
-        total
+        stalls
     }
 }
 

@@ -184,7 +184,13 @@ fn is_actor_awaited_once(outcome: &Outcome) -> Verdict {
     let standstill = outcome.standstill(usual);
     // The time of the group advances in ticks, and a clock may be 5 % slow.
     let limit = cost_to_others(plan) + usual + Duration::from_millis(300);
-    require(standstill <= limit, || format!("the others stand still for {standstill:?}"))
+    require(standstill <= limit, || {
+        let stalls = outcome.stalls(usual);
+        format!(
+            "the others stand still for {standstill:?}: {stalls:.3?}, with the fault in {:.3?}",
+            outcome.period
+        )
+    })
 }
 
 fn is_nothing_left(outcome: &Outcome) -> Verdict {

@@ -261,7 +261,7 @@ impl<'a, 'b> Contest<'a, 'b> {
 }
 
 impl Outcome {
-    fn empty(plan: Plan) -> Self {
+    pub(super) fn empty(plan: Plan) -> Self {
         Self {
             plan,
             actor: Machine::Server(0),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::bank::{Method, bank};
-use super::outcome::{End, Outcome, Warning};
+use super::outcome::{End, Move, Outcome, Warning};
 use super::plan::{Plan, Situation};
 use super::rules::judge;
 use super::run::play;
@@ -39,6 +39,23 @@ fn the_others_wait_once_for_a_player_that_falls_silent_in_the_queue() {
             assert!((0..10).any(is_awaited), "{plan:?}");
         }
     }
+}
+
+#[test]
+fn the_turn_of_an_actor_that_runs_is_no_standstill_but_its_silence_is() {
+    let made = |player, begun: u32, ended: u32| Move {
+        player: Machine::Server(player),
+        only_looks: false,
+        begun: begun * SECOND,
+        end: Some(End { at: ended * SECOND, count: None }),
+        runs: 1,
+    };
+    let mut outcome = Outcome { actor: Machine::Server(1), ..Outcome::empty(BUSY) };
+
+    outcome.moves = vec![made(0, 0, 4), made(1, 0, 2)];
+    assert_eq!(outcome.standstill(3 * SECOND), Duration::ZERO);
+    outcome.moves = vec![made(0, 0, 4), made(1, 0, 9)];
+    assert_eq!(outcome.standstill(3 * SECOND), 4 * SECOND);
 }
 
 #[test]
