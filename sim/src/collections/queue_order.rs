@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hamok::{Change, CollectionKind, Queue, QueueEvent};
+use hamok::{Change, CollectionKind, Index, Queue, QueueEvent};
 
 use super::rule::CollectionRule;
 
@@ -23,6 +23,8 @@ struct Contents {
     removed: BTreeSet<String>,
     /// Whether `NotEmpty` was reported, and `Empty` not since.
     is_announced: bool,
+    /// The log entry of the last event.
+    index: Index,
 }
 
 impl CollectionRule for QueueOrder {
@@ -45,7 +47,7 @@ impl CollectionRule for QueueOrder {
             self.queues.entry(name.to_owned()).or_insert_with(|| Some(Contents::default()));
         contents.take_if(|_| event.is_none());
         let (Some(contents), Some(event)) = (contents, event) else { return Ok(()) };
-        contents.apply(event).map_err(|text| format!("{change}: {text}"))
+        contents.apply(change.index(), event).map_err(|text| format!("{change}: {text}"))
     }
 
     fn reset(&mut self) {
@@ -54,7 +56,13 @@ impl CollectionRule for QueueOrder {
 }
 
 impl Contents {
-    fn apply(&mut self, event: QueueEvent<String>) -> Result<(), String> {
+    fn apply(&mut self, index: Index, event: QueueEvent<String>) -> Result<(), String> {
+        let is_next_entry = std::mem::replace(&mut self.index, index) != index;
+        if is_next_entry && self.is_announced == self.values.is_empty() {
+            let missing = if self.is_announced { "Empty" } else { "NotEmpty" };
+            return Err(format!("the last change of the queue has emitted no `{missing}`"));
+        }
+
         match event {
             QueueEvent::Add { value } => {
                 if self.removed.contains(&value) || self.values.contains(&value) {
@@ -93,7 +101,29 @@ mod tests {
 
     fn apply_all(events: &[QueueEvent<String>]) -> Result<(), String> {
         let mut contents = Contents::default();
-        events.iter().try_for_each(|event| contents.apply(event.clone()))
+        events.iter().try_for_each(|event| contents.apply(Index::ZERO, event.clone()))
+    }
+
+    #[test]
+    fn an_entry_that_fills_or_empties_the_queue_must_report_that() {
+        let add = QueueEvent::Add { value: "a".to_owned() };
+        let cases = [
+            (vec![add.clone()], Some("`NotEmpty`")),
+            (vec![add.clone(), QueueEvent::NotEmpty], None),
+            (vec![add, QueueEvent::NotEmpty, QueueEvent::Clear], Some("`Empty`")),
+        ];
+        for (events, missing) in cases {
+            let mut contents = Contents::default();
+            for event in events {
+                assert_eq!(contents.apply(Index::new(1), event), Ok(()));
+            }
+
+            let next = contents.apply(Index::new(2), QueueEvent::Add { value: "b".to_owned() });
+            assert_eq!(
+                next.err().is_some_and(|text| missing.is_some_and(|it| text.ends_with(it))),
+                missing.is_some()
+            );
+        }
     }
 
     #[test]
