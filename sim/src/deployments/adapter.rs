@@ -150,6 +150,9 @@ impl World {
         if self.journal.is_some() {
             return;
         }
+        if self.has_unobserved_nodes {
+            return;
+        }
 
         if let Trace::Stepped(step) = &trace {
             self.on_node_step(pid, step);

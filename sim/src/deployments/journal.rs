@@ -13,8 +13,6 @@ pub(super) struct Journal {
     pub(super) entries: Vec<Entry>,
     /// The steps of all processes.
     pub(super) steps: usize,
-    /// Whether a program sends envelopes that the world does not see.
-    pub(super) has_unobserved_senders: bool,
 }
 
 #[derive(Debug)]

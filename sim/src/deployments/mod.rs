@@ -20,6 +20,8 @@
 //! | `causes.rs` | what explains a problem that a server logs |
 //! | `clients/`, `fleet_plan.rs` | the profiles `clients` and `rights`: a deployment whose servers have clients |
 //! | `neighbours/` | a small group in which the fault of one user never ends, or its waiters give up |
+//! | `embedded/`, `operations/` | small programs on the core; what happens to servers apart from faults |
+//! | `samples/`, `expectation.rs` | the values of such programs, and how their results are compared |
 //! | `evenings/` | the profile `evenings`: players in homes, over several matches |
 //! | `programs/`, `port.rs` | the functions of a user's application, and the port for its clients |
 //! | `adapters/` | a user's own adapter, on replacements for files, sockets and clocks |
@@ -48,7 +50,11 @@ mod contract;
 mod deployment;
 mod drawing;
 #[cfg(feature = "command")]
+mod embedded;
+#[cfg(feature = "command")]
 mod evenings;
+#[cfg(feature = "command")]
+mod expectation;
 #[cfg(feature = "command")]
 mod failing_store;
 mod faults;
@@ -67,6 +73,8 @@ mod names;
 mod neighbours;
 mod network;
 #[cfg(feature = "command")]
+mod operations;
+#[cfg(feature = "command")]
 mod operator;
 mod pid;
 mod pipe;
@@ -83,6 +91,8 @@ mod report;
 mod rounds;
 #[cfg(feature = "command")]
 mod run;
+#[cfg(feature = "command")]
+mod samples;
 mod script;
 #[cfg(test)]
 mod scripted;

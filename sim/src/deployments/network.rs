@@ -188,7 +188,10 @@ impl Network {
     /// Ends a connection on both sides.
     pub(super) fn reset(&mut self, id: EndId) {
         for id in [id, id.other()] {
-            self.abort(id, Cause::Unreachable("the connection was reset".into()));
+            self.abort(
+                id,
+                io::Error::new(ErrorKind::ConnectionReset, "the connection was reset").into(),
+            );
         }
     }
 

@@ -4,6 +4,7 @@ use super::causes::Cause;
 use super::deployment::Deployment;
 use super::neighbours::{self, User};
 use super::programs::run_contest;
+use super::{embedded, operations};
 use crate::setup::Stream;
 use crate::setup::servers::{Dialect, Seeds};
 
@@ -69,12 +70,24 @@ impl Deployment<'_> {
         if self.rng.chance(500_000) {
             run_contest(self.world, &mut self.rng);
         }
+        self.run_small_programs();
 
         if health == Health::Recovered {
             self.check_past_power_cuts();
             self.cut_power_in_long_write();
         }
         self.check_zeroed_sectors();
+    }
+
+    /// They have their own groups, and their own random numbers.
+    fn run_small_programs(&mut self) {
+        let mut rng = self.world.draws.rng(Stream::Plan, 1, 0);
+        embedded::run(self.world, &mut rng);
+        neighbours::run_errands(self.world, &mut rng, &[User::Member, User::Member, User::Trusted]);
+        operations::run(self.world, &mut rng);
+        if rng.chance(200_000) {
+            neighbours::run_ordinary_day(self.world, &mut rng, &[User::Member, User::Trusted]);
+        }
     }
 
     fn found(&mut self) {

@@ -1,7 +1,9 @@
 //! Runs processes, their folders and the network in simulated time.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::hash::Hasher;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -9,7 +11,7 @@ use std::time::Duration;
 use hamok::clients::GatewayOutput;
 use hamok::{GroupId, RemoteCall};
 use hamok_server::address::NO_ADDRESS;
-use hamok_server::{Input, MemberReport, Output};
+use hamok_server::{Input, MemberReport, Output, Server};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::audit::Audit;
@@ -20,7 +22,7 @@ use super::fleet_plan::FleetPlan;
 use super::folder::Folder;
 use super::network::{Accepted, Network};
 use super::pid::Pid;
-use super::process::Process;
+use super::process::{Process, Program};
 use super::spec::Spec;
 use crate::observation::Violation;
 use crate::setup::{Draws, Rng, Stream};
@@ -55,6 +57,8 @@ pub struct World {
     pub(super) audit: Audit,
     pub(super) calls: Calls,
     pub(super) interruption: Option<Interruption>,
+    /// Whether a [`Program`] has nodes whose steps and messages the world does not see. No checker of those runs then.
+    pub(super) has_unobserved_nodes: bool,
 
     pub(super) counts: Counts,
     /// The notices of all servers, the faults and the actions of the operator.
@@ -150,6 +154,7 @@ impl World {
             checks: Checks::default(),
             audit: Audit::default(),
             interruption: None,
+            has_unobserved_nodes: false,
             counts: Counts::default(),
             trace: String::new(),
             is_verbose: false,
@@ -188,6 +193,21 @@ impl World {
         self.processes.push(process);
         self.note_of(pid, format_args!("starts with {storage}"));
         pid
+    }
+
+    /// Starts a process that runs a program. `build` gets the server that it would run otherwise.
+    pub(super) fn launch_program<P: Program + 'static>(
+        &mut self,
+        spec: Spec,
+        build: impl FnOnce(Server) -> P,
+    ) -> (Pid, Rc<RefCell<P>>) {
+        self.has_unobserved_nodes = true;
+        let pid = self.launch(spec);
+        let process = &mut self.processes[pid.0];
+        let server = process.server.take().expect("its settings are valid");
+        let program = Rc::new(RefCell::new(build(server)));
+        process.program = Some(program.clone());
+        (pid, program)
     }
 
     /// Adds a process whose [program](Process::program) the caller sets.
@@ -238,6 +258,11 @@ impl World {
         let process = &mut self.processes[pid.0];
         process.inputs.push(input);
         process.wake(self.network.now);
+    }
+
+    /// Lets a process make a step at once.
+    pub(super) fn wake(&mut self, pid: Pid) {
+        self.processes[pid.0].wake(self.network.now);
     }
 
     /// Ends a process. Its system closes the connections, unless the machine has lost power.
@@ -380,9 +405,9 @@ impl World {
         #[cfg(test)]
         if let Some(journal) = &mut self.journal {
             journal.steps += 1;
-            if journal.has_unobserved_senders {
-                return;
-            }
+        }
+        if self.has_unobserved_nodes {
+            return;
         }
 
         let process = &self.processes[pid.0];

@@ -223,6 +223,7 @@ impl Replied<'_> {
             | Refusal::LockHeld
             | Refusal::OtherPermits { .. }
             | Refusal::ScheduleFull
+            | Refusal::ResultsFull { .. }
             | Refusal::OtherShape
             | Refusal::ProcessEnded
             | Refusal::LeaseEnded

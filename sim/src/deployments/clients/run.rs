@@ -74,6 +74,7 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
         let users = [User::Limited, User::Trusted, User::Trusted, User::Member];
         neighbours::run_ordinary_day(deployment.world, &mut deployment.rng, &users);
     }
+    neighbours::run_errands(deployment.world, &mut deployment.rng, &[User::Limited, User::Trusted]);
 }
 
 impl Deployment<'_> {

@@ -45,6 +45,11 @@ impl Evening<'_> {
             self.settle(Conduct::FollowAdvice);
             self.return_to_later_match(rng.fork());
         }
+
+        if rng.chance(300_000) {
+            self.settle(Conduct::FollowAdvice);
+            self.act(&[Action::Discard], &self.everyone(), rng.fork());
+        }
     }
 
     /// Any player presses a button. Sometimes its disk is full, or something fails before its new data has arrived.

@@ -261,7 +261,8 @@ impl Folder {
         self.files.bytes(File::Log).map(hamok::Stored::decode)
     }
 
-    fn perform(&mut self, operation: &Operation) -> io::Result<Reply> {
+    /// Performs an operation at once.
+    pub(crate) fn perform(&mut self, operation: &Operation) -> io::Result<Reply> {
         if let Some(refusal) = self.refusal
             && (refusal.applies)(operation)
         {

@@ -5,33 +5,48 @@
 //! | file | content |
 //! |---|---|
 //! | `scene.rs` | what a seed draws, and what the tasks have seen |
-//! | `group.rs` | the members and clients, and what they cost |
+//! | `group/` | the members and clients, and what they cost |
 //! | `tasks.rs`, `unruly.rs` | the workers and the other users; the unruly user |
 //! | `rules.rs`, `rest.rs` | the rules, and those that are judged when only waiting remains |
 //! | `hoarding.rs` | a limited user who leaves results in many services |
 //! | `crowd.rs`, `lines.rs`, `repeats.rs` | waiters that give up, what they wait for, and updates that change nothing |
 //! | `restarts.rs`, `outage.rs` | consumers that stop; calls beside a store that stays down |
+//! | `errands.rs` | small programs of one user, each with a model of its results |
+//! | `streams.rs`, `handles.rs`, `waits.rs` | errands: streams; other ways to call; lone waiters and withdrawn requests |
+//! | `further_calls.rs`, `comparisons.rs` | errands: updates with further calls; values of an earlier version |
+//! | `admission.rs`, `untrusted.rs`, `slow_readers.rs`, `results.rs` | errands at the limits of a gateway and of sessions |
 
+mod admission;
+mod comparisons;
 mod crowd;
+mod errands;
+mod further_calls;
 mod group;
+mod handles;
 mod hoarding;
 mod lines;
 mod outage;
 mod repeats;
 mod rest;
 mod restarts;
+mod results;
 mod rules;
 mod scene;
+mod slow_readers;
+mod streams;
 mod tasks;
 #[cfg(test)]
 mod tests;
 mod unruly;
+mod untrusted;
+mod waits;
 
 use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::clients::Rights;
 
+pub(super) use self::errands::run_errands;
 use self::group::{Group, Process, TICK};
 use self::rest::Rest;
 use self::rules::FAIR;

@@ -33,6 +33,8 @@ pub(super) enum Act {
     Waits,
     /// The same, but it gives up.
     GivesUp,
+    /// It reads the map that is down, and waits for the result in another task.
+    WaitsToRead,
     /// It makes this many changes at once, and a read.
     Counts(u64),
     Reads,
@@ -49,15 +51,17 @@ struct Books {
     seats: Cell<i64>,
     /// The results of the changes that wait, by their order.
     results: RefCell<Vec<Option<FormerValue>>>,
+    waiting_reads: Cell<u64>,
 }
 
 type FormerValue = Result<Option<u64>, Failure>;
 
 impl Act {
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 12] = [
         Self::Waits,
         Self::Waits,
         Self::GivesUp,
+        Self::WaitsToRead,
         Self::Counts(3),
         Self::Counts(1_100),
         Self::Reads,
@@ -81,7 +85,12 @@ pub(super) fn play(plan: Plan, acts: &[Act], ends_offline: bool) -> Vec<Violatio
     let plan = Plan { max_pending_requests: 1_024, has_small_buffers: false, ..plan };
     let mut group = Group::new(plan);
     let scene = Scene::new(plan, group.clock());
-    let books = Rc::new(Books { scene, seats: Cell::new(0), results: RefCell::default() });
+    let books = Rc::new(Books {
+        scene,
+        seats: Cell::new(0),
+        results: RefCell::default(),
+        waiting_reads: Cell::new(0),
+    });
     // A limited client cannot change a remote map.
     let process = match plan.user {
         User::Member => Process::Member(2),
@@ -113,6 +122,10 @@ pub(super) fn play(plan: Plan, acts: &[Act], ends_offline: bool) -> Vec<Violatio
     }
     group.run_until(4 * BOUND, || books.results.borrow().iter().all(Option::is_some));
 
+    group.run_until(4 * BOUND, || books.waiting_reads.get() == 0);
+    let text = format_args!("a read of {acts:?} still waits although the store is back");
+    books.scene.require(books.waiting_reads.get() == 0, UNBLOCKED, text);
+
     // Each of them has replaced the value of the one before.
     for (order, result) in (0_u64..).zip(books.results.take()) {
         let text = format_args!("change {order} of {acts:?} ends with {result:?}");
@@ -136,6 +149,10 @@ impl Books {
                 has_ended.set(true);
                 let _ = node.call(INVOICES.set(1, 1).with_timeout(Ticks::new(4))).await;
             }
+            Act::WaitsToRead => {
+                has_ended.set(true);
+                self.read_unavailable(node).await;
+            }
             Act::Pauses(seconds) => node.sleep(Duration::from_secs(seconds)).await,
             Act::Counts(changes) => self.count(node, changes).await,
             Act::Reads | Act::Reconnects => self.count(node, 0).await,
@@ -151,9 +168,20 @@ impl Books {
                 self.scene.require(read == Ok(Some(value)), UNBLOCKED, text);
             }
         }
-        if !matches!(act, Act::Waits | Act::GivesUp) {
+        if !matches!(act, Act::Waits | Act::GivesUp | Act::WaitsToRead) {
             has_ended.set(true);
         }
+    }
+
+    /// The read must see the changes that were called before it.
+    async fn read_unavailable(&self, node: &AppNode) {
+        let last = (self.results.borrow().len() as u64).checked_sub(1);
+        self.waiting_reads.update(|reads| reads + 1);
+        let read = node.retry(INVOICES.read(0)).await;
+        self.waiting_reads.update(|reads| reads - 1);
+
+        let text = format_args!("a read after change {last:?} returns {read:?}");
+        self.scene.require(read.as_ref().is_ok_and(|value| *value >= last), UNBLOCKED, text);
     }
 
     /// Each change must run once and in its order, and the read must see all of them.

@@ -35,4 +35,9 @@ pub(super) const UNBLOCKED: Invariant = Invariant::new(
     "beside a store that is down, other calls continue in order, and the waiting ones get their results",
 );
 
-pub(crate) const RULES_OF_NEIGHBOURS: [Invariant; 3] = [FAIR, EXPLAINED, CHEAP];
+pub(super) const SERVED: Invariant = Invariant::new(
+    "ER",
+    "the calls and streams of one user have exactly the results that the manual promises",
+);
+
+pub(crate) const RULES_OF_NEIGHBOURS: [Invariant; 4] = [FAIR, EXPLAINED, CHEAP, SERVED];

@@ -70,7 +70,7 @@ fn try_seeds<S: Stage>(path: &str, seeds: Range<u64>, script: fn(&mut S)) -> Res
 }
 
 #[expect(clippy::disallowed_methods, reason = "the user selects the runs")]
-fn selected_seeds() -> Option<Range<u64>> {
+pub(crate) fn selected_seeds() -> Option<Range<u64>> {
     let text = std::env::var(SEEDS).ok()?;
     let parse = |(first, end): (&str, &str)| Some(first.parse().ok()?..end.parse().ok()?);
     let seeds = text.split_once("..").and_then(parse).filter(|seeds| !seeds.is_empty());

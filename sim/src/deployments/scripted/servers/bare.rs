@@ -5,17 +5,18 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::clients::{GatewayInput, GatewayOutput, GatewaySettings, Goodbye};
-use hamok::{Call, Lock, ProblemKind, Request, RequestId};
+use hamok::{Lock, ProblemKind, Request, RequestId};
 use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use hamok_server::machine::{Input, Machine, Output, Rejection};
-use hamok_server::{self as hosted, Command, RecoverError, Settings};
+use hamok_server::{Command, RecoverError, Settings};
 
 use super::stage::ServerStage;
+use crate::deployments::operations::bare::Bare;
 use crate::deployments::pid::Pid;
-use crate::deployments::process::Program;
 use crate::deployments::scripted::runner::tests;
 use crate::deployments::spec::FolderId;
 use crate::deployments::workload::KEYS;
+use crate::setup::request_of;
 
 tests! {
     seeds: 2;
@@ -24,15 +25,6 @@ tests! {
 }
 
 const TURN: Lock<()> = Lock::new("turn");
-
-struct Bare {
-    machine: Machine,
-    /// Whether all inputs share one step.
-    is_batched: bool,
-    inputs: Vec<Input>,
-    /// The outputs that are not for the adapter.
-    results: Vec<Output>,
-}
 
 struct Player {
     pid: Pid,
@@ -61,8 +53,8 @@ impl ServerStage {
             format_args!("a recovery before the start has caused {results:?}"),
         );
 
-        let bare = Bare { machine, is_batched: self.coin(), inputs: Vec::new(), results };
-        let (pid, bare) = self.launch(spec, |_| bare);
+        let bare = Bare { results, ..Bare::new(machine, self.coin()) };
+        let (pid, bare) = self.world.launch_program(spec, |_| bare);
         let player = Player { pid, bare };
         self.request(&player, 1, request_of(hamok::sync()), Some(Rejection::NotRunning));
         self.settle();
@@ -131,7 +123,7 @@ impl ServerStage {
         }
 
         player.bare.borrow_mut().inputs.push(Input::StopAfterLeaving);
-        self.wake(player.pid);
+        self.world.wake(player.pid);
         self.begin();
         let error = self.ending(player.pid);
         self.within("the stop after leaving", self.elapsed(), ..300);
@@ -196,7 +188,7 @@ impl ServerStage {
     ) {
         let id = RequestId::new(id);
         player.bare.borrow_mut().inputs.push(Input::Request(id, request));
-        self.wake(player.pid);
+        self.world.wake(player.pid);
         self.run(500);
 
         let results = std::mem::take(&mut player.bare.borrow_mut().results);
@@ -211,51 +203,4 @@ impl ServerStage {
         };
         self.require(is_expected, format_args!("request {id:?} has caused {results:?}"));
     }
-}
-
-impl Program for Bare {
-    #[expect(clippy::wildcard_enum_match_arm, reason = "an adapter ignores the other outputs")]
-    fn step(
-        &mut self,
-        now: Duration,
-        inputs: &mut Vec<hosted::Input>,
-        outputs: &mut Vec<hosted::Output>,
-    ) -> Duration {
-        // The outputs of several steps are carried out together, so no step may precede the end of a connection.
-        let has_closed = inputs.iter().any(|input| matches!(input, hosted::Input::Closed(..)));
-        self.inputs.extend(inputs.drain(..).map(Input::from));
-        let mut of_machine = std::mem::take(&mut self.results);
-        let next_step = if self.is_batched || has_closed {
-            self.machine.step_all(now, self.inputs.drain(..), &mut of_machine)
-        } else {
-            for input in self.inputs.drain(..).chain([Input::Wakeup]) {
-                of_machine.extend(self.machine.step(now, input));
-            }
-            self.machine.next_step()
-        };
-
-        for output in of_machine {
-            match output {
-                Output::Resolve(lookup, address) => {
-                    outputs.push(hosted::Output::Resolve(lookup, address))
-                }
-                Output::Connect { connection, address, target } => {
-                    outputs.push(hosted::Output::Connect { connection, address, target })
-                }
-                Output::Send(connection, bytes) => {
-                    outputs.push(hosted::Output::Send(connection, bytes))
-                }
-                Output::Close(connection) => outputs.push(hosted::Output::Close(connection)),
-                Output::Disk(job) => outputs.push(hosted::Output::Disk(job)),
-                Output::Stopped(result) => outputs.push(hosted::Output::Stopped(result)),
-                Output::Reply(_) | Output::Rejected(..) => self.results.push(output),
-                _ => {}
-            }
-        }
-        next_step.saturating_sub(now)
-    }
-}
-
-fn request_of<R>(call: Call<R>) -> Request {
-    call.into_parts().expect("its values can be encoded").0
 }

@@ -1,9 +1,7 @@
 //! The world of one test, and what all tests do with it. Their times are in milliseconds.
 
-use std::cell::RefCell;
 use std::fmt::{Debug, Display};
 use std::ops::RangeBounds;
-use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::{Call, Config, NodeId, ProblemKind};
@@ -13,7 +11,6 @@ use hamok_server::{Command, Input, Level, MemberReport, Server};
 use crate::deployments::folder::Folder;
 use crate::deployments::journal::{Act, Journal};
 use crate::deployments::pid::Pid;
-use crate::deployments::process::Program;
 use crate::deployments::scripted::runner::Stage;
 use crate::deployments::spec::{FolderId, Spec};
 use crate::deployments::workload::VALUES;
@@ -217,27 +214,6 @@ impl ServerStage {
         let time = self.rng.between(6_500, 7_500);
         self.run(time);
         self.begin();
-    }
-
-    /// Starts a process that runs a program. `build` gets the server that it would run otherwise.
-    pub(super) fn launch<P: Program + 'static>(
-        &mut self,
-        spec: Spec,
-        build: impl FnOnce(Server) -> P,
-    ) -> (Pid, Rc<RefCell<P>>) {
-        self.world.journal.as_mut().expect("a test has one").has_unobserved_senders = true;
-        let pid = self.world.launch(spec);
-        let process = &mut self.world.processes[pid.0];
-        let program =
-            Rc::new(RefCell::new(build(process.server.take().expect("its settings are valid"))));
-        process.program = Some(program.clone());
-        (pid, program)
-    }
-
-    /// Lets a process make a step at once.
-    pub(super) fn wake(&mut self, pid: Pid) {
-        let now = self.world.now();
-        self.world.processes[pid.0].wake(now);
     }
 
     /// Waits until a process has stopped. Returns the text of its error, which is empty without one.

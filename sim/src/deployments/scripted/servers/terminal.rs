@@ -51,7 +51,8 @@ impl Terminal {
 
     pub(super) fn at(stage: &mut ServerStage, address: &str, server: Pid) -> Self {
         stage.world.host(address).is_raw = true;
-        let (pid, ports) = stage.launch(Spec::new(address, &[]), |_| Ports::default());
+        let (pid, ports) =
+            stage.world.launch_program(Spec::new(address, &[]), |_| Ports::default());
         Self { pid, server, ports }
     }
 
@@ -114,7 +115,7 @@ impl Terminal {
     /// Carries out an output, and waits for an immediate reply.
     fn emit(&self, stage: &mut ServerStage, output: Output) {
         self.ports.borrow_mut().outputs.push(output);
-        stage.wake(self.pid);
+        stage.world.wake(self.pid);
         stage.run(2);
     }
 }

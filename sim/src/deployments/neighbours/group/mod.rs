@@ -1,18 +1,21 @@
 //! Members, and clients of the first one, without faults. In each round, the frames of the last one arrive.
-//! Messages between members take no time.
+//! Messages between members take no time. `connections.rs` has the connections of the clients.
 
-use std::collections::BTreeMap;
+mod connections;
+
+use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
-use std::sync::Arc;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hamok::clients::{
     Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput, GatewaySettings,
     Rights,
 };
-use hamok::{Bootstrap, Config, Incarnation, Input, Node, NodeId, Output, RemoteResult};
-use hamok_app::{AppNode, ClientRunner, Platform, Runner, Settings};
+use hamok::{Bootstrap, Bytes, Config, Incarnation, Input, Node, NodeId, Output, RemoteResult};
+use hamok_app::{AppNode, ClientRunner, Platform, Runner, Runtime, Settings};
 
 use super::scene::{Plan, User};
 use crate::deployments::process::{Clock, Tasks, Wakeup};
@@ -22,7 +25,13 @@ pub(super) struct Group {
     pub(super) round: Duration,
     /// The remote map whose store does not respond.
     pub(super) unavailable_map: Option<&'static str>,
+    /// Whether the checks of tokens never end.
+    pub(super) checks_hang: bool,
+    /// The outputs of the gateway that concern no connection of a client, or only its adapter.
+    pub(super) for_adapter: Vec<GatewayOutput>,
     store: ExternalStore,
+    /// The tasks that the library has spawned.
+    spawned: Tasks,
     members: Vec<Member>,
     gateway: Gateway,
     users: Vec<ClientProcess>,
@@ -33,6 +42,14 @@ pub(super) struct Group {
     meter: Arc<Meter>,
     /// What the first member has appended, while that is measured.
     log_bytes: Option<u64>,
+}
+
+/// The settings that a plan does not draw.
+pub(super) struct Tuning {
+    pub(super) configure: fn(&mut Config),
+    pub(super) gateway: GatewaySettings,
+    /// For [`Node::keep_history`].
+    pub(super) history_bytes: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -53,7 +70,11 @@ pub(super) struct Cost {
 struct Meter {
     clock: Arc<Clock>,
     work: AtomicU64,
+    /// The tasks that have not begun.
+    spawned: Mutex<Vec<SpawnedTask>>,
 }
+
+type SpawnedTask = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 struct Member {
     runner: Runner,
@@ -75,21 +96,42 @@ struct ClientProcess {
     /// The numbers of its last connection, for the gateway and for the client.
     link: u64,
     connection: u64,
+    /// The number of its connections so far.
+    connections: u64,
+    /// The frames on their way to it, and the bytes of them that have arrived.
+    frames: VecDeque<Bytes>,
+    arrived_bytes: u64,
+    /// The rate of its link in that direction, if it has a limit.
+    bytes_per_second: Option<u64>,
+}
+
+impl Default for Tuning {
+    fn default() -> Self {
+        Self { configure: |_| {}, gateway: GatewaySettings::default(), history_bytes: 0 }
+    }
 }
 
 impl Group {
     pub(super) fn new(plan: Plan) -> Self {
+        Self::tuned(plan, Tuning::default())
+    }
+
+    pub(super) fn tuned(plan: Plan, tuning: Tuning) -> Self {
         let time = Arc::default();
-        let meter = Arc::new(Meter { clock: Clock::new(&time, 1_000), work: AtomicU64::new(0) });
+        let clock = Clock::new(&time, 1_000);
+        let meter = Arc::new(Meter { clock, work: AtomicU64::new(0), spawned: Mutex::default() });
         let count = if plan.user == User::Member { 3 } else { 1 };
-        let members = Vec::from_iter((1..=count).map(|id| Member::new(id, plan, &meter)));
+        let members = Vec::from_iter((1..=count).map(|id| Member::new(id, plan, &tuning, &meter)));
         let config = &members[0].runner.settings().config;
 
         let mut group = Self {
             round: TICK,
             unavailable_map: None,
+            checks_hang: false,
+            for_adapter: Vec::new(),
             store: ExternalStore::default(),
-            gateway: Gateway::new(GatewaySettings::default(), config, TICK),
+            spawned: Tasks::default(),
+            gateway: Gateway::new(tuning.gateway, config, TICK),
             members,
             users: Vec::new(),
             links: BTreeMap::new(),
@@ -119,6 +161,10 @@ impl Group {
             due: Duration::ZERO,
             link: 0,
             connection: 0,
+            connections: 0,
+            frames: VecDeque::new(),
+            arrived_bytes: 0,
+            bytes_per_second: None,
         });
 
         self.run_for(Duration::from_millis(500));
@@ -147,36 +193,6 @@ impl Group {
         match process {
             Process::Member(number) => self.members[number].tasks.spawn(counted),
             Process::Client(number) => self.users[number].tasks.spawn(counted),
-        }
-    }
-
-    /// Ends the connection of a client, and refuses its token from now on.
-    pub(super) fn refuse(&mut self, client: Process) {
-        let Process::Client(number) = client else { unreachable!("a member has no token") };
-        self.users[number].rights = None;
-        self.close(self.users[number].link);
-    }
-
-    /// Refuses the token of a client for this time, and runs until it has connected again.
-    pub(super) fn suspend(&mut self, client: Process, time: Duration) {
-        let Process::Client(number) = client else { return };
-        let rights = self.users[number].rights.clone();
-        self.refuse(client);
-        self.run_for(time);
-
-        self.users[number].rights = rights;
-        let last_link = self.last_link;
-        let end = self.now() + time;
-        while self.users[number].link <= last_link && self.now() < end {
-            self.run_for(self.round);
-        }
-        self.run_for(Duration::from_secs(1));
-    }
-
-    /// Ends the connection of a client, which then opens another one.
-    pub(super) fn reset(&mut self, client: Process) {
-        if let Process::Client(number) = client {
-            self.close(self.users[number].link);
         }
     }
 
@@ -221,15 +237,26 @@ impl Group {
                 self.step_client(number);
             }
 
-            for member in &mut self.members {
-                member.tasks.run();
-            }
+            self.run_tasks();
             self.step_host();
             let now = self.now();
             while let Some(number) = self.members.iter().position(|member| member.has_work(now)) {
                 if number == 0 { self.step_host() } else { self.step_follower(number) }
             }
         }
+    }
+
+    /// Runs the tasks of the members, and the spawned ones.
+    pub(super) fn run_tasks(&mut self) {
+        for member in &mut self.members {
+            member.tasks.run();
+        }
+
+        let new = std::mem::take(&mut *self.meter.spawned.lock().expect("a panic ends the run"));
+        for task in new {
+            self.spawned.spawn(task);
+        }
+        self.spawned.run();
     }
 
     /// Runs for at most this time.
@@ -245,6 +272,7 @@ impl Group {
     }
 
     fn step_client(&mut self, number: usize) {
+        self.advance_link(number);
         let now = self.now();
         let user = &mut self.users[number];
         let Some(runner) = &mut user.runner else { return };
@@ -294,7 +322,7 @@ impl Group {
         let mut outputs = Vec::new();
         self.gateway.flush(now, &mut self.members[0].runner.node(), &mut outputs);
         for output in outputs {
-            self.carry_out(now, output);
+            self.carry_out(output);
         }
     }
 
@@ -319,39 +347,6 @@ impl Group {
             self.members[from].runner.push(Input::Remote(call.id(), result));
         }
     }
-
-    fn carry_out(&mut self, now: Duration, output: GatewayOutput) {
-        if let GatewayOutput::Send(link, frame) = output {
-            let Some(&number) = self.links.get(&link) else { return };
-            let user = &mut self.users[number];
-            user.inputs.push(ClientInput::Received(user.connection, frame));
-            self.gateway.accept(now, GatewayInput::Sent(link));
-        } else if let GatewayOutput::Authenticate(link, _) = output {
-            let rights =
-                self.links.get(&link).and_then(|number| self.users[*number].rights.clone());
-            self.gateway.accept(now, GatewayInput::Authenticated(link, rights));
-        } else if let GatewayOutput::Close(link, _) = output {
-            self.close(link);
-        }
-    }
-
-    fn open(&mut self, number: usize, connection: u64) {
-        self.last_link += 1;
-        self.links.insert(self.last_link, number);
-
-        let user = &mut self.users[number];
-        user.link = self.last_link;
-        user.connection = connection;
-        user.inputs.push(ClientInput::Opened(connection, "token".into()));
-        self.gateway.accept(self.now(), GatewayInput::Opened(self.last_link));
-    }
-
-    fn close(&mut self, link: u64) {
-        let Some(number) = self.links.remove(&link) else { return };
-        let user = &mut self.users[number];
-        user.inputs.push(ClientInput::Closed(user.connection, "closed".into()));
-        self.gateway.accept(self.now(), GatewayInput::Closed(link));
-    }
 }
 
 impl Process {
@@ -360,7 +355,7 @@ impl Process {
 }
 
 impl Member {
-    fn new(id: u64, plan: Plan, meter: &Arc<Meter>) -> Self {
+    fn new(id: u64, plan: Plan, tuning: &Tuning, meter: &Arc<Meter>) -> Self {
         let bootstrap = match id {
             1 => Bootstrap::Found,
             _ => Bootstrap::Join { contacts: vec![NodeId::new(1)], voter: true },
@@ -368,6 +363,7 @@ impl Member {
         let mut config = Config::latest(NodeId::new(id), Incarnation::new(1), bootstrap);
         config.max_pending_requests = plan.max_pending_requests;
         config.state_limit = Some(plan.state_limit);
+        (tuning.configure)(&mut config);
 
         let mut settings = Settings::new(config, TICK);
         if id == 1 && plan.has_small_buffers {
@@ -375,7 +371,10 @@ impl Member {
             settings.waiting_bytes = 16 << 10;
         }
 
-        let node = Node::new(settings.config.clone()).expect("the settings are valid");
+        let mut node = Node::new(settings.config.clone()).expect("the settings are valid");
+        if tuning.history_bytes > 0 {
+            node.keep_history(tuning.history_bytes);
+        }
         let wakeup = Arc::new(Wakeup::default());
         let (runner, node) = Runner::new(node, settings, meter.clone(), Arc::clone(&wakeup).into());
         Self { runner, node, tasks: Tasks::default(), wakeup }
@@ -397,6 +396,20 @@ impl Platform for Meter {
     fn now(&self) -> Duration {
         self.work.fetch_add(1, Relaxed);
         self.clock.now()
+    }
+
+    fn runtime(&self) -> Option<&dyn Runtime> {
+        Some(self)
+    }
+}
+
+impl Runtime for Meter {
+    fn spawn(&self, _: &str, task: SpawnedTask) {
+        self.spawned.lock().expect("a panic ends the run").push(task);
+    }
+
+    fn random(&self, end: u64) -> u64 {
+        self.work.load(Relaxed) % end
     }
 }
 
