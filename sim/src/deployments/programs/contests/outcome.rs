@@ -59,6 +59,7 @@ impl Outcome {
         self.moves.iter().filter(|it| it.player == self.actor)
     }
 
+    #[cfg(test)]
     pub(super) fn of_others(&self) -> impl Iterator<Item = &Move> {
         self.moves.iter().filter(|it| it.player != self.actor)
     }
