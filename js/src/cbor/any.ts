@@ -30,9 +30,10 @@ export type NodeBuffer = typeof globalThis extends {
  * default codec.
  *
  * Whole numbers are written as integers, and all others with 64 bits. Integers are read as `bigint`
- * only if a `number` cannot contain them. Properties and the items of maps and sets are sorted, so
- * their order does not affect equality. As in JSON, properties that are `undefined` are left out,
- * and an instance of a class becomes a plain object or the result of its `toJSON`.
+ * only if a `number` cannot contain them, so `7n` is read as `7`. Properties and the items of maps and
+ * sets are sorted, so their order does not affect equality, and a `Map` or a `Set` loses its insertion
+ * order. As in JSON, properties that are `undefined` are left out, and an instance of a class
+ * becomes a plain object or the result of its `toJSON`.
  *
  * A `Buffer` is read as a `Uint8Array`, and the first one causes a warning; see {@link withBuffers}. To write a
  * `bigint` of more than 64 bits, declare its type. Rust reads a `Date` as a string, a `Set` as a sequence and a
