@@ -4,7 +4,7 @@
 ///
 /// Takes the type, which is named like its `CollectionKind`, its noun for the documentation, and the
 /// defaults of its fields other than `handle` and `types`. `in field: Type` names a field that wraps
-/// `handle` and those fields. `sim/src/command/usage.rs` reads the invocations.
+/// `handle` and those fields. `sim/src/command/usage/items.rs` reads the invocations.
 macro_rules! handle_basics {
     (@new $handle:expr, [] $($option:tt)*) => {
         Self { handle: $handle, types: core::marker::PhantomData, $($option)* }

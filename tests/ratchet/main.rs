@@ -3,6 +3,7 @@
 mod front;
 mod imports;
 mod manual;
+mod paths;
 mod versions;
 
 use std::fs;
