@@ -1,10 +1,19 @@
 //! The format version that a group needs for each operation.
+//!
+//! Each `match` names all variants, so a new one does not compile until it has its version here.
 
-use super::collection_command::CollectionCommand;
-use super::command::Operation;
+#![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
+
+use super::collection_command::{CollectionCommand, Contents};
+use super::command::{Operation, ProcessCommand};
+use super::emitter::SubscriptionChange;
 use super::jobs::JobsCommand;
-use super::map::MapCommand;
-use super::remote_operation::RemoteCommand;
+use super::lease::LeaseCommand;
+use super::lock::LockCommand;
+use super::map::{MapCommand, PrefixCommand};
+use super::queue::QueueCommand;
+use super::record::RecordCommand;
+use super::remote_operation::{RemoteCommand, RemoteOperation};
 use super::schedule::ScheduleCommand;
 use super::transaction::{ConditionKind, TransactionCommand};
 use crate::types::OLDEST_VERSION;
@@ -46,7 +55,7 @@ impl Operation {
             Self::OpenSession | Self::Submit(_) => OLDEST_VERSION,
             Self::Collection { command, .. } => command.first_version(),
             Self::Transaction(transaction) => transaction.first_version(),
-            Self::Process { .. } => 3,
+            Self::Process { command, .. } => command.first_version(),
             Self::SetLimit(_) => LIMIT_FROM_VERSION,
             Self::OpenClientSession(_) | Self::OpenClientLease(..) => CLIENTS_FROM_VERSION,
             Self::CloseClientSession => RESULT_LIMITS_FROM_VERSION,
@@ -65,34 +74,163 @@ impl TransactionCommand {
 impl CollectionCommand {
     fn first_version(&self) -> u8 {
         match self {
-            Self::Schedule(ScheduleCommand::Set { transaction, .. }) => {
-                TransactionCommand::decode(transaction)
-                    .map_or(OLDEST_VERSION, |it| it.first_version())
-            }
-            Self::Map(MapCommand::AddCbor { .. })
-            | Self::ExpiringMap { command: MapCommand::AddCbor { .. }, .. } => 4,
-            Self::Jobs(
-                JobsCommand::PushAs { .. } | JobsCommand::Ask { .. } | JobsCommand::Answer { .. },
-            ) => ORIGINS_FROM_VERSION,
-            Self::Jobs(JobsCommand::Request { .. } | JobsCommand::Forget { .. }) => {
-                REQUESTS_FROM_VERSION
-            }
-            Self::RemoteMap(RemoteCommand::GiveUp) => STALLS_FROM_VERSION,
-            Self::Map(_)
-            | Self::Queue(_)
-            | Self::Record(_)
-            | Self::Emitter { .. }
-            | Self::RemoteMap(_)
-            | Self::Create(_)
-            | Self::Import { .. }
-            | Self::Drop(_)
-            | Self::ExpiringMap { .. }
-            | Self::Lock { .. }
-            | Self::Jobs(_)
-            | Self::Schedule(ScheduleCommand::Cancel(_))
-            | Self::Lease(_) => OLDEST_VERSION,
-            Self::DropIfEmpty(_) | Self::Prefix(_) => 3,
+            Self::Map(command) | Self::ExpiringMap { command, .. } => command.first_version(),
+            Self::Queue(command) => command.first_version(),
+            Self::Record(command) => command.first_version(),
+            Self::RemoteMap(command) => command.first_version(),
+            Self::Jobs(command) => command.first_version(),
+            Self::Schedule(command) => command.first_version(),
+            Self::Lease(command) => command.first_version(),
+            Self::Prefix(command) => command.first_version(),
+            Self::Lock { command, .. } => command.first_version(),
+            Self::Emitter { change, .. } => change.first_version(),
+            Self::Create(contents) | Self::Import { contents, .. } => contents.first_version(),
+            Self::Drop(_) => OLDEST_VERSION,
+            Self::DropIfEmpty(_) => 3,
             Self::Clear(_) => 4,
+        }
+    }
+}
+
+impl MapCommand {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::Set(_)
+            | Self::Insert(_)
+            | Self::UpdateIf { .. }
+            | Self::UpdateIfVersion { .. }
+            | Self::Remove(_)
+            | Self::RemoveIf(_)
+            | Self::Delete(_)
+            | Self::Clear
+            | Self::Renew(_)
+            | Self::Add { .. } => OLDEST_VERSION,
+            Self::AddCbor { .. } => 4,
+        }
+    }
+}
+
+impl PrefixCommand {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::BuildIndex | Self::Delete { .. } => 3,
+        }
+    }
+}
+
+impl QueueCommand {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::Push(_) | Self::Pop(_) | Self::Clear => OLDEST_VERSION,
+        }
+    }
+}
+
+impl RecordCommand {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::Set(_)
+            | Self::Insert(_)
+            | Self::UpdateIf { .. }
+            | Self::Delete { .. }
+            | Self::Clear => OLDEST_VERSION,
+        }
+    }
+}
+
+impl SubscriptionChange {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::Subscribe { .. }
+            | Self::Unsubscribe { .. }
+            | Self::UpdateMetadata { .. }
+            | Self::Clear => OLDEST_VERSION,
+        }
+    }
+}
+
+impl RemoteCommand {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::Run { operation, .. } => operation.first_version(),
+            Self::Adopt => OLDEST_VERSION,
+            Self::GiveUp => STALLS_FROM_VERSION,
+        }
+    }
+}
+
+impl RemoteOperation {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::Set(_)
+            | Self::Insert(_)
+            | Self::UpdateIf { .. }
+            | Self::Remove(_)
+            | Self::RemoveIf { .. }
+            | Self::Delete(_)
+            | Self::Clear
+            | Self::Adopt => OLDEST_VERSION,
+        }
+    }
+}
+
+impl JobsCommand {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::Push { .. }
+            | Self::Claim { .. }
+            | Self::Release(_)
+            | Self::Complete(_)
+            | Self::Retry { .. }
+            | Self::Extend { .. }
+            | Self::Remove(_)
+            | Self::RetryFailed(_) => OLDEST_VERSION,
+            Self::PushAs { .. } | Self::Ask { .. } | Self::Answer { .. } => ORIGINS_FROM_VERSION,
+            Self::Request { .. } | Self::Forget { .. } => REQUESTS_FROM_VERSION,
+        }
+    }
+}
+
+impl ScheduleCommand {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::Set { transaction, .. } => TransactionCommand::decode(transaction)
+                .map_or(OLDEST_VERSION, |it| it.first_version()),
+            Self::Cancel(_) => OLDEST_VERSION,
+        }
+    }
+}
+
+impl LockCommand {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::Acquire { .. } | Self::Release { .. } => OLDEST_VERSION,
+        }
+    }
+}
+
+impl LeaseCommand {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::Open { .. } | Self::End(_) => OLDEST_VERSION,
+        }
+    }
+}
+
+impl Contents {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::Map(_) | Self::Queue(_) | Self::Record(_) | Self::ExpiringMap(_) => {
+                OLDEST_VERSION
+            }
+        }
+    }
+}
+
+impl ProcessCommand {
+    fn first_version(&self) -> u8 {
+        match self {
+            Self::End | Self::RemoveEntries => 3,
         }
     }
 }
@@ -115,7 +253,7 @@ impl ConditionKind {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::{CollectionKind, PrefixCommand, ProcessCommand};
+    use crate::commands::CollectionKind;
     use crate::types::{Bytes, KeyValue};
 
     #[track_caller]
