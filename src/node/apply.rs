@@ -24,7 +24,7 @@ impl Engine {
             self.load_snapshot(&mut budget);
         }
         self.apply_committed(&mut budget);
-        self.raft.on_limit_state(self.machine.state().has_chosen_limit());
+        self.raft.review_first_command(self.machine.state().has_chosen_limit());
         self.machine.begin_early_snapshot();
         if self.machine.is_taking_snapshot()
             && let Some(taken) = self.machine.write_snapshot(budget)

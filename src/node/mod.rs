@@ -3,6 +3,7 @@
 //! - `running.rs` and `reads.rs` have the main public methods.
 //! - `step.rs` passes an input to the components in `engine.rs`. `apply.rs` applies what was committed, and
 //!   `status.rs` collects the status.
+//! - `policy.rs` answers the questions of Raft about commands, such as the one with which a new group begins.
 //! - `locks.rs` ends silent processes and leases. `deployment.rs` takes what an embedder has detected about other
 //!   nodes.
 //! - `source.rs` provides the state for local reads while the node continues, `image.rs` for backups, and
@@ -23,6 +24,7 @@ mod history;
 mod image;
 mod locks;
 mod observed;
+pub(crate) mod policy;
 mod serving;
 mod shared_write;
 mod source;

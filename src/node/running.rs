@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use super::Node;
+use super::policy::NodePolicy;
 use super::step::Trigger;
 use crate::config::{Config, ConfigError};
 use crate::interface::{Input, Output};
@@ -25,7 +26,7 @@ impl Node {
     /// If the configuration is invalid.
     pub fn new(config: Config) -> Result<Self, ConfigError> {
         config.validate()?;
-        Ok(Self::with_raft(&config, Raft::new(config.clone())))
+        Ok(Self::with_raft(&config, Raft::new(config.clone(), &NodePolicy)))
     }
 
     /// Restarts a node from its stored state.
@@ -71,7 +72,8 @@ impl Node {
         }
         stored.validate()?;
         let life = stored.life().number().checked_add(1).ok_or(RestoreError::TooManyLives)?;
-        Ok(Self::with_raft(&config, Raft::restore(config.clone(), peer, life, stored)))
+        let raft = Raft::restore(config.clone(), &NodePolicy, peer, life, stored);
+        Ok(Self::with_raft(&config, raft))
     }
 
     /// Creates the stored state of a new group from one disk of a group that has permanently lost

@@ -243,7 +243,7 @@ impl Leader {
             first_index: last.next(),
             last_time_entry: last.next(),
             has_appended_time: false,
-            has_appended_limit: false,
+            has_appended_first_command: false,
             uncommitted_bytes,
             admin: AdminQueue::default(),
             round_at_change: 0,

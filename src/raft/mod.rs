@@ -3,8 +3,8 @@
 //!
 //! The implementation follows the Raft paper (Ongaro and Ousterhout, "In Search of an
 //! Understandable Consensus Algorithm", extended version) and Ongaro's thesis. Each rule is cited
-//! where the code obeys it. Log entries are opaque bytes here: `node` passes committed entries on
-//! to the replicated state.
+//! where the code obeys it. Commands are opaque bytes here: `node` passes committed entries on
+//! to the replicated state, and answers the few questions about commands through a [`Policy`].
 //!
 //! # How Raft works
 //!
@@ -42,7 +42,7 @@
 //! | linearizable reads | `reads`, `read_queue` |
 //! | committed time | `clock` |
 //! | processes and leases that end | `locks`, `ownership`, `leases` |
-//! | the first limit of the state | `default_limit` |
+//! | what the node decides about commands | `policy`, `first_command` |
 //! | membership changes | `admin_requests`, `membership/` |
 //! | what [`Status::problem`](crate::Status::problem) reports | `symptoms`, `problems/` |
 //!
@@ -108,9 +108,9 @@ mod backlogs;
 mod clock;
 mod commit;
 mod compaction;
-mod default_limit;
 mod disk_stall;
 mod election;
+mod first_command;
 mod follower_commit;
 mod heartbeats;
 mod leases;
@@ -121,6 +121,7 @@ mod ownership;
 mod parts;
 mod peers;
 mod persistence;
+mod policy;
 mod problems;
 mod progress;
 mod proposal_order;
@@ -141,6 +142,7 @@ mod timers;
 mod transfer;
 
 pub(crate) use self::parts::Notice;
+pub(crate) use self::policy::Policy;
 pub(crate) use self::proposals::Forwarding;
 pub(crate) use self::state::Raft;
 #[cfg(doc)]

@@ -3,7 +3,6 @@
 use super::proposal_order::{EarlyProposals, Forwarded, MIN_KEPT_BYTES};
 use super::roles::{DuplicateFilter, Leader};
 use super::state::{Core, Raft, Role};
-use crate::commands::Command;
 use crate::interface::DropReason;
 use crate::log::Payload;
 use crate::types::{EntryId, Identity, Sequence, SessionId};
@@ -100,7 +99,7 @@ impl Leader {
         let forwarded = Forwarded { from, number, proposal };
         if !self.early_proposals.is_empty()
             && let Some((session, sequence, answered_below)) =
-                Command::id_of(&forwarded.proposal.command)
+                core.policy.order_of(&forwarded.proposal.command)
             && let Some(mut early) = self.early_proposals.remove(&session)
         {
             let limit = core.config.max_inflight_bytes.max(MIN_KEPT_BYTES);

@@ -68,7 +68,7 @@ pub(super) struct Leader {
     pub(super) last_time_entry: Index,
     /// Whether this step has appended an entry with all time that has passed.
     pub(super) has_appended_time: bool,
-    pub(super) has_appended_limit: bool,
+    pub(super) has_appended_first_command: bool,
     pub(super) uncommitted_bytes: u64,
     pub(super) admin: AdminQueue,
     /// The last round of heartbeats before this leader last changed the members.

@@ -2,6 +2,7 @@
 
 use alloc::sync::Arc;
 
+use super::policy::Policy;
 use super::state::{Core, Raft, Role};
 use crate::config::{Bootstrap, Config};
 use crate::interface::Event;
@@ -12,20 +13,26 @@ use crate::wire::JoinRole;
 
 impl Raft {
     /// Starts a new incarnation, with an empty log.
-    pub(crate) fn new(config: Config) -> Self {
+    pub(crate) fn new(config: Config, policy: &'static dyn Policy) -> Self {
         let peer = Peer { id: config.id, incarnation: config.incarnation };
         let hard = HardState { life: 1, ..HardState::default() };
-        let mut raft = Self::with_state(config, peer, hard, Log::default());
+        let mut raft = Self::with_state(config, policy, peer, hard, Log::default());
         raft.core.outbox.save_image();
         raft.core.begin_bootstrap();
         raft
     }
 
     /// Starts the next life of a stored incarnation.
-    pub(crate) fn restore(config: Config, peer: Peer, life: u32, stored: Stored) -> Self {
+    pub(crate) fn restore(
+        config: Config,
+        policy: &'static dyn Policy,
+        peer: Peer,
+        life: u32,
+        stored: Stored,
+    ) -> Self {
         let hard = HardState { life, ..stored.hard };
         let log = Log::new(stored.start(), stored.entries);
-        let mut raft = Self::with_state(config, peer, hard, log);
+        let mut raft = Self::with_state(config, policy, peer, hard, log);
         // A file that was made from a backup has an incarnation that has not run yet.
         if life > 1 && raft.core.config.incarnation == peer.incarnation {
             raft.core.emit(Event::IncarnationRepeated { incarnation: peer.incarnation });
@@ -128,6 +135,7 @@ mod tests {
 
     use super::*;
     use crate::log::Write;
+    use crate::node::policy::NodePolicy;
     use crate::types::{Incarnation, NodeId};
 
     fn config(bootstrap: Bootstrap) -> Config {
@@ -135,13 +143,14 @@ mod tests {
     }
 
     fn first_file(bootstrap: Bootstrap) -> Stored {
-        let write = Raft::new(config(bootstrap)).flush().expect("an image");
+        let write = Raft::new(config(bootstrap), &NodePolicy).flush().expect("an image");
         Stored::decode(&write.encode()).expect("it is valid")
     }
 
     fn first_write(stored: &Stored, life: u32) -> Write {
         let peer = stored.peer.expect("it has an identity");
-        let mut raft = Raft::restore(config(Bootstrap::Found), peer, life, stored.clone());
+        let mut raft =
+            Raft::restore(config(Bootstrap::Found), &NodePolicy, peer, life, stored.clone());
         assert!(raft.core.is_muted());
         raft.flush().expect("a start stores its life")
     }

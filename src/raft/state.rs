@@ -12,9 +12,9 @@ use super::outbox::Outbox;
 use super::ownership::Confirmation;
 use super::parts::{Clock, Outgoing, OwnCommits, Snapshots};
 use super::peers::Peers;
+use super::policy::Policy;
 use super::roles::{Candidate, Follower, Leader, PreCandidate};
 use super::symptoms::{DiskProgress, Probes, Repetition, SecondGroup};
-use crate::commands::LIMIT_FROM_VERSION;
 use crate::config::Config;
 use crate::interface::{Counters, Role as RoleName};
 use crate::log::{HardState, Log};
@@ -35,6 +35,7 @@ pub(crate) struct Raft {
 pub(super) struct Core {
     pub(super) me: Identity,
     pub(super) config: Config,
+    pub(super) policy: &'static dyn Policy,
     pub(super) hard: HardState,
     pub(super) log: Log,
     pub(super) snapshots: Snapshots,
@@ -56,8 +57,8 @@ pub(super) struct Core {
     pub(super) discovery: Option<Discovery>,
     /// A candidate whose log is behind has requested this node's vote since there was a leader.
     pub(super) has_refused_candidate: bool,
-    /// Whether the group may be new, and still lack its [first limit](super::default_limit).
-    pub(super) may_set_limit: bool,
+    /// The format version that the [first command](super::first_command) needs, while the group may still lack it.
+    pub(super) first_command_version: Option<u8>,
     /// The highest number of a `Hello`, to an applicant or in a search. The next applicant gets a higher one, since
     /// a reply shows neither its term nor why it was asked for.
     pub(super) last_hello: u64,
@@ -103,7 +104,13 @@ pub(super) struct DiskStall {
 }
 
 impl Raft {
-    pub(super) fn with_state(config: Config, peer: Peer, hard: HardState, log: Log) -> Self {
+    pub(super) fn with_state(
+        config: Config,
+        policy: &'static dyn Policy,
+        peer: Peer,
+        hard: HardState,
+        log: Log,
+    ) -> Self {
         let life = Life::new(hard.life).with_mark(draw_mark(&config, &hard, log.last()));
         let me = Identity { peer, life };
         // The sequence differs between nodes and between lives of a node.
@@ -113,12 +120,11 @@ impl Raft {
         let follower = Follower::new(None, 0, min_timeout, draw_timeout(&mut rng, min_timeout));
         let is_new = log.last().index.get() <= 1;
         let core = Core {
-            may_set_limit: is_new
-                && config.newest_version >= LIMIT_FROM_VERSION
-                && config.has_first_limit(),
+            first_command_version: policy.first_command_version(&config).filter(|_| is_new),
             last_hello: 0,
             me,
             config,
+            policy,
             hard,
             log,
             snapshots: Snapshots::default(),

@@ -562,6 +562,7 @@ mod tests {
     };
     use crate::config::{Bootstrap, RemoteQueueLimits, SessionLimits};
     use crate::interface::Event;
+    use crate::node::policy::NodePolicy;
     use crate::types::{Identity, Incarnation, Life, NodeId, Peer, Sequence, SessionId, Ticks};
 
     fn config() -> Config {
@@ -572,7 +573,7 @@ mod tests {
 
     /// The leader of a group of one.
     fn leader() -> Raft {
-        let mut raft = Raft::new(config());
+        let mut raft = Raft::new(config(), &NodePolicy);
         for now in 0..100 {
             raft.tick(now);
             while let Some(write) = raft.flush() {

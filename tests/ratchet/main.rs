@@ -131,6 +131,22 @@ fn the_library_imports_only_from_lower_layers() {
 }
 
 #[test]
+fn raft_knows_no_command_and_no_limit_of_the_state() {
+    let sources = sources();
+    let mut imports = imports_in("src/", &sources);
+    imports.retain(|import| import.from.starts_with("raft/"));
+    assert!(imports.len() > 100, "Raft was not found: {}", imports.len());
+    imports.retain(|import| import.to.starts_with("commands/"));
+    assert_eq!(imports, [], "ask the `Policy` instead");
+
+    for (path, text) in sources.iter().filter(|(path, _)| path.starts_with("src/raft/")) {
+        for name in ["state_limit", "first_limit", "Request::", "RequestKind"] {
+            assert!(!code_of(text).contains(name), "{path} uses `{name}`");
+        }
+    }
+}
+
+#[test]
 fn the_simulator_imports_only_from_lower_layers() {
     check_layers("sim/src/", SIMULATOR);
 }

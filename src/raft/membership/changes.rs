@@ -97,8 +97,8 @@ impl Leader {
     #[inline]
     pub(crate) fn advance_membership_change(&mut self, core: &mut Core) {
         self.advance_configuration(core);
-        if core.may_set_limit {
-            self.append_default_limit(core);
+        if let Some(needed) = core.first_command_version {
+            self.append_first_command(core, needed);
         }
         if !self.admin.is_idle() {
             self.advance_admin_requests(core);

@@ -7,14 +7,11 @@
 //! A demand takes the place of the supported version, with the bit [`DEMAND`]. Leaders up to release 0.1.3 conclude
 //! that the player supports all of their versions. That is true, since the lowest version that is demanded is 5.
 //!
-//! Requests need version 6, and work better with version 7. So a lobby takes 7 for them if all players support it. To show
-//! its own support, the caller first demands 7 for one election timeout. A leader of release 0.1.4 ignores that demand.
+//! The node may [prefer](crate::raft::Policy::preferred_version) a later version, if all players support it. To show its own
+//! support, the caller first demands that one for one election timeout. A leader that lacks it ignores that demand.
 //! Those replies may be lost, so a demand does not lower the version that a player has announced to the leader's server.
-//!
-//! A lobby does not take version 8. That only changes the shares of limited clients, and would keep players of release 0.1.5 out.
 
 use super::replaceable::Demand;
-use crate::commands::{REQUESTS_FROM_VERSION, WAITING_RESULTS_FROM_VERSION};
 use crate::raft::roles::Leader;
 use crate::raft::state::{Core, Raft};
 use crate::types::LobbyPolicy;
@@ -65,14 +62,18 @@ impl Core {
         let demand = self.seats.demand?;
         let age = self.age_of(demand);
         if age == 0 {
-            return Some(preferred(demand.version, self.config.newest_version));
+            return Some(self.preferred_version(demand));
         }
         (age < self.time_of(demand)).then_some(demand.version)
     }
 
+    fn preferred_version(&self, demand: Demand) -> u8 {
+        self.policy.preferred_version(demand.version, self.config.newest_version)
+    }
+
     /// Returns the election timeouts for which a demand lasts.
     fn time_of(&self, demand: Demand) -> u64 {
-        let prefers_later = preferred(demand.version, self.config.newest_version) > demand.version;
+        let prefers_later = self.preferred_version(demand) > demand.version;
         DEMAND_TIME + u64::from(prefers_later)
     }
 
@@ -103,19 +104,10 @@ impl Leader {
         }
 
         let demands = reports().filter_map(|(_, report)| report.checked_sub(DEMAND));
-        let demands =
-            demands.chain(core.demanded_version()).map(|version| preferred(version, supported));
+        let demands = demands
+            .chain(core.demanded_version())
+            .map(|version| core.policy.preferred_version(version, supported));
         demands.filter(|version| *version <= supported).fold(policy.default_version, u8::max)
-    }
-}
-
-/// Returns the best version for a demand, among players that support this one.
-fn preferred(demanded: u8, supported: u8) -> u8 {
-    match demanded {
-        REQUESTS_FROM_VERSION | WAITING_RESULTS_FROM_VERSION => {
-            supported.clamp(REQUESTS_FROM_VERSION, WAITING_RESULTS_FROM_VERSION)
-        }
-        _ => demanded,
     }
 }
 
