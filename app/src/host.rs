@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hamok::{Config, Failure, Node, NodeView, Status, Ticks};
 
-use crate::tasks::Runtime;
+use crate::support::tasks::Runtime;
 
 /// A running node and its clock. Any thread may call these methods, also within those of a
 /// [`Backend`](crate::Backend).

@@ -15,73 +15,59 @@
 //! | run a [client](hamok::manual::clients) on your own connections | [`ClientRunner`] |
 //! | control the ticks of a node, too | [`Host`], [`Backend`] |
 
+// Where things are, from the highest layer to the lowest. The `mod.rs` of each folder lists its files.
+//
+// hosting/     runs all of this beside a node or a client
+// services/    `request`, `serve` and `ask`
+// updates/     `update`
+// node.rs      `AppNode`, whose methods lead to the other folders
+// jobs/        workers, and their results
+// queues/      `next_value` and `consume`
+// locks.rs     `lock`, and its guard
+// lifecycle/   `ready`, `wind_down`, and the watchdog for a stuck application
+// holdings/    sends, extends and releases the requests of locks and the claims of workers
+// polls/       detects what no event reports
+// streams/     `changes`, `emitted` and `events`
+// calls/       `call` and `retry`
+// shared.rs    collects the state of each subject above
+// host.rs      what this crate needs of the program that runs the node, and the settings
+// support/     timers, a semaphore, tasks
+
 // The reference lists the methods of `AppNode` in the order of these modules.
 mod node;
 mod updates;
 
-mod requesting;
-mod serving;
+mod services;
 
-mod asking;
-
-mod acquisitions;
-mod backend;
-mod caller;
 mod calls;
-mod changes;
-mod client_log;
-mod client_runner;
-mod consumers;
-mod ending;
-mod feed;
-mod frames;
-mod holding;
+mod holdings;
 mod host;
-mod inbox;
-mod interruption;
-mod job_waits;
-mod keeper;
-mod lines;
+mod hosting;
+mod jobs;
+mod lifecycle;
 mod locks;
-#[doc(hidden)]
-pub mod observation;
-mod obstacles;
-#[doc(hidden)]
-pub mod panics;
-mod pending;
-mod places;
-mod platform;
 mod polls;
-mod pops;
-mod ready;
-mod reports;
-mod retry;
-mod room;
-mod runner;
+mod queues;
 mod shared;
-mod storing;
-mod subscribers;
-mod tasks;
+mod streams;
+mod support;
 #[cfg(test)]
 mod tests;
-mod timers;
-mod topics;
-mod waits;
-mod watch;
-mod workers;
 
-pub use crate::asking::AskError;
-pub use crate::backend::Backend;
-pub use crate::caller::Caller;
-pub use crate::changes::{Changes, EmittedEvents, Events, Missed, Observe};
-pub use crate::client_runner::ClientRunner;
-pub use crate::ending::WoundDown;
 pub use crate::host::{Host, Settings};
+pub use crate::hosting::backend::Backend;
+pub use crate::hosting::caller::Caller;
+pub use crate::hosting::client_runner::ClientRunner;
+pub use crate::hosting::platform::Platform;
+pub use crate::hosting::runner::{NodeGuard, Runner};
+pub use crate::jobs::workers::Job;
+pub use crate::lifecycle::shutdown::WoundDown;
 pub use crate::locks::LockGuard;
 pub use crate::node::AppNode;
-pub use crate::pending::Pending;
-pub use crate::platform::Platform;
-pub use crate::requesting::RequestError;
-pub use crate::runner::{NodeGuard, Runner};
-pub use crate::tasks::{Runtime, Task};
-pub use crate::workers::Job;
+pub use crate::services::asking::AskError;
+pub use crate::services::requesting::RequestError;
+pub use crate::streams::changes::{Changes, EmittedEvents, Events, Missed, Observe};
+pub use crate::support::pending::Pending;
+pub use crate::support::tasks::{Runtime, Task};
+#[doc(hidden)]
+pub use crate::support::{observation, panics};

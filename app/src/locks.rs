@@ -7,12 +7,12 @@ use std::time::Duration;
 use hamok::describe::UntypedCall;
 use hamok::{Call, Collection, Failure, Fence, Index, Lock, LockRequest, Unknown};
 
-use crate::holding::{End, Subject};
-use crate::keeper::Held;
-use crate::observation::{Activity, Observed, Progress};
-use crate::polls::Condition;
+use crate::holdings::holding::{End, Subject};
+use crate::holdings::keeper::Held;
+use crate::polls::conditions::Condition;
 use crate::shared::InUse;
-use crate::watch::unless;
+use crate::support::observation::{Activity, Observed, Progress};
+use crate::support::watch::unless;
 
 /// A lock that this process holds. Returned by [`lock`](crate::AppNode::lock).
 ///

@@ -14,18 +14,20 @@ use hamok::{
 };
 use hamok_future::future;
 
-use crate::changes::{Changes, EmittedEvents, Events, Observe};
-use crate::consumers;
-use crate::ending::{self, WoundDown};
-use crate::inbox::Origin;
+use crate::calls::inbox::Origin;
+use crate::calls::retry::Persistence;
+use crate::jobs::room::lack_of_room;
+use crate::jobs::storing::send_result;
+use crate::jobs::workers::{self, Job};
+use crate::lifecycle::ready;
+use crate::lifecycle::shutdown::{self, WoundDown};
 use crate::locks::{LockGuard, Wanted};
-use crate::observation::{self, Activity, Observed, Progress};
-use crate::ready;
-use crate::retry::Persistence;
+use crate::queues::consumers;
 use crate::shared::{InUse, Shared};
-use crate::tasks::{Runtime, Task, Threads};
-use crate::watch::{locked, unless};
-use crate::workers::{self, Job};
+use crate::streams::changes::{Changes, EmittedEvents, Events, Observe};
+use crate::support::observation::{self, Activity, Observed, Progress};
+use crate::support::tasks::{Runtime, Task, Threads};
+use crate::support::watch::{locked, unless};
 
 /// A running node, as an application uses it.
 ///
@@ -76,7 +78,7 @@ impl AppNode {
     #[doc(hidden)]
     #[must_use]
     pub fn is_holder(&self) -> bool {
-        self.shared().holdings().iter().any(|holding| {
+        self.shared().holdings.all().iter().any(|holding| {
             let state = holding.state.get();
             state.is_taken && !state.is_over
         })
@@ -170,7 +172,7 @@ impl AppNode {
             let reply = match result {
                 None => Either::Left(shared.request_with(request, persistence, origin)),
                 Some(result) => {
-                    Either::Right(Arc::clone(&shared).send_result(result, request, persistence))
+                    Either::Right(send_result(Arc::clone(&shared), result, request, persistence))
                 }
             };
             (reply, ticket)
@@ -519,7 +521,7 @@ impl AppNode {
         &self,
         emitter: &Emitter<E, M, C>,
     ) -> EmittedEvents<Emitter<E, M, C>> {
-        let feed = locked(&self.shared().subscribers).emissions(emitter.name());
+        let feed = locked(&self.shared().streams).emissions(emitter.name());
         EmittedEvents::new(emitter.clone(), feed)
     }
 
@@ -529,14 +531,14 @@ impl AppNode {
     /// A call right after the start of the node also gets the events since that start.
     #[must_use]
     pub fn events(&self) -> Events {
-        Events::new(locked(&self.shared().subscribers).events())
+        Events::new(locked(&self.shared().streams).events())
     }
 
     /// Returns the node's role, progress, load and counters, and its [problem](Status::problem).
     #[must_use]
     pub fn status(&self) -> Status {
         let mut status = self.shared().host.status();
-        status.problem = status.problem.or_else(|| self.shared().lack_of_room());
+        status.problem = status.problem.or_else(|| lack_of_room(self.shared()));
         locked(&self.shared().updates.warnings).add_to(&mut status);
         status
     }
@@ -570,7 +572,7 @@ impl AppNode {
         let (result, run) = Task::of(task(self.clone()));
         let shared = Arc::clone(self.shared());
         let until_stopped = async move {
-            unless(shared.process.wait_for(|process| process.is_stopped), run).await;
+            unless(shared.holdings.process.wait_for(|process| process.is_stopped), run).await;
         };
         self.runtime().spawn(name, Box::pin(until_stopped));
         result
@@ -680,6 +682,6 @@ impl AppNode {
     /// to their timeout, and so are owned entries before format version 3. A job that calls this method
     /// waits for itself, until `patience` has passed.
     pub async fn wind_down(&self, patience: Duration) -> WoundDown {
-        ending::wind_down(self.shared(), patience).await
+        shutdown::wind_down(self.shared(), patience).await
     }
 }

@@ -1,96 +1,54 @@
 //! What the handles, the guards and the backend of a node share.
+//!
+//! Each subject declares its own state, and this file only collects them. Its methods are those that several subjects
+//! need: to make a call, to sleep, and to read the node.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::future::poll_fn;
-use std::panic::AssertUnwindSafe;
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use std::time::Duration;
 
 use futures_channel::oneshot;
 use futures_util::future::{Either, select};
-use futures_util::task::AtomicWaker;
 use hamok::{
     Call, Failure, Index, Membership, Node, NodeView, NotExecuted, Reply, Request, Unknown,
 };
 
-use crate::acquisitions::Acquisitions;
-use crate::holding::{Holding, StoppedWorkers};
+use crate::calls::inbox::{Origin, Submitted};
+use crate::calls::pops::PopPermit;
+use crate::calls::retry::Persistence;
+use crate::calls::state::CallState;
+use crate::holdings::holding::Holding;
+use crate::holdings::state::HoldingState;
 use crate::host::{Host, Settings};
-use crate::inbox::{Inbox, Origin, Submitted};
-use crate::lines::Lines;
-use crate::panics::contained;
-use crate::pops::{PopCount, PopPermit};
-use crate::retry::Persistence;
-use crate::subscribers::Subscribers;
-use crate::timers::Timers;
+use crate::jobs::state::JobState;
+use crate::lifecycle::state::Liveness;
+use crate::polls::state::Polls;
+use crate::queues::state::QueueState;
+use crate::streams::subscribers::Subscribers;
+use crate::support::panics::contained;
+use crate::support::timers::Timers;
+use crate::support::watch::yield_now;
 use crate::updates::lines::Updates;
-use crate::waits::Waits;
-use crate::watch::{Watch, locked, yield_now};
 
 pub(crate) struct Shared {
     pub(crate) host: Arc<dyn Host>,
     pub(crate) settings: Settings,
     /// The time of the host when the node started.
     pub(crate) started: Duration,
-    pub(crate) inbox: Mutex<Inbox>,
-    pub(crate) backend: AssertUnwindSafe<AtomicWaker>,
     pub(crate) timers: Timers,
-    pub(crate) polls: [SharedPoll; 5],
-    pub(crate) pops: Arc<PopCount>,
-    /// The popped values that handlers have not finished.
-    pub(crate) handlings: Arc<PopCount>,
-    pub(crate) lines: Mutex<Lines>,
+
+    pub(crate) calls: CallState,
+    pub(crate) streams: Mutex<Subscribers>,
+    pub(crate) polls: Polls,
+    pub(crate) holdings: HoldingState,
+    pub(crate) liveness: Liveness,
+    pub(crate) queues: QueueState,
+    pub(crate) jobs: JobState,
     pub(crate) updates: Updates,
-    pub(crate) subscribers: Mutex<Subscribers>,
-    pub(crate) acquisitions: Watch<Acquisitions>,
-    pub(crate) process: Watch<Process>,
-    pub(crate) stopped_workers: Arc<StoppedWorkers>,
-    pub(crate) waits: Waits,
-    /// The checks for a stuck application since its last sign of life.
-    pub(crate) silent_rounds: AtomicU32,
-    pub(crate) is_unused: AtomicBool,
-}
-
-/// What the process holds, and whether it may hold more.
-#[derive(Debug, Default)]
-pub(crate) struct Process {
-    pub(crate) holdings: BTreeMap<u64, Arc<Holding>>,
-    pub(crate) last_holding: u64,
-    /// Those whose log entry is known.
-    pub(crate) by_index: BTreeMap<Index, Arc<Holding>>,
-    /// Those that the application has taken.
-    pub(crate) by_user: BTreeMap<User, Arc<Holding>>,
-    /// Until when no [patience](crate::holding::State::patience) ends, because a worker has come too late for a job.
-    /// Otherwise a process that always polls late would never begin one.
-    pub(crate) slow_until: Duration,
-    /// The number of callers that are about to stop the node.
-    pub(crate) closing: u32,
-    /// The number of pending calls that remove everything that the process owns.
-    pub(crate) ending: u32,
-    pub(crate) is_stopped: bool,
-    /// Whether the process is a client, which closes its session when it ends.
-    pub(crate) is_client: bool,
-    /// Whether a client without handles waits for that.
-    pub(crate) is_closing_session: bool,
-}
-
-/// Who uses a holding. The order of the fields lets a task find its holdings, also those of one collection.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct User {
-    pub(crate) task: Option<u64>,
-    pub(crate) collection: String,
-    pub(crate) holding: u64,
-}
-
-/// The poll of one [condition](crate::polls::Condition), which all of its waiters share.
-#[derive(Default)]
-pub(crate) struct SharedPoll {
-    pub(crate) is_running: Mutex<bool>,
-    pub(crate) has_held: event_listener::Event,
 }
 
 /// Keeps the node running. Handles and guards share it.
@@ -103,44 +61,32 @@ const CLIENT_ATTEMPT: Duration = Duration::from_secs(20 * 60);
 
 impl Drop for InUse {
     fn drop(&mut self) {
-        self.0.is_unused.store(true, Ordering::Release);
+        self.0.liveness.is_unused.store(true, Ordering::Release);
         self.0.wake_backend();
         self.0.host.on_unused();
-    }
-}
-
-impl Process {
-    pub(crate) fn is_open(&self) -> bool {
-        self.closing == 0 && self.ending == 0 && !self.is_stopped
     }
 }
 
 impl Shared {
     pub(crate) fn new(host: Arc<dyn Host>, settings: Settings) -> Self {
         Self {
-            subscribers: Mutex::new(Subscribers::new(settings.stream_items, settings.stream_bytes)),
-            waits: Waits::new(&settings.config),
+            streams: Mutex::new(Subscribers::new(settings.stream_items, settings.stream_bytes)),
+            jobs: JobState::new(&settings.config),
             started: host.now(),
             host,
             settings,
-            inbox: Mutex::default(),
-            backend: AssertUnwindSafe(AtomicWaker::new()),
             timers: Timers::default(),
-            polls: Default::default(),
-            pops: Arc::default(),
-            handlings: Arc::default(),
-            lines: Mutex::default(),
+            calls: CallState::default(),
+            polls: Polls::default(),
+            holdings: HoldingState::default(),
+            liveness: Liveness::default(),
+            queues: QueueState::default(),
             updates: Updates::default(),
-            acquisitions: Watch::default(),
-            process: Watch::default(),
-            stopped_workers: Arc::default(),
-            silent_rounds: AtomicU32::new(0),
-            is_unused: AtomicBool::new(false),
         }
     }
 
     pub(crate) fn wake_backend(&self) {
-        self.backend.wake();
+        self.calls.backend.wake();
     }
 
     pub(crate) async fn call<R>(
@@ -178,7 +124,7 @@ impl Shared {
 
         let (caller, reply) = oneshot::channel();
         let call = Submitted { request, demand, origin, persistence, caller: contained(caller) };
-        let is_posted = !is_rejected && self.post(|inbox| inbox.calls.push(call));
+        let is_posted = !is_rejected && self.calls.post(|inbox| inbox.calls.push(call));
 
         async move {
             if !is_posted {
@@ -192,36 +138,19 @@ impl Shared {
     /// Withdraws the call with this flag, unless it was sent.
     pub(crate) fn withdraw(&self, withdrawal: &AtomicBool) {
         withdrawal.store(true, Ordering::Release);
-        self.post(|inbox| inbox.has_withdrawals = true);
+        self.calls.post(|inbox| inbox.has_withdrawals = true);
     }
 
     /// Returns `None` during a shutdown.
     pub(crate) fn pop_permit(&self) -> Option<PopPermit> {
         // The process stays locked, so no shutdown begins before the pop is counted.
-        let process = self.process.get();
-        (process.closing == 0).then(|| PopPermit::counted_in(&self.pops))
+        let process = self.holdings.process.get();
+        (process.closing == 0).then(|| PopPermit::counted_in(&self.calls.pops))
     }
 
     /// Runs a task in the backend, until it completes or the node stops.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.post(|inbox| inbox.tasks.push(Box::pin(task)));
-    }
-
-    /// Returns false if the node has stopped.
-    fn post(&self, add: impl FnOnce(&mut Inbox)) -> bool {
-        let mut inbox = locked(&self.inbox);
-        if inbox.is_closed {
-            return false;
-        }
-        let calls = inbox.calls.len();
-        add(&mut inbox);
-        // The backend takes all calls at once, and the first one has woken it.
-        let is_further_call = 0 < calls && calls < inbox.calls.len();
-        drop(inbox);
-        if !is_further_call {
-            self.wake_backend();
-        }
-        true
+        self.calls.post(|inbox| inbox.tasks.push(Box::pin(task)));
     }
 
     pub(crate) async fn sleep(&self, time: Duration) {
@@ -267,7 +196,7 @@ impl Shared {
     /// Returns the same, if all calls whose changes it contains have their results.
     pub(crate) fn settled_view(&self) -> Option<NodeView> {
         // The calls of a node end when it stops.
-        if self.process.get().is_stopped {
+        if self.holdings.process.get().is_stopped {
             return Some(self.view());
         }
         Some(self.for_application(self.host.settled_view()?))
@@ -275,7 +204,7 @@ impl Shared {
 
     fn for_application(&self, view: NodeView) -> NodeView {
         self.keep_alive();
-        if self.process.get().is_open() { view } else { view.without_locks() }
+        if self.holdings.process.get().is_open() { view } else { view.without_locks() }
     }
 
     pub(crate) fn applied(&self) -> Index {
@@ -303,45 +232,33 @@ impl Shared {
 
     /// Returns a guard or a job that the calling task uses, of this collection or of any.
     pub(crate) fn used_by_caller(&self, collection: Option<&str>) -> Option<Arc<Holding>> {
-        let task = self.host.task();
-        let first = User { task, collection: collection.unwrap_or("").to_owned(), holding: 0 };
-
-        for (user, holding) in self.process.get().by_user.range(first..) {
-            if user.task != task || collection.is_some_and(|name| name != user.collection) {
-                break;
-            }
-            if holding.is_used_by(task) {
-                return Some(Arc::clone(holding));
-            }
-        }
-        None
+        self.holdings.used_by(self.host.task(), collection)
     }
 
     /// Returns the time for which a worker claims a job, and to which it extends the attempt.
     pub(crate) fn attempt_time(&self) -> Duration {
-        if self.process.get().is_client { CLIENT_ATTEMPT } else { self.settings.attempt }
-    }
-
-    pub(crate) fn holdings(&self) -> Vec<Arc<Holding>> {
-        self.process.get().holdings.values().cloned().collect()
+        if self.holdings.process.get().is_client { CLIENT_ATTEMPT } else { self.settings.attempt }
     }
 
     /// Checks that the tables only have entries for the holdings, and for this number of calls that acquire.
     #[cfg(debug_assertions)]
     pub(crate) fn assert_tables(&self, acquiring: usize) {
-        let process = self.process.get();
+        let process = self.holdings.process.get();
         if process.is_stopped {
             return;
         }
 
         let unknown = process.holdings.len().checked_sub(process.by_index.len());
         drop(process);
-        self.acquisitions.get().assert_sizes(acquiring, unknown.expect("each index has a holding"));
+        self.calls
+            .acquisitions
+            .get()
+            .assert_sizes(acquiring, unknown.expect("each index has a holding"));
     }
 
     pub(crate) fn keep_alive(&self) {
         if self.settings.stuck_after.is_some() {
-            self.silent_rounds.store(0, Ordering::Relaxed);
+            self.liveness.silent_rounds.store(0, Ordering::Relaxed);
         }
     }
 }

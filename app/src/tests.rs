@@ -9,8 +9,8 @@ use hamok::clients::{ClientEvent, Goodbye};
 use hamok::{Bootstrap, Config, Denial, Incarnation, Input, Lock, Node, NodeId, Output};
 use tracing::{Event, Level, Metadata, Subscriber, field, span};
 
-use crate::client_log::ClientLog;
-use crate::watch::locked;
+use crate::hosting::client_log::ClientLog;
+use crate::support::watch::locked;
 use crate::{AppNode, Missed, Pending, Platform, Runner, Settings};
 
 const LOCK: Lock<()> = Lock::new("a");

@@ -26,8 +26,8 @@ LETTERS = {
     "src/clients/gateway/tokens.rs": "U",
     "src/clients/gateway/users.rs": "U",
     "src/clients/": "F",
-    "app/src/client_runner.rs": "F",
-    "app/src/feed.rs": "F",
+    "app/src/hosting/client_runner.rs": "F",
+    "app/src/streams/feed.rs": "F",
     "app/": "G",
     "server/": "N",
 }

@@ -74,6 +74,22 @@ const SERVER: &[&[&str]] = &[
     &["lib"],
 ];
 
+/// The same for the application layer.
+const APPLICATION: &[&[&str]] = &[
+    &["support"],
+    &["host"],
+    &["shared"],
+    &["calls", "streams"],
+    &["polls"],
+    &["holdings"],
+    &["lifecycle"],
+    &["jobs", "locks", "queues"],
+    &["node"],
+    &["services", "updates"],
+    &["hosting"],
+    &["lib"],
+];
+
 /// Parts of the names that the server's machine must not use: clocks, locks, wakers, futures, threads and files.
 const IMPURE: &[&str] = &[
     "Instant",
@@ -152,8 +168,19 @@ fn the_simulator_imports_only_from_lower_layers() {
 }
 
 #[test]
-fn the_application_layer_and_the_adapters_have_no_circles_of_imports() {
-    for root in ["app/src/", "cli/src/", "tokio/src/"] {
+fn the_application_layer_imports_only_from_lower_layers() {
+    let sources = sources();
+    let mut imports = imports_in("app/src/", &sources);
+    assert_eq!(cycle(&imports), None, "files import from each other in a circle");
+
+    // `Shared` contains the state of each subject. Without a circle, that state cannot use `Shared`.
+    imports.retain(|import| import.from != "shared.rs");
+    assert_downwards("app/src/", &imports, APPLICATION);
+}
+
+#[test]
+fn the_adapters_have_no_circles_of_imports() {
+    for root in ["cli/src/", "tokio/src/"] {
         assert_eq!(cycle(&imports_in(root, &sources())), None, "{root}");
     }
 }
@@ -170,10 +197,14 @@ fn imports_in<'a>(root: &str, sources: &'a [(String, String)]) -> Vec<Import<'a>
 fn check_layers(root: &str, layers: &[&[&str]]) {
     let sources = sources();
     let imports = imports_in(root, &sources);
+    assert_downwards(root, &imports, layers);
+    assert_eq!(cycle(&imports), None, "files import from each other in a circle");
+}
+
+fn assert_downwards(root: &str, imports: &[Import<'_>], layers: &[&[&str]]) {
     let upwards: Vec<String> =
         imports.iter().filter_map(|import| upward(root, import, layers)).collect();
     assert!(upwards.is_empty(), "imports from a higher or the same layer:\n{}", upwards.join("\n"));
-    assert_eq!(cycle(&imports), None, "files import from each other in a circle");
 }
 
 fn imports_of<'a>(files: &[(&'a str, &str)]) -> Vec<Import<'a>> {

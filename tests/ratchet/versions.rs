@@ -18,7 +18,7 @@ const EXCEPTIONS: &[Exception] = &[
     // It looks for the constructor in the manual.
     Exception { path: "tests/ratchet/front.rs", calls: 3 },
     // They only need default settings or the id of a write, and run no group.
-    Exception { path: "app/src/client_runner.rs", calls: 1 },
+    Exception { path: "app/src/hosting/client_runner.rs", calls: 1 },
     Exception { path: "js/engine/src/questions.rs", calls: 1 },
     Exception { path: "sim/src/coverage/usage.rs", calls: 2 },
     Exception { path: "sim/src/setup/knobs.rs", calls: 1 },

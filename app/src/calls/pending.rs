@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use hamok::{Demand, Failure, NotExecuted, Reply, Request, Ticks, WaitsFor};
 
-use crate::panics::Sender;
-use crate::pops::PopPermit;
-use crate::retry::Persistence;
+use super::pops::PopPermit;
+use super::retry::Persistence;
 use crate::shared::Shared;
+use crate::support::panics::Sender;
 
 pub(super) struct Pending {
     /// `None` for a command that the node has got.
@@ -33,7 +33,7 @@ pub(super) struct Pending {
     /// Whether it is the read of a remote map, and its first attempt has failed.
     pub(super) is_repeated_read: bool,
     pub(super) may_have_run: bool,
-    /// Identifies it among the [acquisitions](crate::acquisitions).
+    /// Identifies it among the [acquisitions](crate::calls::acquisitions).
     pub(super) acquisition: Option<u64>,
 }
 

@@ -5,7 +5,7 @@ use std::mem;
 use std::time::Duration;
 
 use super::pending::Pending;
-use crate::retry::Persistence;
+use super::retry::Persistence;
 
 #[derive(Default)]
 pub(super) struct Waiting {

@@ -16,11 +16,11 @@ use hamok_future::future;
 use super::committer::Committer;
 use super::lines::{Ending, Function, Line, Proposal, Run};
 use crate::node::AppNode;
-use crate::observation::{Activity, Observed, Progress};
-use crate::panics::shielded;
 use crate::shared::Shared;
-use crate::tasks::Runtime;
-use crate::watch::{locked, yield_now};
+use crate::support::observation::{Activity, Observed, Progress};
+use crate::support::panics::shielded;
+use crate::support::tasks::Runtime;
+use crate::support::watch::{locked, yield_now};
 
 /// A function with its types.
 struct Typed<U, F, R, E> {
@@ -202,7 +202,7 @@ async fn end_of(
     let ending = send().await;
 
     if let Ending::NoRoom(_, result) = ending
-        && let Some(attempt) = shared.answering(result.receipt)
+        && let Some(attempt) = shared.jobs.answering(result.receipt)
     {
         let lacks_room = |ending: &Ending| matches!(ending, Ending::NoRoom(..));
         return Box::pin(attempt.send_with_room(shared, result, send, lacks_room)).await;

@@ -18,14 +18,14 @@ use hamok::{
 
 use super::lines::{Ending, Line, Proposal, Run};
 use super::turns::Turns;
-use crate::inbox::Origin;
-use crate::panics::contain;
-use crate::retry::Persistence::Retry;
-use crate::retry::delay;
+use crate::calls::inbox::Origin;
+use crate::calls::retry::Persistence::Retry;
+use crate::calls::retry::delay;
+use crate::jobs::storing::is_lack_of_room;
 use crate::shared::Shared;
-use crate::storing::is_lack_of_room;
-use crate::tasks::Threads;
-use crate::watch::locked;
+use crate::support::panics::contain;
+use crate::support::tasks::Threads;
+use crate::support::watch::locked;
 
 pub(super) struct Committer {
     shared: Arc<Shared>,
@@ -62,7 +62,7 @@ impl Committer {
             election_timeout: millis(
                 shared.settings.duration(shared.settings.config.election_timeout),
             ),
-            is_client: shared.process.get().is_client,
+            is_client: shared.holdings.process.get().is_client,
             seed: (id.process as u32) ^ id.line.wrapping_mul(0x9e37_79b9),
         };
         Self {
@@ -318,7 +318,7 @@ async fn send<R>(
     let mut pauses = 0;
     loop {
         // A commit contains its value twice, so only a client pays for a copy.
-        let copy = shared.process.get().is_client.then(|| call.clone());
+        let copy = shared.holdings.process.get().is_client.then(|| call.clone());
         let result = send_once(&shared, call, is_result).await;
         match (copy, &result) {
             (Some(copy), Err(TOO_FAST)) => call = copy,

@@ -9,9 +9,9 @@ use hamok::update_parts::{Batch, LineId, Queue as Turns, Subject};
 use hamok::{Failure, NotExecuted, Outcome, SentResult, Unknown};
 
 use super::warnings::{Key, Warnings};
-use crate::panics::{Sender, contained};
-use crate::tasks::Runtime;
-use crate::watch::{Watch, locked};
+use crate::support::panics::{Sender, contained};
+use crate::support::tasks::Runtime;
+use crate::support::watch::{Watch, locked};
 
 /// The lines of a process. A line is listed for as long as its committer runs.
 #[derive(Default)]

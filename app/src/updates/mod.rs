@@ -1,6 +1,6 @@
 //! Changes a value with a function of the application. `js/src/updates/` is its twin.
 //!
-//! The updates of one key form a *line*. The work is divided so that neither side can stop the other:
+//! The updates of one key form a wait queue, which their state machine calls a *line*. The work is divided so that neither side can stop the other:
 //!
 //! - One task of the backend carries out what the [state machine](hamok::update_parts::line) of a line decides (`committer.rs`). It
 //!   runs no code of the application. `turns.rs` makes its calls for the turns, and `warnings.rs` reports its conflicts.

@@ -14,11 +14,11 @@ use hamok::update_parts::line::{Facts, Input, Standing};
 use hamok::update_parts::{LineId, Queue, Subject};
 use hamok::{Call, Failure, Lock, LockRequest, Ticks};
 
-use crate::holding::{self, End};
-use crate::keeper::Held;
-use crate::retry::Persistence::{self, Once, Retry};
+use crate::calls::retry::Persistence::{self, Once, Retry};
+use crate::holdings::holding::{self, End};
+use crate::holdings::keeper::Held;
 use crate::shared::Shared;
-use crate::watch::unless;
+use crate::support::watch::unless;
 
 pub(super) struct Turns {
     shared: Arc<Shared>,
@@ -57,7 +57,7 @@ impl Turns {
             shared: Arc::clone(shared),
             queue: Queue::new(subject, id),
             lock: subject.turns(),
-            is_client: shared.process.get().is_client,
+            is_client: shared.holdings.process.get().is_client,
             place: None,
             ahead: Ahead::Unknown,
             lock_request: None,
@@ -210,7 +210,7 @@ async fn hold(
     // A process that shuts down requests no lock.
     let subject = holding::Subject::Lock(lock.clone(), Location::caller());
     let index = |request: LockRequest| Some(request.index());
-    let is_open = shared.process.get().is_open();
+    let is_open = shared.holdings.process.get().is_open();
     let held = if is_open {
         Held::request(shared, subject, lock.acquire(()), index).await.ok()
     } else {

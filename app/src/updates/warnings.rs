@@ -6,7 +6,7 @@ use std::time::Duration;
 use hamok::update_parts::line::Cause;
 use hamok::{Problem, ProblemKind, Status};
 
-use crate::reports::Reports;
+use crate::support::reports::Reports;
 
 /// The name of a collection, and an encoded key.
 pub(super) type Key = (String, Vec<u8>);

@@ -1,4 +1,4 @@
-// Waits for the next value of a queue. `app/src/consumers.rs` has the same rules, and explains them.
+// Waits for the next value of a queue. `app/src/queues/consumers.rs` has the same rules, and explains them.
 
 import type { Value } from '../engine/values.js';
 import type { HamokError } from '../error.js';

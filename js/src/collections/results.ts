@@ -1,5 +1,5 @@
-// Pushes jobs that have results, and waits for those, on a member or a client. `app/src/job_waits.rs` and
-// `app/src/requesting.rs` do that in Rust.
+// Pushes jobs that have results, and waits for those, on a member or a client. `app/src/services/waits.rs` and
+// `app/src/services/requesting.rs` do that in Rust.
 //
 // A caller waits here between its calls, so it takes no place from a call that can run.
 

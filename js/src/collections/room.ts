@@ -1,5 +1,5 @@
 // Waits for room in a job queue, and explains that wait. It only reads, so the log does not grow meanwhile.
-// `app/src/room.rs` does that in Rust.
+// `app/src/jobs/room.rs` does that in Rust.
 
 import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';

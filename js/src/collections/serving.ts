@@ -1,5 +1,5 @@
 // Serves requests: several at once, each with a limit of time, and with a report of each failure.
-// `app/src/serving.rs` does that in Rust.
+// `app/src/services/serving.rs` does that in Rust.
 //
 // Each request has its own worker, which ends with it. The number of waiting workers follows the load.
 

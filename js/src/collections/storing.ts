@@ -1,4 +1,4 @@
-// Stores the result of a worker's job, alone or in a transaction of its function. `app/src/storing.rs` is its twin.
+// Stores the result of a worker's job, alone or in a transaction of its function. `app/src/jobs/storing.rs` is its twin.
 //
 // A refused result joins the line for its user and its size. The first one in a line waits for room, and is only then sent again.
 // Meanwhile the group gives workers no further job of that user.

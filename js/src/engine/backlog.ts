@@ -43,7 +43,7 @@ interface Call {
   error: HamokError | undefined;
 }
 
-/** The calls that wait for the same party, as in `app/src/calls.rs`. They delay no other lane. */
+/** The calls that wait for the same party, as in `app/src/calls/scheduler.rs`. They delay no other lane. */
 class Lane {
   waiting = new Queue<Call>();
   /** Where the next waiting call stores its request. */

@@ -1,4 +1,4 @@
-// Keeps track of all holdings, so that the group has no request that nobody removes. `app/src/keeper.rs` does
+// Keeps track of all holdings, so that the group has no request that nobody removes. `app/src/holdings/keeper.rs` does
 // that for a member.
 
 import type { HamokError } from '../../error.js';

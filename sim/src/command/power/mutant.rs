@@ -57,7 +57,7 @@ impl Mutant {
         }
         let files = [
             "server/",
-            "app/src/runner.rs",
+            "app/src/hosting/runner.rs",
             "app/src/updates/",
             "src/collections/update/",
             "src/ticker.rs",

@@ -1,0 +1,476 @@
+//! The calls of a process: they wait for their turn, go to the node, and are [repeated](crate::calls::retry).
+//!
+//! None of this needs the task of the caller. So a caller whose thread is blocked delays no other.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{iter, mem};
+
+use hamok::{
+    Failure, NotExecuted, Outcome, RecentMap, Reply, Request, RequestId, Ticks, Unknown, cancel,
+};
+
+use super::inbox::{Origin, Submitted};
+use super::interruption::Interruption;
+use super::pending::{GROUP_LANE, HELD_LANE, Pending};
+use super::retry::{Persistence, delay, is_temporary};
+use super::waiting::Waiting;
+use crate::shared::Shared;
+
+pub(crate) struct Calls {
+    shared: Arc<Shared>,
+    now: Duration,
+    /// A copy of that of the process, which saves a lock for each call.
+    pub(crate) is_client: bool,
+    lanes: [Lane; 6],
+    /// The requests for the next step of the node.
+    pub(crate) outgoing: Vec<(RequestId, Request)>,
+    sent: RecentMap<RequestId, Pending>,
+    /// By the time of the next attempt.
+    paused: BTreeMap<(Duration, u64), Pending>,
+    /// When to look for waiting calls that have timed out.
+    next_check: Option<Duration>,
+    /// When to look for commands without a timeout that must be cancelled.
+    next_review: Option<Duration>,
+    /// When to look for withdrawn calls. One search serves all callers that give up at about the same time.
+    next_withdrawal: Option<Duration>,
+    last_id: u64,
+    /// When the latest pop has arrived that a shutdown waits for.
+    last_pop: Option<Duration>,
+}
+
+/// The calls that wait for the same party. If it does not respond, the other lanes continue.
+#[derive(Default)]
+struct Lane {
+    waiting: Waiting,
+    /// The number and the size of the calls whose turn it is.
+    calls: u64,
+    bytes: u64,
+    max_calls: u64,
+    max_bytes: u64,
+    /// When a call last succeeded.
+    progress: Duration,
+}
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+impl Lane {
+    /// Returns the first call if the node has room for it.
+    fn admit(&mut self) -> Option<Pending> {
+        let bytes = self.bytes + self.waiting.iter().next()?.demand.bytes;
+        if self.calls >= self.max_calls || self.calls > 0 && bytes > self.max_bytes {
+            return None;
+        }
+        (self.calls, self.bytes) = (self.calls + 1, bytes);
+        self.waiting.pop()
+    }
+}
+
+impl Calls {
+    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+        let config = &shared.settings.config;
+        let requests = (config.max_pending_requests, config.max_pending_bytes);
+        let events = (config.max_pending_events, config.max_pending_event_bytes);
+        let repeated_reads = (requests.0.div_ceil(2), requests.1.div_ceil(2));
+        let limits = [requests, requests, events, (u64::MAX, u64::MAX), (0, 0), repeated_reads];
+        Self {
+            now: Duration::ZERO,
+            is_client: false,
+            lanes: limits.map(|(max_calls, max_bytes)| Lane {
+                max_calls,
+                max_bytes,
+                ..Lane::default()
+            }),
+            outgoing: Vec::new(),
+            sent: RecentMap::new(),
+            paused: BTreeMap::new(),
+            next_check: None,
+            next_review: None,
+            next_withdrawal: None,
+            last_id: 0,
+            last_pop: None,
+            shared,
+        }
+    }
+
+    /// Adds new calls, and sends all whose time or turn has come.
+    pub(crate) fn advance(&mut self, now: Duration, new: impl Iterator<Item = Submitted>) {
+        self.now = now;
+        self.resume_pops();
+        new.for_each(|call| self.add(call));
+        while let Some(due) = self.paused.first_entry().filter(|it| it.key().0 <= now) {
+            let pending = due.remove();
+            if pending.caller.is_canceled() {
+                self.finish(pending, Err(Failure::Unknown(Unknown::TimedOut)));
+            } else if pending.retries_store() {
+                self.queue_again(pending);
+            } else {
+                self.send(pending);
+            }
+        }
+        if self.next_review.take_if(|at| *at <= now).is_some() {
+            self.review();
+        }
+        if self.next_withdrawal.take_if(|at| *at <= now).is_some() {
+            self.withdraw();
+        }
+        let must_check = self.next_check.take_if(|at| *at <= now).is_some();
+        if must_check && self.is_connected_client() {
+            // The group answers its pings, so the earlier calls only wait for a slow link or for their rate.
+            self.lanes[GROUP_LANE].progress = now;
+        }
+        for lane in 0..self.lanes.len() {
+            if must_check {
+                self.end_late(lane);
+            }
+            while let Some(mut pending) = self.lanes[lane].admit() {
+                // The search for dropped calls may not have reached it.
+                if now >= pending.since + CHECK_INTERVAL && pending.is_unwanted() {
+                    self.finish(pending, Err(Failure::NotExecuted(NotExecuted::TimedOut)));
+                    continue;
+                }
+
+                let begin = || self.shared.calls.acquisitions.get().begin_call();
+                pending.acquisition = pending.demand.acquires.then(begin);
+                self.send(pending);
+            }
+            if !self.lanes[lane].waiting.is_empty() {
+                self.next_check.get_or_insert(now + CHECK_INTERVAL);
+            }
+        }
+
+        #[cfg(debug_assertions)]
+        self.assert_sums();
+    }
+
+    /// Checks that each counter equals the sum of what it counts.
+    #[cfg(debug_assertions)]
+    fn assert_sums(&self) {
+        // A check of a long backlog in each step would take quadratic time.
+        const MOST_CHECKED: usize = 64;
+        let waiting = self.lanes.iter().flat_map(|lane| lane.waiting.iter());
+        let admitted = || self.sent.iter().map(|(_, call)| call).chain(self.paused.values());
+        if waiting.chain(admitted()).nth(MOST_CHECKED).is_some() {
+            return;
+        }
+
+        for (number, lane) in self.lanes.iter().enumerate() {
+            let own = || admitted().filter(|call| call.lane() == number);
+            let waiting_bytes: u64 = lane.waiting.iter().map(|call| call.waiting_bytes()).sum();
+            assert_eq!(lane.calls, own().count() as u64);
+            assert_eq!(lane.bytes, own().map(|call| call.demand.bytes).sum::<u64>());
+            assert_eq!(lane.waiting.bytes, waiting_bytes);
+        }
+
+        let acquiring = admitted().filter(|call| call.demand.acquires).count();
+        self.shared.assert_tables(acquiring);
+    }
+
+    pub(crate) fn next_timer(&self) -> Option<Duration> {
+        let paused = self.paused.keys().next().map(|(at, _)| *at);
+        [paused, self.next_check, self.next_review, self.next_withdrawal]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    fn add(&mut self, Submitted { request, demand, origin, persistence, caller }: Submitted) {
+        let Origin { permit, is_result, withdrawal } = origin;
+        if permit.is_some() {
+            self.last_pop = Some(self.now);
+        }
+
+        let timeout = demand.timeout.filter(|_| persistence == Persistence::Once);
+        let pending = Pending {
+            demand,
+            deadline: timeout.map(|it| self.now.saturating_add(self.shared.settings.duration(it))),
+            permit,
+            is_result,
+            withdrawal,
+            request: Some(request),
+            persistence,
+            caller,
+            since: self.now,
+            review_at: None,
+            cancelled_for: None,
+            pauses: 0,
+            is_repeated_read: false,
+            may_have_run: false,
+            acquisition: None,
+        };
+        let Lane { waiting, max_bytes, bytes, .. } = &mut self.lanes[pending.lane()];
+        let is_urgent = is_result || pending.persistence == Persistence::Always;
+        // Those for which the node has room do not wait.
+        let limit =
+            self.shared.settings.waiting_bytes.saturating_add(max_bytes.saturating_sub(*bytes));
+        if !is_urgent && waiting.bytes > 0 && waiting.bytes + pending.waiting_bytes() > limit {
+            return drop(pending.caller.send(Err(Failure::NotExecuted(NotExecuted::Busy))));
+        }
+        waiting.push(pending);
+    }
+
+    /// Lets the read of a remote map wait for another turn. Its key may fail for good, so such reads have their own lane.
+    fn queue_again(&mut self, mut pending: Pending) {
+        let lane = &mut self.lanes[pending.lane()];
+        lane.calls -= 1;
+        lane.bytes -= pending.demand.bytes;
+
+        pending.is_repeated_read = true;
+        self.lanes[pending.lane()].waiting.push(pending);
+    }
+
+    /// Lets the held pops continue if the node has not stopped after all.
+    fn resume_pops(&mut self) {
+        while !self.lanes[HELD_LANE].waiting.is_empty()
+            && let Some(permit) = self.shared.pop_permit()
+        {
+            let mut pending = self.lanes[HELD_LANE].waiting.pop().expect("it is not empty");
+            pending.permit = Some(permit);
+            self.last_pop = Some(self.now);
+            self.lanes[pending.lane()].waiting.push(pending);
+        }
+    }
+
+    /// Ends the waiting calls that have timed out, or that no caller awaits.
+    fn end_late(&mut self, lane: usize) {
+        let mut waiting = mem::take(&mut self.lanes[lane].waiting);
+        let is_late = |pending: &Pending| self.time_left(pending) == Some(Ticks::ZERO);
+        while let Some(late) = waiting.pop_late(self.now, is_late) {
+            drop(late.caller.send(Err(Failure::NotExecuted(NotExecuted::TimedOut))));
+        }
+
+        waiting.remove_dropped();
+        self.lanes[lane].waiting = waiting;
+    }
+
+    /// Returns the time until a call times out. The default timeout does not pass while the calls before
+    /// it succeed.
+    fn time_left(&self, pending: &Pending) -> Option<Ticks> {
+        let settings = &self.shared.settings;
+        let progress = self.lanes[pending.lane()].progress;
+        let (timeout, since) = match pending.demand.timeout {
+            Some(timeout) => (timeout, pending.since),
+            None => (settings.config.request_timeout, pending.since.max(progress)),
+        };
+        let passed = settings.ticks(self.now.saturating_sub(since));
+        let left = Ticks::new(timeout.get().saturating_sub(passed.get()));
+        (pending.persistence == Persistence::Once).then_some(left)
+    }
+
+    fn send(&mut self, mut pending: Pending) {
+        let is_command = pending.demand.is_command;
+        let request = if is_command { pending.request.take() } else { pending.request.clone() };
+        let request = request.expect("a command is not repeated");
+        let id = self.request(match self.time_left(&pending) {
+            Some(left) if self.keeps_default_timeout(&pending, left) => request.while_busy(),
+            Some(left) => request.with_timeout(left).while_busy(),
+            None if pending.is_repeated_read => {
+                request.with_timeout(pending.read_timeout(&self.shared))
+            }
+            None => request.until_known(),
+        });
+        if is_command && pending.persistence != Persistence::Once {
+            let at = self.now + pending.review_interval(&self.shared);
+            pending.review_at = Some(at);
+            self.next_review = Some(self.next_review.map_or(at, |next| next.min(at)));
+        }
+        self.sent.insert(id, pending);
+    }
+
+    /// Returns whether a request gets no timeout. A client extends only the default one during a slow transfer.
+    fn keeps_default_timeout(&self, pending: &Pending, left: Ticks) -> bool {
+        let has_waited = left < self.shared.settings.config.request_timeout;
+        self.is_client
+            && pending.demand.timeout.is_none()
+            && (!has_waited || self.is_connected_client())
+    }
+
+    fn is_connected_client(&self) -> bool {
+        self.is_client && self.shared.host.status().ready
+    }
+
+    /// Cancels the commands that have waited for a timeout, if their caller is gone or the node cannot
+    /// complete them. Until then, a dropped call may take effect, and a removed node may be added again.
+    ///
+    /// It only visits the calls that the node has got, which the limits of the lanes bound.
+    fn review(&mut self) {
+        let (mut cancelled, mut next) = (Vec::new(), None::<Duration>);
+        let mut obstacles = None;
+        let is_refused = self.shared.refusal().is_some();
+        for (id, pending) in self.sent.iter_mut() {
+            if pending.review_at.take_if(|at| *at <= self.now).is_some() {
+                let (is_halted, is_removed) = *obstacles.get_or_insert_with(|| {
+                    (self.shared.inspect(|node| node.status().halted), self.shared.is_removed())
+                });
+                pending.cancelled_for = if is_halted {
+                    Some(NotExecuted::Halted)
+                } else if is_removed && pending.persistence == Persistence::Retry {
+                    Some(NotExecuted::Removed)
+                } else if is_refused && pending.persistence == Persistence::Retry {
+                    Some(NotExecuted::NoGroup)
+                } else {
+                    pending.caller.is_canceled().then_some(NotExecuted::TimedOut)
+                };
+                cancelled.extend(pending.cancelled_for.map(|_| id));
+                pending.review_at = Some(self.now + pending.review_interval(&self.shared));
+            }
+            next = next.into_iter().chain(pending.review_at).min();
+        }
+        self.next_review = next.map(|next| next.max(self.now + CHECK_INTERVAL));
+        for id in cancelled {
+            self.request(cancel(id).into_parts().expect("it encodes nothing").0);
+        }
+    }
+
+    /// Call it when a caller has withdrawn its call.
+    pub(crate) fn on_withdrawal(&mut self, now: Duration) {
+        self.next_withdrawal.get_or_insert(now + CHECK_INTERVAL);
+    }
+
+    /// Takes the withdrawn calls back from the node, unless it has sent them.
+    fn withdraw(&mut self) {
+        let mut withdrawn = Vec::new();
+        for (id, pending) in self.sent.iter_mut() {
+            if pending.is_withdrawn() {
+                pending.withdrawal = None;
+                withdrawn.push(id);
+            }
+        }
+
+        for id in withdrawn {
+            self.request(Request::withdrawal_of(id));
+        }
+    }
+
+    fn request(&mut self, request: Request) -> RequestId {
+        self.last_id += 1;
+        let id = RequestId::new(self.last_id);
+        self.outgoing.push((id, request));
+        id
+    }
+
+    /// Handles the reply to a request, or its loss.
+    pub(crate) fn on_reply(&mut self, id: RequestId, reply: Option<Reply>) {
+        if let Some(pending) = self.sent.remove(&id) {
+            self.on_attempt(pending, reply);
+        }
+        if self.next_check.is_some() || !self.outgoing.is_empty() {
+            self.shared.wake_backend();
+        }
+    }
+
+    pub(crate) fn on_not_sent(&mut self, id: RequestId) {
+        if let Some(pending) = self.sent.remove(&id) {
+            self.on_not_executed(pending, NotExecuted::Stopped);
+        }
+    }
+
+    fn on_attempt(&mut self, mut pending: Pending, reply: Option<Reply>) {
+        let timed_out = Failure::Unknown(Unknown::TimedOut);
+        let is_repeated = pending.persistence != Persistence::Once;
+        let failure = match reply.as_ref().map(Reply::outcome) {
+            Some(Outcome::NotExecuted(reason)) => {
+                let cancelled = pending.cancelled_for.filter(|_| *reason == NotExecuted::Cancelled);
+                return self.on_not_executed(pending, cancelled.unwrap_or(*reason));
+            }
+            None | Some(Outcome::Unknown(Unknown::TimedOut))
+                if is_repeated && pending.request.is_some() =>
+            {
+                pending.may_have_run = true;
+                return self.pause(pending);
+            }
+            None if is_repeated => Failure::Unknown(Unknown::ResultUnavailable),
+            Some(Outcome::Unknown(Unknown::Cancelled)) => timed_out,
+            None | Some(_) => return self.finish(pending, reply.ok_or(timed_out)),
+        };
+        self.finish(pending, Err(failure));
+    }
+
+    fn on_not_executed(&mut self, pending: Pending, reason: NotExecuted) {
+        let is_temporary = is_temporary(reason);
+        if is_temporary
+            && pending.persistence == Persistence::Retry
+            && let Some(refusal) = self.shared.refusal()
+        {
+            return self.fail(pending, refusal);
+        }
+
+        let is_late = matches!(reason, NotExecuted::NoLeader | NotExecuted::TimedOut);
+        let is_removed = is_temporary && reason != NotExecuted::Busy && self.shared.is_removed();
+        let pause = self.shared.settings.ticks(delay(pending.pauses));
+        let repeats = match pending.persistence {
+            Persistence::Once => {
+                reason == NotExecuted::Busy && self.time_left(&pending) > Some(pause)
+            }
+            Persistence::Retry => is_temporary && !is_removed,
+            Persistence::Always => is_temporary,
+        };
+        if repeats && pending.request.is_some() {
+            return self.pause(pending);
+        }
+        let reason = if is_removed && is_late { NotExecuted::Removed } else { reason };
+        self.fail(pending, Failure::NotExecuted(reason));
+    }
+
+    /// Ends a call whose last attempt has not run.
+    fn fail(&mut self, pending: Pending, mut failure: Failure) {
+        if pending.may_have_run {
+            let timed_out = Failure::Unknown(Unknown::TimedOut);
+            failure = Interruption::of_failure(&failure).map_or(timed_out, Interruption::unknown);
+        }
+        self.finish(pending, Err(failure));
+    }
+
+    fn pause(&mut self, mut pending: Pending) {
+        let end = self.now + delay(pending.pauses);
+        pending.pauses = pending.pauses.saturating_add(1);
+        self.last_id += 1;
+        self.paused.insert((end, self.last_id), pending);
+    }
+
+    fn finish(&mut self, pending: Pending, result: Result<Reply, Failure>) {
+        let lane = &mut self.lanes[pending.lane()];
+        lane.calls -= 1;
+        lane.bytes -= pending.demand.bytes;
+        let mut executed_at = None;
+        if let Ok(Outcome::Done { index, .. }) = result.as_ref().map(Reply::outcome) {
+            (lane.progress, executed_at) = (self.now, Some(*index));
+            if Some(pending.since) <= self.last_pop {
+                self.shared.calls.pops.wake();
+            }
+        }
+        if let Some(call) = pending.acquisition {
+            self.shared.calls.acquisitions.update(|all| all.end_call(call, executed_at));
+        }
+        // The caller may have stopped waiting.
+        drop(pending.caller.send(result));
+    }
+
+    /// Ends the calls that the client has not got. It replies to the others itself.
+    pub(crate) fn interrupt(&mut self, interruption: Interruption, new: Vec<Submitted>) {
+        for pending in mem::take(&mut self.paused).into_values() {
+            self.fail(pending, interruption.not_executed());
+        }
+
+        for lane in &mut self.lanes {
+            while let Some(pending) = lane.waiting.pop() {
+                drop(pending.caller.send(Err(interruption.not_executed())));
+            }
+        }
+        for call in new {
+            drop(call.caller.send(Err(interruption.not_executed())));
+        }
+    }
+
+    /// Ends all calls. A caller without a result reports an unknown outcome.
+    pub(crate) fn stop(&mut self, new: Vec<Submitted>) {
+        let ended = mem::replace(self, Self::new(Arc::clone(&self.shared)));
+        let waiting =
+            ended.lanes.into_iter().flat_map(|mut lane| iter::from_fn(move || lane.waiting.pop()));
+        let unsent = waiting.chain(ended.paused.into_values()).filter(|it| !it.may_have_run);
+        for caller in unsent.map(|it| it.caller).chain(new.into_iter().map(|it| it.caller)) {
+            drop(caller.send(Err(Failure::NotExecuted(NotExecuted::Stopped))));
+        }
+    }
+}

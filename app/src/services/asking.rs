@@ -1,0 +1,224 @@
+//! Asks for the result of a job, and answers with one.
+
+use std::fmt::{self, Display};
+use std::future::pending;
+use std::time::Duration;
+
+use hamok::{
+    Call, Codec, Collection, EncodeAs, Failure, JobReceipt, JobResult, JobTicket, NotExecuted,
+    Refusal, RoomFor, Service, Unknown,
+};
+use hamok_future::future;
+
+use crate::calls::retry::delay;
+use crate::jobs::workers::Job;
+use crate::node::AppNode;
+
+/// Why [`ask`](AppNode::ask) returns no result.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum AskError {
+    /// The push of the job has failed. After [`Failure::Unknown`], a worker may still get the job.
+    Push(Failure),
+    /// The job was pushed, but the read of its result has failed. Continue with [`result_of`](AppNode::result_of).
+    Read(JobTicket, Failure),
+    /// All attempts have failed, the last one for this reason.
+    Failed(String),
+    /// A worker has completed the job without a result.
+    Unanswered,
+    /// The job was removed, its result is no longer kept, or it belongs to another user. It may have run.
+    Gone,
+}
+
+/// # Jobs with results that outlast their caller
+impl AppNode {
+    /// Pushes a job, and waits for its [result](hamok::manual::jobs#results-that-outlast-their-caller), also across reconnections and
+    /// restarts of servers. The job is pushed at most once.
+    ///
+    /// There is no limit of time; use [`timeout`](AppNode::timeout) to set one. If the future is dropped, the job remains.
+    /// While the results of this user leave no [room](Service#results), the push waits.
+    ///
+    /// If somebody is waiting for the result, use [`request`](AppNode::request) instead.
+    ///
+    /// # Errors
+    /// See [`AskError`].
+    pub fn ask<'a, T: 'a, R: 'a, C: Codec<T> + Codec<R> + 'a, V: EncodeAs<T, C>>(
+        &'a self,
+        service: &Service<T, R, C>,
+        value: V,
+    ) -> impl Future<Output = Result<R, AskError>> + use<'a, T, R, C, V> {
+        let push = service.ask(value);
+        let service = service.clone();
+        async move {
+            let lacks_room = |failure: &Failure| {
+                matches!(failure, Failure::Refused(Refusal::ResultsFull { .. }))
+            };
+            let pushed = self.push_when_there_is_room(
+                service.jobs().name(),
+                RoomFor::Ask,
+                Duration::MAX,
+                lacks_room,
+                || self.retry(push.clone()),
+            );
+            let ticket = pushed.await.map_err(AskError::Push)?;
+            self.await_result(service, ticket).await
+        }
+    }
+
+    /// Waits for the result of a job that [`Service::ask`] has pushed, in this process or in another one.
+    ///
+    /// # Errors
+    /// See [`AskError`].
+    pub fn result_of<T, R, C: Codec<T> + Codec<R>>(
+        &self,
+        service: &Service<T, R, C>,
+        ticket: JobTicket,
+    ) -> impl Future<Output = Result<R, AskError>> + use<'_, T, R, C> {
+        self.await_result(service.clone(), ticket)
+    }
+
+    async fn await_result<T, R, C: Codec<T> + Codec<R>>(
+        &self,
+        service: Service<T, R, C>,
+        ticket: JobTicket,
+    ) -> Result<R, AskError> {
+        let is_pending = |result: &JobResult<R>| matches!(result, JobResult::Pending);
+        let read = |wait| service.read_result(ticket, wait);
+        let ended = self.read_until_ended(service.jobs().name(), ticket, is_pending, read).await;
+
+        match ended.map_err(|failure| AskError::Read(ticket, failure))? {
+            JobResult::Answered(result) => Ok(result),
+            JobResult::Unanswered => Err(AskError::Unanswered),
+            JobResult::Failed(reason) => Err(AskError::Failed(reason)),
+            JobResult::Gone => Err(AskError::Gone),
+            JobResult::Pending => unreachable!("the job has ended"),
+        }
+    }
+
+    /// Executes jobs like [`work`](AppNode::work), and completes each with the result that `execute` returns.
+    ///
+    /// After an error, the job is tried again. So make the refusal of a request a result, with a type such as
+    /// `Result<Receipt, Refused>`. If the group has no [room](Service#results) for a result, the worker waits with it.
+    /// A result that can never be stored fails the attempt.
+    ///
+    /// It runs one job at a time, without a limit of time. So a result that waits delays all users. For requests, use [`serve`](AppNode::serve).
+    ///
+    /// ```
+    /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
+    /// use hamok::{Jobs, Service};
+    ///
+    /// const GREETINGS: Service<String, String> = Service::new(Jobs::new("greetings"));
+    ///
+    /// node.answer(&GREETINGS, async |job| {
+    ///     let user = job.pusher.user().unwrap_or("stranger");
+    ///     Ok::<_, String>(format!("{}, {user}", job.value))
+    /// })
+    /// .await
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Like `work`.
+    pub fn answer<
+        'a,
+        T: 'a,
+        R: EncodeAs<R, C> + 'a,
+        C: Codec<T> + Codec<R> + 'a,
+        F,
+        E: Display + 'a,
+    >(
+        &'a self,
+        service: &Service<T, R, C>,
+        execute: impl FnMut(Job<T>) -> F + 'a,
+    ) -> future!('a, Result<(), Failure>)
+    where
+        F: Future<Output = Result<R, E>> + 'a,
+    {
+        self.answer_until(service, pending::<()>(), execute)
+    }
+
+    /// Answers jobs like [`answer`](AppNode::answer), and stops like [`work_until`](AppNode::work_until).
+    ///
+    /// # Errors
+    /// Like `work`.
+    pub fn answer_until<
+        'a,
+        T: 'a,
+        R: EncodeAs<R, C> + 'a,
+        C: Codec<T> + Codec<R> + 'a,
+        F,
+        E: Display + 'a,
+    >(
+        &'a self,
+        service: &Service<T, R, C>,
+        stop: impl Future + 'a,
+        mut execute: impl FnMut(Job<T>) -> F + 'a,
+    ) -> future!('a, Result<(), Failure>)
+    where
+        F: Future<Output = Result<R, E>> + 'a,
+    {
+        let own = service.clone();
+        self.work_until(service.jobs(), stop, move |job| {
+            let Job { receipt, is_asked, .. } = job;
+            let service = own.clone();
+            let executed = execute(job);
+
+            async move {
+                let result = executed.await.map_err(|error| error.to_string())?;
+                if is_asked {
+                    let completed =
+                        self.store_result(receipt, service.complete(receipt, result)).await;
+                    completed.map_err(|failure| format!("cannot store the result: {failure}"))?;
+                }
+                Ok::<(), String>(())
+            }
+        })
+    }
+
+    /// Completes a job with its result, unless its function has done that.
+    pub(crate) async fn store_result(
+        &self,
+        receipt: JobReceipt,
+        complete: Call<bool>,
+    ) -> Result<(), Failure> {
+        let shared = self.shared();
+        let Some(attempt) = shared.jobs.answering(receipt) else { return Ok(()) };
+        if shared.inspect(|node| node.jobs(&attempt.queue).attempt(receipt.claim()).is_none()) {
+            return Ok(());
+        }
+        self.retry_idempotent(&complete).await.map(drop)
+    }
+
+    /// Like `retry`, for a call of a worker that may take effect twice. So it is also repeated in a new session.
+    pub(crate) async fn retry_idempotent(&self, call: &Call<bool>) -> Result<bool, Failure> {
+        loop {
+            match self.retry(call.clone()).await {
+                Err(Failure::Unknown(Unknown::SessionExpired | Unknown::ResultUnavailable)) => {}
+                Err(Failure::NotExecuted(NotExecuted::Busy)) => {
+                    self.shared().sleep(delay(u32::MAX)).await
+                }
+                result => return result,
+            }
+        }
+    }
+}
+
+impl Display for AskError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Push(failure) => write!(f, "cannot push the job: {failure}"),
+            Self::Read(ticket, failure) => {
+                write!(f, "cannot read the result of {}: {failure}", ticket.job())
+            }
+            Self::Failed(reason) => write!(f, "the job has failed: {reason}"),
+            Self::Unanswered => {
+                f.write_str("the job was completed without a result; let its workers call `answer`")
+            }
+            Self::Gone => f.write_str(
+                "the job was removed, its result is no longer kept, or it belongs to another user",
+            ),
+        }
+    }
+}
+
+impl std::error::Error for AskError {}
