@@ -73,7 +73,7 @@ pub(super) fn save_smaller(
     Ok(files)
 }
 
-fn create(folder: &Path) -> Result<(), Error> {
+pub(super) fn create(folder: &Path) -> Result<(), Error> {
     fs::create_dir_all(folder).map_err(|error| Error::internal(&folder.display(), &error))
 }
 

@@ -1,6 +1,6 @@
 //! Single runs.
 
-use std::path::Path;
+use std::path::{self, Path};
 
 use hamok_sim::reports::{Format, RunResult, Style, SwarmResult};
 use hamok_sim::{RunVerdict, Schedule, deployments};
@@ -45,17 +45,26 @@ pub(super) fn run(arguments: &RunArguments) -> Result<Exit, Error> {
 pub(super) fn check_paths(arguments: &RunOutputArguments) -> Result<(), Error> {
     let RunOutputArguments { save, history, show, output, .. } = arguments;
     for path in [save, history, &show.html].into_iter().flatten() {
-        // A failure creates its folder first.
-        if path.parent() != Some(&output.out) || output.out.exists() {
-            check_writable(path)?;
+        // The folder of `--out` need not exist yet.
+        if needs_folder(path, &output.out) {
+            failures::create(&output.out)?;
         }
+        check_writable(path)?;
     }
     Ok(())
 }
 
+/// Returns whether the parent of a file is missing, and would be created with this folder.
+fn needs_folder(file: &Path, folder: &Path) -> bool {
+    match (path::absolute(file), path::absolute(folder)) {
+        (Ok(file), Ok(folder)) => file.parent().is_some_and(|it| !it.exists() && folder.starts_with(it)),
+        _ => false,
+    }
+}
+
 /// Prints the result of a run, and saves the requested files. A failing run is shrunk first.
 ///
-/// A file that cannot be written keeps neither the result nor the other files from the user.
+/// If a file cannot be written, the user still gets the result and the other files.
 pub(super) fn present(
     execution: &Execution,
     origin: &Origin<'_>,
@@ -73,7 +82,8 @@ pub(super) fn present(
     };
     if let RunVerdict::Violated(_) = report.verdict {
         if file.is_none() {
-            files.add(failures::save(&output.out, &Schedule::of(report)).map(|path| [path]));
+            let saved = files.check(failures::save(&output.out, &Schedule::of(report)));
+            files.listed.extend(saved);
             files.add(failures::save_details(&output.out, execution));
         }
         shrunk = failures::search_smaller(report, shrinking.shrink_steps);
@@ -83,10 +93,10 @@ pub(super) fn present(
     }
 
     if let Some(path) = save {
-        files.add(failures::save_schedule(path, report).map(|_| None));
+        files.check(failures::save_schedule(path, report));
     }
     if let Some(path) = history {
-        files.add(failures::save_history(path, &execution.history).map(|_| None));
+        files.check(failures::save_history(path, &execution.history));
     }
     files.add(match &shrunk {
         None => showing::show(show, report, command, output.verbose),
@@ -125,10 +135,19 @@ struct Files {
 
 impl Files {
     fn add(&mut self, written: Result<impl IntoIterator<Item = String>, Error>) {
-        match written {
-            Ok(paths) => self.listed.extend(paths),
-            Err(error) => _ = self.error.get_or_insert(error),
+        if let Some(paths) = self.check(written) {
+            self.listed.extend(paths);
         }
+    }
+
+    /// Keeps the first error for the end of the command, and prints the later ones at once.
+    fn check<T>(&mut self, written: Result<T, Error>) -> Option<T> {
+        match written {
+            Ok(value) => return Some(value),
+            Err(error) if self.error.is_some() => note(&error.to_string()),
+            Err(error) => self.error = Some(error),
+        }
+        None
     }
 }
 

@@ -65,11 +65,11 @@ impl Focus {
 
     /// Returns whether a line writes to the collection of a named key, but only to other keys.
     pub(super) fn writes_other_key(&self, line: &Line) -> bool {
+        let is_in_message = |key: &Key| self.named.iter().any(|it| it.overlaps(key));
         self.named.iter().any(|named| {
             let mut written =
                 line.changed.iter().filter(|key| key.collection == named.collection).peekable();
-            let is_named = |key: &Key| self.named.iter().any(|named| named.overlaps(key));
-            written.peek().is_some() && !written.any(is_named)
+            written.peek().is_some() && !written.any(is_in_message)
         })
     }
 

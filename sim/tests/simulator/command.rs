@@ -200,6 +200,16 @@ fn a_path_that_cannot_be_written_is_reported_before_the_run() {
     assert!(!scratch("early.jsonl").exists());
 }
 
+#[test]
+fn a_file_may_lie_in_the_folder_for_failures_before_that_exists() {
+    for (out, file) in [("new", "./new/run.json"), ("outer/inner", "outer/run.json")] {
+        _ = fs::remove_dir_all(scratch(out.split('/').next().expect("it has a part")));
+        let (code, _, err) = output(&format!("run {SHORT} --out {out} --save {file}"));
+        assert_eq!(code, Some(0), "{err}");
+        assert!(scratch(file).exists());
+    }
+}
+
 /// Each write to `/dev/full` fails, as on a disk that fills up during the run.
 #[cfg(target_os = "linux")]
 #[test]

@@ -2,6 +2,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::fmt;
 
 use super::coverage::Coverage;
 use crate::interface::{ClientEvent, Event, Reply, Request};
@@ -9,7 +10,6 @@ use crate::protocol::Goodbye;
 use crate::types::{Bytes, Index, RequestId};
 
 /// An input of a [`Client`](super::Client). Those of a former connection are ignored.
-#[derive(Debug)]
 #[non_exhaustive]
 pub enum ClientInput {
     /// The connection with this number is open. The client presents this token on it.
@@ -24,6 +24,20 @@ pub enum ClientInput {
     Resumed,
     /// The program has a [further token](ClientOutput::TokenNeeded) for the connection with this number.
     Token(u64, String),
+}
+
+/// It leaves the tokens out, since programs log their inputs.
+impl fmt::Debug for ClientInput {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Opened(number, _) => f.debug_tuple("Opened").field(number).finish_non_exhaustive(),
+            Self::Received(number, frame) => f.debug_tuple("Received").field(number).field(frame).finish(),
+            Self::Closed(number, reason) => f.debug_tuple("Closed").field(number).field(reason).finish(),
+            Self::Request(id, request) => f.debug_tuple("Request").field(id).field(request).finish(),
+            Self::Resumed => f.write_str("Resumed"),
+            Self::Token(number, _) => f.debug_tuple("Token").field(number).finish_non_exhaustive(),
+        }
+    }
 }
 
 /// An output of a [`Client`](super::Client).
@@ -61,4 +75,17 @@ pub enum ClientOutput {
     /// Only for the streams of `hamok-app`.
     #[doc(hidden)]
     Coverage(Coverage),
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::format;
+
+    use super::*;
+
+    #[test]
+    fn an_input_does_not_show_its_token() {
+        assert_eq!(format!("{:?}", ClientInput::Opened(1, "secret".into())), "Opened(1, ..)");
+        assert_eq!(format!("{:?}", ClientInput::Token(2, "secret".into())), "Token(2, ..)");
+    }
 }

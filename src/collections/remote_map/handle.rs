@@ -167,8 +167,7 @@ impl<K, V, C> RemoteMap<K, V, C> {
     /// - A [plain store](crate::PlainStore) may still execute a call that is under way.
     ///
     /// Until the change ends, the waiting calls count against [a limit](crate::manual::guarantees#limits) that all
-    /// remote maps of a node share. While one of its changes waits, a client can only make about 1,000 further changes
-    /// of any collection.
+    /// remote maps of a node share.
     ///
     /// Needs format version 7.
     pub fn give_up(&self) -> Call<bool> {

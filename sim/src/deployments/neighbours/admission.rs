@@ -78,14 +78,16 @@ fn fail_handshake(group: &mut Group, number: u64) -> Checked {
     group.run_for(group.round);
     group.pass_to_gateway(GatewayInput::Closed(number));
 
+    let mut is_logged = false;
     for output in &group.for_adapter {
         if let GatewayOutput::Notice(_, notice) = output {
             let line = notice.to_string();
+            is_logged |= line.contains("TLS");
             let is_tame = line.len() < 1_000 && !line.contains(char::is_control);
             require(is_tame, format_args!("a failed handshake is logged as {line:?}"))?;
         }
     }
-    Ok(())
+    require(is_logged, "a failed handshake is not logged")
 }
 
 fn hang_checks(group: &mut Group, user: Process) -> Checked {

@@ -29,6 +29,16 @@ enum Mishap {
     Closing,
 }
 
+impl Mishap {
+    /// A wait only fails if something has happened to its request.
+    fn explains(self, result: Result<(), hamok::Failure>) -> Checked {
+        match self {
+            Self::Nothing => Ok(result?),
+            Self::Removal | Self::Closing => Ok(()),
+        }
+    }
+}
+
 pub(super) fn run(mut errand: Errand) -> Checked {
     let mut group = errand.group(Tuning::default());
     let user = errand.process(&mut group, Rights::user("eve"));
@@ -48,7 +58,7 @@ pub(super) fn run(mut errand: Errand) -> Checked {
 
 fn wait_for_lock(group: &mut Group, user: Process, mishap: Mishap, time: Duration) -> Checked {
     let guard = group.perform(Process::HOST, async |node| Ok(node.lock(&DOOR, ()).await?))?;
-    let waiter = group.begin(user, async |node| drop(node.lock(&DOOR, ()).await));
+    let waiter = group.begin(user, async |node| node.lock(&DOOR, ()).await.map(drop));
     group.run_for(time);
 
     match mishap {
@@ -62,7 +72,8 @@ fn wait_for_lock(group: &mut Group, user: Process, mishap: Mishap, time: Duratio
     }
 
     group.perform(Process::HOST, async |_| Ok(guard.release().await?))?;
-    group.finish(&format!("the wait for a lock after {mishap:?}"), waiter)?;
+    let result = group.finish(&format!("the wait for a lock after {mishap:?}"), waiter)?;
+    mishap.explains(result)?;
     reopen(group, user, mishap, &DOOR)
 }
 
@@ -75,7 +86,7 @@ fn wait_for_job(group: &mut Group, user: Process, mishap: Mishap, time: Duration
             has_job.set(true);
             Ok::<(), String>(())
         };
-        drop(node.work_until(&TASKS, stop, execute).await);
+        node.work_until(&TASKS, stop, execute).await
     });
     group.run_for(time);
 
@@ -89,7 +100,8 @@ fn wait_for_job(group: &mut Group, user: Process, mishap: Mishap, time: Duration
     }
 
     group.retry(Process::HOST, TASKS.push(0))?;
-    group.finish(&format!("the wait for a job after {mishap:?}"), worker)?;
+    let result = group.finish(&format!("the wait for a job after {mishap:?}"), worker)?;
+    mishap.explains(result)?;
     reopen(group, user, mishap, &TASKS)
 }
 

@@ -117,6 +117,9 @@ impl Stage {
 
     /// Waits until a server has this finding, or lacks it.
     fn expect(&mut self, pid: Pid, kind: ProblemKind, is_found: bool) -> Checked {
+        // A false finding needs time to appear, too.
+        self.pass(1_500, 3_000);
+
         let end = self.world.now() + NOTICE_TIME;
         while self.finds(pid, kind) != is_found && self.world.now() < end {
             self.pass(200, 1_000);

@@ -1,4 +1,4 @@
-//! A game draws each of its moves once: either as pending, or on the board.
+//! A game never draws a move both as pending and on the board, and a move with a result is on the board.
 
 use std::time::Duration;
 
@@ -31,13 +31,14 @@ pub(super) fn play(stage: &mut Stage) -> Checked {
         }
         stage.pass(1, 30);
 
+        let finished = made - pending.len() as i64;
         let view = node.settled_view();
         pending.retain_mut(|call| call.try_take().is_none());
         if let Some(view) = view {
             drawn = view.map(&MOVES).get(())?.unwrap_or(0);
             let waiting = pending.len() as i64;
             require(
-                drawn + waiting <= made,
+                finished <= drawn && drawn + waiting <= made,
                 format_args!("{drawn} moves are drawn, and {waiting} of {made} wait"),
             )?;
         }

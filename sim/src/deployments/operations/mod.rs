@@ -20,6 +20,7 @@ mod pages;
 mod requests;
 pub(super) mod site;
 
+use std::hash::Hasher;
 use std::time::Duration;
 
 use hamok::Call;
@@ -63,8 +64,14 @@ pub(super) fn run(world: &mut World, rng: &mut Rng) {
     let mut stage = Stage::new(rng.fork());
     stage.world.audit.unchecked.clone_from(&world.audit.unchecked);
 
-    if let Err(violation) = stage.play(situation) {
+    let verdict = stage.play(situation);
+    world.hash.write_u64(stage.world.hash.finish());
+
+    if let Err(violation) = verdict {
         world.note(format_args!("the situation {name:?} has this trace:\n{}", stage.world.trace));
+        // A violation panics, and a world that is dropped during a panic prints its trace.
+        drop(stage);
+
         let text = format!("in the situation {name:?}, {}", violation.text);
         world.judge(Err(violation.invariant.violated(None, text)));
     }
@@ -75,7 +82,7 @@ impl Stage {
         Self { world: World::new(rng.raw()), rng }
     }
 
-    /// The rules of all servers apply, too.
+    /// The rules of all servers apply, too. Those for each step do not run beside a bare `Machine` or a relay.
     fn play(&mut self, situation: Situation) -> Result<(), Violation> {
         let ending = catch_panic(|| {
             if let Err(error) = situation(self) {
