@@ -253,6 +253,10 @@ pub enum Event {
     /// a peer has received messages from another life that is not older than the current one. The
     /// node is out of service. Start it again with [`Node::new`](crate::Node::new), as a new
     /// incarnation.
+    ///
+    /// An old copy is not always detected. Suppose that you copy a node's file, the node restarts and sends a message
+    /// to a peer, and you then start the node from the copy. That peer detects the copy, unless the peer has restarted
+    /// since the message. If the node has not restarted since the copy was made, this event does not occur.
     StorageOutdated {
         /// The other life.
         life: Life,

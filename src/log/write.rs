@@ -104,7 +104,8 @@ impl Write {
     ///
     /// A power cut can leave a *gap*: the file system has written a later page of the last appends, but not an
     /// earlier one. [`Stored::decode`](crate::Stored::decode) ignores the file from a gap on, unless a later append
-    /// shows that the gap was synced. Without these marks, it reports most gaps as damage.
+    /// shows that the gap was synced. In a log without these marks, `decode` accepts a gap only if the gap reaches the end
+    /// of the file, or covers the header of the last record. It reports any other gap as damage.
     ///
     /// Pass [`Preceding::Synced`] for the first append after each sync, and [`Preceding::Unsynced`] for the others.
     /// A disk that zeroes a sector of the last confirmed appends looks like a power cut, and loses them.

@@ -66,6 +66,10 @@ use crate::types::{ShownTypes, Ticks};
 ///   overtake it, and it is refused if only another of its calls lacks room.
 ///   While two results of a user wait, workers skip the jobs of that user in this queue, from format version 7 on.
 ///   [`Jobs::claim`] still gets them, and if such an attempt fails after a refused `complete`, it does not count.
+/// - **The memory of `serve`.** One call of `serve` starts no further request while two conditions hold: its waiting results
+///   take 64 MiB or more, and their number exceeds its [concurrency](Service::with_concurrency) plus one. Each result counts
+///   as at least 64 KiB. From format version 7 on, workers skip a user with two waiting results, so one user alone
+///   cannot reach that number.
 /// - **Privacy.** A limited client can read the result of a job, or the reason of its failure, only if its own user has
 ///   pushed that job. The events of a job contain its value.
 ///   They omit the reason of a failure.
