@@ -49,14 +49,16 @@ use crate::types::Ticks;
 ///
 /// # Pauses
 ///
-/// A step that is more than half an election timeout late is a *pause*. The node can receive neither all of its ticks, nor none:
+/// A step that is more than half an election timeout late is a *pause*. The messages that arrived during a pause are still
+/// unread, so the ticker must decide how many of the elapsed ticks the node receives before those messages:
 ///
-/// - With all ticks, it would start an election before it receives what its leader has sent meanwhile. An only
-///   voter would end the locks of its learners, whose messages also wait.
-/// - Without any, time would stop for a node whose steps are always late, as in a hidden tab. And to omit a
-///   tick needs [`Input::Resumed`], which ends the guards of the process.
+/// - If a follower received all ticks, it would start an election before it reads the leader's heartbeats.
+/// - If a group has one voter, and that voter received all ticks of a long pause, it would treat its running learners as
+///   unresponsive, and release their locks and owned entries.
+/// - If a node received no ticks, time would stop for a node whose steps are always late, as in a hidden tab.
+/// - If the ticker omits any tick, it must pass [`Input::Resumed`], which invalidates the lock guards of the process.
 ///
-/// So the first row that applies decides:
+/// The first row that applies decides:
 ///
 /// | the node | receives |
 /// |---|---|
