@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hamok::describe::Key;
 
 use super::commits::Commits;
-use super::line::{Kind, Line};
+use super::line::{Kind, Line, Suspicion, overlap};
 use super::suspects::{Lines, NEAR};
 use super::trail::Trail;
 
@@ -63,20 +63,33 @@ impl Focus {
         focus
     }
 
-    /// Returns whether a line writes to the collection of a named key, but only to other keys.
-    pub(super) fn writes_other_key(&self, line: &Line) -> bool {
-        let is_in_message = |key: &Key| self.named.iter().any(|it| it.overlaps(key));
-        self.named.iter().any(|named| {
-            let mut written =
-                line.changed.iter().filter(|key| key.collection == named.collection).peekable();
-            written.peek().is_some() && !written.any(is_in_message)
-        })
+    /// Returns whether a mark on a line would be a guess. A wrong mark is worse than none.
+    pub(super) fn excludes(&self, line: &Line, lines: &Lines) -> bool {
+        self.writes_other_key(line) || replaces_unread_value(line, lines)
     }
 
-    /// A number in the message may equal a key of one collection, and by chance a value of a queue or the id of a job.
+    /// Returns whether a line writes to the collection of a named key, but not certainly to that key.
+    fn writes_other_key(&self, line: &Line) -> bool {
+        let Some(first) = line.changed.iter().find(|key| !self.named_in(key).is_empty()) else {
+            return false;
+        };
+
+        // Of two numbers in a message, one is often a count or a value.
+        match self.named_in(first)[..] {
+            [named] => !line.changed.iter().any(|key| key.overlaps(named)),
+            _ => true,
+        }
+    }
+
+    /// Returns the named keys in the collection of this one.
+    fn named_in(&self, key: &Key) -> Vec<&Key> {
+        Vec::from_iter(self.named.iter().filter(|named| named.collection == key.collection))
+    }
+
+    /// A number in the message may equal a key of a map, and by chance a value of a queue or the id of a job.
     ///
-    /// The message may name its collection. Otherwise a check that has read a queue, and then continued with a map, has
-    /// probably found nothing wrong in that queue.
+    /// A check that has read a queue, and then continued with a map, has probably found nothing wrong in that queue,
+    /// unless its message names it.
     fn without_coincidences<'a>(
         &self,
         mut named: BTreeSet<&'a Key>,
@@ -84,18 +97,14 @@ impl Focus {
         commits: &Commits,
         lines: &Lines,
     ) -> BTreeSet<&'a Key> {
-        let is_meant = |key: &&Key| has_all_words(&key.collection, words);
-        if named.iter().any(is_meant) {
-            named.retain(is_meant);
-            return named;
-        }
-
         let is_candidate = |used: &&Key| named.iter().any(|key| key.collection == used.collection);
         let last =
             self.last_lines.iter().flat_map(|last| &lines.all[*last].keys).find(is_candidate);
+
         let queues = commits.queues();
-        if last.is_some_and(|key| !queues.contains(key.collection.as_str())) {
-            named.retain(|key| !queues.contains(key.collection.as_str()));
+        let is_queue = |key: &Key| queues.contains(key.collection.as_str());
+        if last.is_some_and(|key| !is_queue(key)) {
+            named.retain(|key| !is_queue(key) || has_all_words(&key.collection, words));
         }
         named
     }
@@ -142,6 +151,14 @@ impl<'a> Keys<'a> {
         let known = self.0.entry(&key.collection).or_default().entry(key).or_default();
         *known = relevance.max(*known);
     }
+}
+
+/// Returns whether a line is only suspected of replacing a value, which nobody reads afterwards.
+fn replaces_unread_value(line: &Line, lines: &Lines) -> bool {
+    let is_later_read = |other: &Line| {
+        other.is_read() && other.index >= line.index && overlap(&other.keys, &line.changed)
+    };
+    line.suspicion == Some(Suspicion::Overwrites) && !lines.all.iter().any(is_later_read)
 }
 
 /// Returns whether a line decides, or tries to decide, what others read of its keys.

@@ -26,8 +26,7 @@ impl<'a> Selection<'a> {
             selection.show(lines.all[position].folded_into.unwrap_or(position));
         }
         selection.show_suspects(focus);
-        // A wrong mark is worse than none.
-        selection.causes.retain(|cause| !focus.writes_other_key(&lines.all[*cause]));
+        selection.causes.retain(|cause| !focus.excludes(&lines.all[*cause], lines));
 
         // The search for a smaller run has left the faults that the failure needs.
         let faults = Vec::from_iter(selection.of_kind(Mention::Fault));
@@ -63,7 +62,11 @@ impl<'a> Selection<'a> {
             }
 
             let is_last = focus.last_lines.iter().take(3).any(|last| *last == position);
-            let score = suspicion.weight() + relevance + 2 * u32::from(is_last);
+            let mut score = suspicion.weight() + relevance + 2 * u32::from(is_last);
+            // It must not outrank a suspect that concerns the named key.
+            if focus.excludes(line, lines) {
+                score /= 2;
+            }
             suspects.push((Reverse(score), Reverse(position), suspicion));
         }
         suspects.sort();

@@ -74,6 +74,45 @@ fn only_writes_to_the_named_key_are_marked_although_a_queue_has_the_same_number(
     }
 }
 
+/// Returns the marked lines of a run in which several orders are overwritten. Only that of order 3 does harm.
+fn marks_of_overwritten_orders(message: &'static str) -> Vec<String> {
+    const ORDERS: hamok::Map<u64, u64> = hamok::Map::new("orders");
+    const PAID: hamok::Map<u64, u64> = hamok::Map::new("paid");
+    const STOCK: hamok::Map<u64, u64> = hamok::Map::new("stock");
+
+    let turns = std::rc::Rc::new(std::cell::Cell::new(0));
+    let application = hamok_sim::Application::new(async move |node| {
+        let turn = turns.replace(turns.get() + 1);
+        node.sleep(std::time::Duration::from_secs(turn)).await;
+        for order in [3, 7, 8] {
+            _ = node.retry(ORDERS.set(order, turn)).await;
+            _ = node.retry(PAID.insert(order, 0)).await;
+            _ = node.retry(STOCK.set(order + 10, turn)).await;
+        }
+    })
+    .finally(async move |node| {
+        node.read(|view| view.map(&ORDERS).len());
+        node.read(|view| view.map(&PAID).len());
+        panic!("{message}")
+    });
+
+    let calm = Simulation::new(0).profile(Profile::Calm).record_steps();
+    let text = transcript(&calm.test(application));
+    let (story, _) = text.split_once("WHOLE STORY").expect("it has a story");
+    Vec::from_iter(story.lines().filter(|line| line.starts_with('*')).map(str::to_owned))
+}
+
+#[test]
+fn a_word_that_is_also_the_name_of_a_map_does_not_move_the_mark() {
+    let marks = marks_of_overwritten_orders("order 3 is not paid");
+    assert!(!marks.is_empty() && marks.iter().all(|it| it.contains("orders.set(3,")), "{marks:#?}");
+}
+
+#[test]
+fn nothing_is_marked_if_a_count_may_be_the_key_or_nobody_reads_the_value() {
+    assert_eq!(marks_of_overwritten_orders("7 books of order 3 are missing"), [""; 0]);
+}
+
 #[test]
 fn a_lost_update_is_explained_for_a_remote_map_too() {
     assert_explains(bugs::lost_update_in_store, "baskets.set(", &["has not seen the write"]);
