@@ -133,6 +133,12 @@ impl Error {
         Self { text: "interrupted".to_owned(), code: Exit::Interrupted as u8 }
     }
 
+    /// Ends a command that has a verdict, but has failed to write a file. The exit code only reports this error if the
+    /// run has passed.
+    pub(super) fn beside(self, verdict: Exit) -> Self {
+        if verdict == Exit::Pass { self } else { Self { code: verdict as u8, ..self } }
+    }
+
     pub(super) fn exit(&self) -> u8 {
         self.code
     }

@@ -57,7 +57,9 @@ pub(super) fn check_paths(arguments: &RunOutputArguments) -> Result<(), Error> {
 /// Returns whether the parent of a file is missing, and would be created with this folder.
 fn needs_folder(file: &Path, folder: &Path) -> bool {
     match (path::absolute(file), path::absolute(folder)) {
-        (Ok(file), Ok(folder)) => file.parent().is_some_and(|it| !it.exists() && folder.starts_with(it)),
+        (Ok(file), Ok(folder)) => {
+            file.parent().is_some_and(|it| !it.exists() && folder.starts_with(it))
+        }
         _ => false,
     }
 }
@@ -122,7 +124,7 @@ pub(super) fn present(
         print(&text)?;
         Exit::of(report)
     };
-    files.error.map_or(Ok(exit), Err)
+    files.error.map_or(Ok(exit), |error| Err(error.beside(exit)))
 }
 
 /// The files that a run has written, or has failed to write.

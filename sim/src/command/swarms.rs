@@ -38,9 +38,9 @@ pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
         requires_coverage: arguments.require_coverage,
     };
     print(&result.render(style(arguments.output.format, arguments.output.verbose)))?;
-    error.map_or(explained, Err)?;
 
     let exit = Exit::of_swarm(&report);
+    error.map_or(explained, Err).map_err(|error| error.beside(exit))?;
     if report.is_interrupted {
         return Ok(exit);
     }

@@ -210,6 +210,19 @@ fn a_file_may_lie_in_the_folder_for_failures_before_that_exists() {
     }
 }
 
+#[test]
+fn a_violation_keeps_its_exit_code_if_its_files_cannot_be_written() {
+    fs::write(scratch("no-folder"), "").expect("it can be written");
+    // No group forms with these times.
+    let failing =
+        "--real-servers --election-timeout 200ms --round-trip 2s --time 5s --shrink-steps 0";
+    for command in ["run", "swarm --seeds 1"] {
+        let (code, _, err) = output(&format!("{command} {failing} --out no-folder/failures"));
+        assert_eq!(code, Some(1), "{command}: {err}");
+        assert!(err.contains("no-folder"), "{command}: {err}");
+    }
+}
+
 /// Each write to `/dev/full` fails, as on a disk that fills up during the run.
 #[cfg(target_os = "linux")]
 #[test]
