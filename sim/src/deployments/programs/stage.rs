@@ -75,6 +75,8 @@ pub(super) struct Slot {
     pub(super) starts_at: Option<Duration>,
     pub(super) starts: u64,
     pub(super) disk_hangs_until: Option<Duration>,
+    /// When its disk has last ended a hang.
+    pub(super) disk_resumed_at: Option<Duration>,
     /// Whether its next process runs the second release.
     pub(super) is_upgraded: bool,
     /// Whether its server has stopped outside the group. Only a script starts it again.
@@ -111,6 +113,7 @@ impl Stage {
                 starts_at: None,
                 starts: 0,
                 disk_hangs_until: None,
+                disk_resumed_at: None,
                 is_upgraded: false,
                 has_left: false,
             };

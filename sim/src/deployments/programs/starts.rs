@@ -126,7 +126,10 @@ impl Stage {
 
         // A shutdown times out if the disk hangs, or if a pause has stopped the thread for the disk until now.
         let has_resumed = self.now() <= process.paused_until + TICK;
-        let is_disk_late = has_resumed || self.machines[&machine].disk_hangs_until.is_some();
+        let slot = &self.machines[&machine];
+        let is_catching_up =
+            slot.disk_resumed_at.is_some_and(|at| self.now() <= at + DISK_BACKLOG_TIME);
+        let is_disk_late = has_resumed || slot.disk_hangs_until.is_some() || is_catching_up;
         if let Some(Err(error)) = process.stopped.clone()
             && !(is_disk_late && is_disk_timeout(&error))
         {
@@ -190,6 +193,9 @@ impl Stage {
         self.servers().iter().map(|machine| self.machines[machine].address.clone()).collect()
     }
 }
+
+/// The time in which a disk completes the writes that have waited while it hung.
+const DISK_BACKLOG_TIME: Duration = Duration::from_millis(500);
 
 fn is_disk_timeout(error: &Error) -> bool {
     matches!(error, Error::Disk(DiskError::File { error, .. }) if error.kind() == ErrorKind::TimedOut)

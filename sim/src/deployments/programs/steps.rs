@@ -145,6 +145,7 @@ impl Stage {
         for machine in self.all() {
             let slot = self.slot(machine);
             if slot.disk_hangs_until.take_if(|until| *until <= now).is_some() {
+                slot.disk_resumed_at = Some(now);
                 let folder = slot.folder.expect("only a server's disk hangs");
                 self.world.set_disk_hung(folder, false);
             }

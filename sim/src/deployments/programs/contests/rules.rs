@@ -217,13 +217,16 @@ fn does_loser_back_off(outcome: &Outcome) -> Verdict {
             format!("{made:?} adds {added} entries to the log")
         })?;
     }
-    if made.time() <= WARNING_TIME {
+
+    // It first uses up its attempts and its turn, and each of those takes round trips.
+    let warning_time = WARNING_TIME + 20 * outcome.plan.round_trip;
+    if made.time() <= warning_time {
         return Ok(());
     }
 
     let warning = outcome.warnings.get(&outcome.actor);
     let is_explained = warning.is_some_and(|warning| {
-        warning.at <= made.begun + WARNING_TIME && warning.text.contains(BOARD.name())
+        warning.at <= made.begun + warning_time && warning.text.contains(BOARD.name())
     });
     require(is_explained, || format!("{made:?} has the warning {warning:?}"))
 }
