@@ -142,6 +142,14 @@ fn check_wait(stage: &mut Stage, store: &Store) -> Checked<u8> {
     if is_silent {
         stage.disturb()?;
         stage.cluster.advance(LONG);
+
+        // The next leader only knows what the group has recorded.
+        if stage.rng.chance(500_000) {
+            for id in stage.members() {
+                stage.cluster.restart(id);
+            }
+            stage.cluster.advance(LONG);
+        }
         stage.cluster.set_plain_store(store.clone());
     }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use hamok::GroupId;
+
 use super::actions::Action;
 use super::evening::{Evening, Present};
 use super::rules::{DEPARTURES, WAY_OUT};
@@ -36,6 +38,10 @@ impl Evening<'_> {
                 self.world
                     .note(format_args!("{count} of {} voters are cut off, and recover", 2 * count));
                 self.recover_apart(&halves, rng);
+            }
+            2 if count == 1 => {
+                self.world.note("one of two voters closes its window on a slow link");
+                self.quit_slowly(&halves, rng);
             }
             _ => {
                 self.world
@@ -74,7 +80,7 @@ impl Evening<'_> {
     }
 
     fn leave_slowly(&mut self, halves: &Halves, mut rng: Rng) {
-        let group = self.find(halves.staying[0]).map(|player| player.status.group);
+        let group = self.find(halves.staying[0]).and_then(|player| player.status.group);
         self.game.departed.clear();
 
         // Calls may fail on such links, as during any other fault.
@@ -105,29 +111,63 @@ impl Evening<'_> {
 
         if !self.game.may_end && halves.going.iter().all(|n| self.game.departed.contains(n)) {
             self.world.note("half of the voters have left cleanly");
-            self.pass(ELECTION_TIME);
-            let continues = |evening: &Self| {
-                let is_led = |player: &Present| {
-                    let is_its_leader =
-                        |other: &&Present| Some(other.peer().id) == player.status.leader;
-                    Some(player.status.group) == group
-                        && evening
-                            .group_of(player)
-                            .into_iter()
-                            .find(is_its_leader)
-                            .is_some_and(Present::leads)
-                };
-                halves.staying.iter().all(|n| evening.find(*n).is_some_and(is_led))
-            };
-
-            let deadline = self.world.now() + 2 * ELECTION_TIME;
-            while !continues(self) && self.world.now() < deadline {
-                self.pass(LOOK);
-            }
-            let text = "half of the voters have left cleanly, and the others have no majority";
-            self.world.require(continues(self), DEPARTURES, text);
+            self.require_majority(halves, group, "half of the voters have left cleanly");
         }
         self.settle(Conduct::FollowAdvice);
+    }
+
+    /// `quit_now` takes up to twice its usual two seconds if the other voter would lose its majority.
+    fn quit_slowly(&mut self, halves: &Halves, mut rng: Rng) {
+        let n = halves.going[0];
+        let group = self.find(n).and_then(|player| player.status.group);
+        let begun = self.world.now();
+        self.has_stalled = true;
+        self.calm_at = begun + SLOW_TIME;
+
+        let round_trip = Duration::from_millis(rng.between(400, 750));
+        self.world.host(&self.players[n].resident.name).link.round_trip = round_trip;
+        self.act(&[Action::QuitNow], &[n], rng.fork());
+
+        let mut has_lost_leader = false;
+        while self.world.now() < self.calm_at
+            && let Some(player) = self.find(n)
+        {
+            has_lost_leader |= player.status.leader.is_none();
+            self.pass(LOOK);
+        }
+        let usual = self.setup.deployment.link;
+        self.world.set_links(|link| link.round_trip = usual.round_trip);
+        self.calm_at = self.world.now();
+
+        let is_early = self.world.now() < begun + Duration::from_secs(3);
+        if is_early && !has_lost_leader && !self.game.may_end {
+            self.require_majority(halves, group, "one of two voters has quit with time to spare");
+        }
+        self.settle(Conduct::FollowAdvice);
+    }
+
+    fn require_majority(&mut self, halves: &Halves, group: Option<GroupId>, cause: &str) {
+        self.pass(ELECTION_TIME);
+        let continues = |evening: &Self| {
+            let is_led = |player: &Present| {
+                let is_its_leader =
+                    |other: &&Present| Some(other.peer().id) == player.status.leader;
+                player.status.group == group
+                    && evening
+                        .group_of(player)
+                        .into_iter()
+                        .find(is_its_leader)
+                        .is_some_and(Present::leads)
+            };
+            halves.staying.iter().all(|n| evening.find(*n).is_some_and(is_led))
+        };
+
+        let deadline = self.world.now() + 2 * ELECTION_TIME;
+        while !continues(self) && self.world.now() < deadline {
+            self.pass(LOOK);
+        }
+        let text = format_args!("{cause}, and the others have no majority");
+        self.world.require(continues(self), DEPARTURES, text);
     }
 
     fn crash_and_return(&mut self, halves: &Halves, mut rng: Rng) {

@@ -11,7 +11,7 @@
 //! | `hoarding.rs` | a limited user who leaves results in many services |
 //! | `crowd.rs`, `lines.rs`, `repeats.rs` | waiters that give up, what they wait for, and updates that change nothing |
 //! | `restarts.rs`, `outage.rs` | consumers that stop; calls beside a store that stays down |
-//! | `errands.rs` | small programs of one user, each with a model of its results |
+//! | `errands.rs`, `errand_list.rs` | small programs of one user, each with a model of its results |
 //! | `streams.rs`, `handles.rs`, `waits.rs` | errands: streams; other ways to call; lone waiters and withdrawn requests |
 //! | `further_calls.rs`, `comparisons.rs` | errands: updates with further calls; values of an earlier version |
 //! | `admission.rs`, `untrusted.rs`, `slow_readers.rs`, `results.rs` | errands at the limits of a gateway and of sessions |
@@ -19,6 +19,7 @@
 mod admission;
 mod comparisons;
 mod crowd;
+mod errand_list;
 mod errands;
 mod further_calls;
 mod group;
@@ -46,7 +47,7 @@ use std::time::Duration;
 
 use hamok::clients::Rights;
 
-pub(super) use self::errands::run_errands;
+pub(super) use self::errand_list::run_errands;
 use self::group::{Group, Process, TICK};
 use self::rest::Rest;
 use self::rules::FAIR;

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use futures_util::future::join;
+use futures_util::future::{join, join_all};
 use futures_util::stream::FuturesOrdered;
 use hamok::clients::Rights;
 use hamok::{Failure, Map, ProblemKind, RemoteMap, Ticks};
@@ -33,6 +33,8 @@ pub(super) enum Act {
     Waits,
     /// The same, but it gives up.
     GivesUp,
+    /// It makes several changes of that map. Their timeouts begin at this many milliseconds.
+    Expires(u64),
     /// It reads the map that is down, and waits for the result in another task.
     WaitsToRead,
     /// It makes this many changes at once, and a read.
@@ -52,6 +54,8 @@ struct Books {
     /// The results of the changes that wait, by their order.
     results: RefCell<Vec<Option<FormerValue>>>,
     waiting_reads: Cell<u64>,
+    /// The keys of the changes that have ended as not executed.
+    unwritten: RefCell<Vec<u64>>,
 }
 
 type FormerValue = Result<Option<u64>, Failure>;
@@ -77,6 +81,9 @@ impl Act {
         for _ in 0..rng.between(2, 9) {
             acts.push(*rng.pick(&Self::ALL));
         }
+        if rng.chance(300_000) {
+            acts.extend([Self::Expires(rng.between(1_000, 3_000)), Self::Pauses(6)]);
+        }
         acts
     }
 }
@@ -90,6 +97,7 @@ pub(super) fn play(plan: Plan, acts: &[Act], ends_offline: bool) -> Vec<Violatio
         seats: Cell::new(0),
         results: RefCell::default(),
         waiting_reads: Cell::new(0),
+        unwritten: RefCell::default(),
     });
     // A limited client cannot change a remote map.
     let process = match plan.user {
@@ -126,6 +134,13 @@ pub(super) fn play(plan: Plan, acts: &[Act], ends_offline: bool) -> Vec<Violatio
     let text = format_args!("a read of {acts:?} still waits although the store is back");
     books.scene.require(books.waiting_reads.get() == 0, UNBLOCKED, text);
 
+    for key in books.unwritten.take() {
+        let stored = group.retry(Process::HOST, INVOICES.read(key)).map_err(|it| it.to_string());
+        let text =
+            format_args!("a change of {acts:?} was not executed, but the store has {stored:?}");
+        books.scene.require(stored == Ok(None), UNBLOCKED, text);
+    }
+
     // Each of them has replaced the value of the one before.
     for (order, result) in (0_u64..).zip(books.results.take()) {
         let text = format_args!("change {order} of {acts:?} ends with {result:?}");
@@ -149,6 +164,11 @@ impl Books {
                 has_ended.set(true);
                 let _ = node.call(INVOICES.set(1, 1).with_timeout(Ticks::new(4))).await;
             }
+            Act::Expires(first) => {
+                has_ended.set(true);
+                let times = (0..8).map(|step| Duration::from_millis(first + 300 * step));
+                join_all(times.map(|time| self.write_within(node, time))).await;
+            }
             Act::WaitsToRead => {
                 has_ended.set(true);
                 self.read_unavailable(node).await;
@@ -168,8 +188,17 @@ impl Books {
                 self.scene.require(read == Ok(Some(value)), UNBLOCKED, text);
             }
         }
-        if !matches!(act, Act::Waits | Act::GivesUp | Act::WaitsToRead) {
+        if !matches!(act, Act::Waits | Act::GivesUp | Act::Expires(_) | Act::WaitsToRead) {
             has_ended.set(true);
+        }
+    }
+
+    async fn write_within(&self, node: &AppNode, time: Duration) {
+        // The other acts use the first keys.
+        let key = 10 + self.scene.next_number();
+        let result = node.call(INVOICES.set(key, 1).with_timeout(node.ticks(time))).await;
+        if let Err(Failure::NotExecuted(_)) = result {
+            self.unwritten.borrow_mut().push(key);
         }
     }
 

@@ -6,6 +6,7 @@ use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::join_all;
 use hamok::clients::{AtMost, Rights};
 use hamok::{Collection, Jobs, Lock, Service};
@@ -17,6 +18,7 @@ use crate::deployments::expectation::{Checked, same};
 
 const DOOR: Lock<()> = Lock::new("door");
 const TASKS: Jobs<u8> = Jobs::new("tasks");
+const INBOX: hamok::Queue<u8> = hamok::Queue::new("inbox");
 const DESK: Service<u8, ()> = Service::new(Jobs::new("desk"));
 
 /// What happens to a request while it waits.
@@ -115,6 +117,35 @@ fn reopen(
         Mishap::Closing => group.retry(user, collection.reopen()),
         Mishap::Nothing | Mishap::Removal => Ok(()),
     }
+}
+
+/// A task drops its waits for values at any moment, also after a value has arrived. Its later waits get all values.
+pub(super) fn run_dropped(mut errand: Errand) -> Checked {
+    let mut group = errand.group(Tuning::default());
+    let user = errand.process(&mut group, Rights::user("eve").read(&INBOX).pop(&INBOX));
+    let values = Vec::from_iter(0..errand.rng.between(1, 6) as u8);
+    group.retry(Process::HOST, INBOX.push_all(values.clone()))?;
+
+    let pauses = Vec::from_iter(values.iter().map(|_| errand.time(0, 300)));
+    let mut taken = group.perform(user, async |node| {
+        let mut taken = Vec::new();
+        for pause in pauses {
+            // Unlike a timeout, a `select!` need not poll the wait once more before it drops it.
+            let mut wait = Box::pin(node.next_value(&INBOX));
+            match wait.as_mut().now_or_never() {
+                Some(value) => taken.push(value?),
+                None => node.sleep(pause).await,
+            }
+        }
+
+        while let Some(value) = node.timeout(Duration::from_secs(2), node.next_value(&INBOX)).await
+        {
+            taken.push(value?);
+        }
+        Ok(taken)
+    })?;
+    taken.sort_unstable();
+    same("the values after dropped waits", taken, values)
 }
 
 /// While a client has no connection, some of its callers give up. Only the requests of the others reach the worker.
