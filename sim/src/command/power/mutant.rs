@@ -20,6 +20,8 @@ pub(super) struct Mutant {
     pub(super) breaks: String,
     /// The situation in which it does harm.
     pub(super) needs: String,
+    /// The profile that has this situation, if neither the id nor the changed files select it.
+    profile: Option<ServerProfile>,
     /// The fault or checker without which the simulator misses the bug.
     pub(super) missing: Option<String>,
     /// The type or rule that makes the bug impossible or harmless.
@@ -46,6 +48,9 @@ const SOURCES: [&str; 3] = ["src/", "app/src/", "server/src/"];
 impl Mutant {
     /// Returns the only profile that runs the code which it changes.
     pub(super) fn scenario(&self) -> Option<ServerProfile> {
+        if self.profile.is_some() {
+            return self.profile;
+        }
         if self.id.starts_with('F') {
             return Some(ServerProfile::Clients);
         }
@@ -99,8 +104,17 @@ impl Mutant {
         if edits.is_empty() && prevented.is_none() {
             return Err("there is no change".to_owned());
         }
+
+        let mut profile = None;
+        if let Ok(name) = field("Profile") {
+            let found = ServerProfile::ALL.into_iter().find(|it| it.name() == name);
+            profile =
+                Some(found.ok_or_else(|| format!("`{name}` is no profile of whole servers"))?);
+        }
+
         Ok(Self {
             path: path.to_owned(),
+            profile,
             title: field(&id)?,
             harm: field("Harm")?,
             breaks: field("Breaks")?,
