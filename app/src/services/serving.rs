@@ -96,8 +96,7 @@ impl AppNode {
     ///
     /// If the group has no [room](Service#results) for a result, the result waits, and the time limit does not pass. Requests of
     /// other users continue. After ten minutes, the wait of a request counts as an exceeded time limit, and so does that of an
-    /// asked job before format version 7. No further request begins while the results that wait have 64 MiB, unless one user
-    /// alone could have that many. Each counts as at least 64 KiB.
+    /// asked job before format version 7. If too many results wait, no further request begins; [`Service`] has that limit.
     ///
     /// In none of these cases does the request run again. The log gets at most ten such lines in ten seconds, through
     /// `tracing`. Return the refusal of a request as a result, with a type such as `Result<Receipt, Refused>`.

@@ -30,10 +30,18 @@ pub enum ClientInput {
 impl fmt::Debug for ClientInput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Opened(number, _) => f.debug_tuple("Opened").field(number).finish_non_exhaustive(),
-            Self::Received(number, frame) => f.debug_tuple("Received").field(number).field(frame).finish(),
-            Self::Closed(number, reason) => f.debug_tuple("Closed").field(number).field(reason).finish(),
-            Self::Request(id, request) => f.debug_tuple("Request").field(id).field(request).finish(),
+            Self::Opened(number, _) => {
+                f.debug_tuple("Opened").field(number).finish_non_exhaustive()
+            }
+            Self::Received(number, frame) => {
+                f.debug_tuple("Received").field(number).field(frame).finish()
+            }
+            Self::Closed(number, reason) => {
+                f.debug_tuple("Closed").field(number).field(reason).finish()
+            }
+            Self::Request(id, request) => {
+                f.debug_tuple("Request").field(id).field(request).finish()
+            }
             Self::Resumed => f.write_str("Resumed"),
             Self::Token(number, _) => f.debug_tuple("Token").field(number).finish_non_exhaustive(),
         }
