@@ -1,7 +1,9 @@
 //! What the handles, the guards and the backend of a node share.
 //!
 //! Each subject declares its own state, and this file only collects them. Its methods are those that several subjects
-//! need: to make a call, to sleep, and to read the node.
+//! need, such as to make a call, to sleep, or to read the node.
+//!
+//! The layers only order the imports. Through these fields, a poll also reads the holdings, and a shutdown the queues.
 
 use std::fmt;
 use std::future::poll_fn;

@@ -1,4 +1,4 @@
-// A number of places that callers take, and wait for in their order. `app/src/support/semaphore.rs` has them in Rust.
+// A number of places that callers take, and wait for in their order. `app/src/support/semaphore.rs` is its twin.
 
 /** One of a few places, or else a position in the line for them. */
 export class Place {

@@ -1,4 +1,7 @@
-//! What Raft asks its node, since it cannot read or build a command.
+//! What Raft asks its node, since it does not decode or build commands.
+//!
+//! It learns two further facts elsewhere: `clock.rs` asks a payload whether it restarts the clock, and `symptoms.rs` hashes the
+//! first bytes of a proposal to recognize its copies.
 
 use core::fmt::Debug;
 use core::panic::RefUnwindSafe;

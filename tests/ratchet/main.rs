@@ -156,7 +156,7 @@ fn raft_knows_no_command_and_no_limit_of_the_state() {
     assert_eq!(imports, [], "ask the `Policy` instead");
 
     for (path, text) in sources.iter().filter(|(path, _)| path.starts_with("src/raft/")) {
-        for name in ["state_limit", "first_limit", "Request::", "RequestKind"] {
+        for name in ["state_limit", "first_limit", "RequestKind", " Request::", ".content()"] {
             assert!(!code_of(text).contains(name), "{path} uses `{name}`");
         }
     }
@@ -176,6 +176,26 @@ fn the_application_layer_imports_only_from_lower_layers() {
     // `Shared` contains the state of each subject. Without a circle, that state cannot use `Shared`.
     imports.retain(|import| import.from != "shared.rs");
     assert_downwards("app/src/", &imports, APPLICATION);
+}
+
+#[test]
+fn the_targets_in_the_log_of_the_application_layer_stay() {
+    let mut targets = Vec::new();
+    for (path, text) in sources().iter().filter(|(path, _)| path.starts_with("app/src/")) {
+        let Some((_, rest)) = text.split_once("const LOG_TARGET: &str = \"hamok_app::") else {
+            continue;
+        };
+        targets.extend(rest.split('"').next().map(str::to_owned));
+        assert_eq!(
+            text.matches("tracing::").count(),
+            text.matches("target: LOG_TARGET").count(),
+            "{path}"
+        );
+    }
+
+    targets.sort();
+    targets.dedup();
+    assert_eq!(targets, ["client_log", "consumers", "ending", "requesting", "serving", "workers"]);
 }
 
 #[test]

@@ -5,7 +5,7 @@
 //! | `scheduler.rs` | decides when a call is sent, waits for its turn, is repeated, is withdrawn or times out |
 //! | `pending.rs` | one call without a result |
 //! | `waiting.rs` | the calls that wait for their turn |
-//! | `retry.rs` | which failures are repeated, and after which pause |
+//! | `retry.rs` | which failures are temporary, and the pause after them; the scheduler has the exceptions |
 //! | `interruption.rs` | the events of a client that fail all waiting work: a refusal, or another user |
 //! | `state.rs` | what callers share with the scheduler |
 //! | `inbox.rs` | the calls and tasks that the backend has not taken yet |

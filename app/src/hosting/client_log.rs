@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use hamok::clients::ClientEvent;
 
+/// Programs filter their logs by it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "hamok_app::client_log";
+
 #[derive(Debug, Default)]
 pub(crate) struct ClientLog {
     /// Whether a refusal was logged since the last connection.
@@ -26,12 +29,12 @@ impl ClientLog {
             ClientEvent::Refused(_) if self.is_refused => {}
             ClientEvent::Refused(_) => {
                 self.is_refused = true;
-                tracing::warn!("{event}");
+                tracing::warn!(target: LOG_TARGET, "{event}");
             }
             ClientEvent::Denied { .. } => self.on_denied(now, event),
-            ClientEvent::UserChanged => tracing::info!("{event}"),
+            ClientEvent::UserChanged => tracing::info!(target: LOG_TARGET, "{event}"),
             ClientEvent::LeaseLost | ClientEvent::FollowEnded { .. } | _ => {
-                tracing::warn!("{event}")
+                tracing::warn!(target: LOG_TARGET, "{event}")
             }
         }
     }
@@ -49,8 +52,10 @@ impl ClientLog {
         self.denials += 1;
         let text = event.to_string().replace(char::is_control, " ");
         match mem::take(&mut self.skipped) {
-            0 => tracing::warn!("{text}"),
-            skipped => tracing::warn!("{text}; {skipped} earlier denials were left out"),
+            0 => tracing::warn!(target: LOG_TARGET, "{text}"),
+            skipped => {
+                tracing::warn!(target: LOG_TARGET, "{text}; {skipped} earlier denials were left out")
+            }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What the callers and the workers of services wait for.
+//! What the workers of a process wait for. The callers in `services/` wait for the same room, so they use it, too.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
@@ -10,7 +10,7 @@ use crate::support::reports::Reports;
 use crate::support::semaphore::Semaphore;
 use crate::support::watch::{Watch, locked};
 
-/// What the callers and the workers of all services in a process share.
+/// What the workers and the callers of all job queues in a process share.
 pub(crate) struct JobState {
     /// For the reads that a gateway delays until their jobs end. They are pending calls for all that time.
     pub(crate) long_reads: Arc<Semaphore>,

@@ -21,6 +21,9 @@ use crate::shared::Shared;
 use crate::support::observation::{Activity, Observed, Progress};
 use crate::support::watch::unless;
 
+/// Programs filter their logs by it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "hamok_app::workers";
+
 /// A job for a worker. See [`work`](crate::AppNode::work).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -203,12 +206,12 @@ where
         Ok(Some(Err(_))) if held.shared.holdings.process.get().closing > 0 => return End::Release,
         Ok(Some(Err(reason))) => reason,
         Ok(None) => {
-            tracing::warn!("{} is interrupted, since another worker may get it", receipt.job());
+            tracing::warn!(target: LOG_TARGET, "{} is interrupted, since another worker may get it", receipt.job());
             return End::Release;
         }
         Err(panic) => format!("panicked: {}", text_of(&*panic)),
     };
-    tracing::debug!("{} failed in attempt {number}: {reason}", receipt.job());
+    tracing::debug!(target: LOG_TARGET, "{} failed in attempt {number}: {reason}", receipt.job());
     let delay = Duration::from_secs(1 << (number - 1).min(6)).min(MAX_RETRY_DELAY);
     End::Fail { reason: reason.chars().take(MAX_REASON).collect(), delay }
 }

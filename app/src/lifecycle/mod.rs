@@ -3,7 +3,7 @@
 //! | file | job |
 //! |---|---|
 //! | `ready.rs` | waits until the node can serve |
-//! | `shutdown.rs` | `wind_down`: waits for pops, handlers, guards and jobs, and then releases what the process holds |
+//! | `shutdown.rs` | `wind_down`: waits for values, guards and jobs at the same time, and then releases what the process holds |
 //! | `watchdog.rs` | releases that if the application is stuck |
 //! | `state.rs` | the signs of life of the application |
 

@@ -14,6 +14,9 @@ use crate::calls::retry::Persistence::{Always, Retry};
 use crate::holdings::holding::{End, Holding};
 use crate::shared::Shared;
 
+/// Programs filter their logs by it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "hamok_app::ending";
+
 /// Keeps a process from taking jobs, locks and values of queues, until it is dropped. Returned by
 /// [`AppNode::wind_down`](crate::AppNode::wind_down).
 #[derive(Debug)]
@@ -55,7 +58,7 @@ pub(crate) async fn wind_down(shared: &Arc<Shared>, patience: Duration) -> Wound
     }
     for holding in others.iter().filter(|it| it.state.get().end.is_none()) {
         let name = holding.subject.name();
-        tracing::warn!("{name:?} is still in use after {patience:?}, and is left to its timeout");
+        tracing::warn!(target: LOG_TARGET, "{name:?} is still in use after {patience:?}, and is left to its timeout");
     }
     shared.timeout(RELEASE_TIME, release(shared)).await;
     wound_down
@@ -68,6 +71,7 @@ async fn await_values(shared: &Shared, patience: Duration) {
     let handled = shared.queues.handlings.wait_for(|count| *count == 0);
     if shared.timeout(patience, handled).await.is_none() {
         tracing::warn!(
+            target: LOG_TARGET,
             "a popped value is still being handled after {patience:?}, so it may be lost"
         );
     }
@@ -81,7 +85,7 @@ async fn await_pops(shared: &Shared, patience: Duration) {
             return;
         }
         if shared.timeout(patience, progress).await.is_none() {
-            tracing::warn!("a pop has no result after {patience:?}, so its value may be lost");
+            tracing::warn!(target: LOG_TARGET, "a pop has no result after {patience:?}, so its value may be lost");
             return;
         }
     }

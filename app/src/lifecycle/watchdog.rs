@@ -9,6 +9,9 @@ use crate::holdings::holding::End;
 use crate::shared::Shared;
 use crate::support::panics::contain;
 
+/// Programs filter their logs by it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "hamok_app::ending";
+
 /// The number of checks within the limit for a stuck application. Unlike its time, they do not pass
 /// while the whole process is paused.
 const ROUNDS: u32 = 8;
@@ -28,7 +31,9 @@ pub(crate) async fn watch_application(shared: Arc<Shared>, limit: Duration) {
             });
             if is_stuck {
                 let reason = format!("the application did not respond for {limit:?}");
-                contain(|| tracing::warn!("giving up {:?}: {reason}", holding.subject.name()));
+                contain(
+                    || tracing::warn!(target: LOG_TARGET, "giving up {:?}: {reason}", holding.subject.name()),
+                );
                 holding.withdraw();
                 holding.end(End::Fail { reason, delay: Duration::ZERO });
             }
@@ -40,7 +45,9 @@ pub(crate) async fn watch_application(shared: Arc<Shared>, limit: Duration) {
             } else {
                 "restart this process, since the format of the group is too old to give up its entries"
             };
-            contain(|| tracing::warn!("no sign of life for {limit:?}; {action}"));
+            contain(
+                || tracing::warn!(target: LOG_TARGET, "no sign of life for {limit:?}; {action}"),
+            );
         }
         if rounds >= ROUNDS {
             end(&shared).await;

@@ -1,6 +1,6 @@
 //! Waits for the next value of a queue.
 //!
-//! The waits for one queue form a *wait queue*. One task of the backend pops for all of them, so a dropped wait drops no pop.
+//! The tasks that wait for the values of one `Queue` form a *wait queue*. One task of the backend pops for all of them, so a dropped wait drops no pop.
 //! That task works in rounds. A round pops no more values than the process has seen in the queue, and the next round
 //! sees the effects of those pops. So each value causes at most one pop.
 
@@ -31,6 +31,9 @@ use crate::streams::feed::Gap;
 use crate::support::observation::{Activity, Observed, Progress};
 use crate::support::panics::{contain, contained};
 use crate::support::watch::{Watch, locked, unless, yield_now};
+
+/// Programs filter their logs by it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "hamok_app::consumers";
 
 /// Keeps a wait queue listed.
 struct WaitQueueRef {
@@ -176,6 +179,7 @@ pub(crate) fn end_waits(shared: &Shared, not_executed: &Failure, unknown: &Failu
 fn report_untaken(queue: &str, count: usize) {
     contain(|| {
         tracing::warn!(
+            target: LOG_TARGET,
             "no wait has taken {count} popped values of {queue:?}, so they may be lost; take values with \
              `consume`, and do not drop its future"
         );
@@ -244,7 +248,7 @@ impl Consumer {
         })
     }
 
-    /// Waits until the queue may have a value, or the wait queue has no wait.
+    /// Waits until the queue may have a value, or nobody waits any more.
     async fn await_change(&self) -> Result<(), Failure> {
         let shared = &self.wait_queue.shared;
         // The backend passes on no event while its tasks run, so none is missed since the length was read.

@@ -19,6 +19,9 @@ use crate::node::AppNode;
 use crate::shared::Shared;
 use crate::support::watch::locked;
 
+/// Programs filter their logs by it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "hamok_app::requesting";
+
 /// Why [`request`](AppNode::request) returns no result.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
@@ -160,7 +163,7 @@ impl AppNode {
                 }
             }
         };
-        tracing::warn!("a request to {queue:?} has expired: {cause}{omitted}");
+        tracing::warn!(target: LOG_TARGET, "a request to {queue:?} has expired: {cause}{omitted}");
     }
 }
 

@@ -28,6 +28,9 @@ use crate::support::panics::shielded;
 use crate::support::reports::Reports;
 use crate::support::watch::{Watch, locked, unless};
 
+/// Programs filter their logs by it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "hamok_app::serving";
+
 /// One call of `serve`.
 struct Server<'a, T, R, C, X> {
     node: &'a AppNode,
@@ -228,6 +231,7 @@ where
         let queue = self.service.jobs().name();
         if let Some(omitted) = locked(&self.reports).admit(self.node.shared().host.now()) {
             tracing::error!(
+                target: LOG_TARGET,
                 "{queue:?} is not served while {} MiB of results wait for room; return smaller results{omitted}",
                 MAX_UNSTORED_BYTES >> 20
             );
@@ -302,7 +306,7 @@ where
     fn fail(&self, id: JobId, what: fmt::Arguments<'_>) -> &'static str {
         let queue = self.service.jobs().name();
         if let Some(omitted) = locked(&self.reports).admit(self.node.shared().host.now()) {
-            tracing::error!("{id} of {queue:?} {what}{omitted}");
+            tracing::error!(target: LOG_TARGET, "{id} of {queue:?} {what}{omitted}");
         }
         "the worker's log has the reason"
     }

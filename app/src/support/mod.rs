@@ -1,4 +1,4 @@
-//! Building blocks that know nothing about a node.
+//! Building blocks that need no other part of this crate.
 //!
 //! | file | job |
 //! |---|---|

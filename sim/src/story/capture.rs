@@ -131,7 +131,7 @@ pub(crate) fn note_of_task(text: impl FnOnce() -> String) {
 
 fn log(event: &Event<'_>, text: &str) {
     // The story has its own lines about attempts at jobs.
-    if event.metadata().target() == "hamok_app::jobs::workers" {
+    if event.metadata().target() == "hamok_app::workers" {
         return;
     }
 

@@ -8,7 +8,7 @@
 //! that the player supports all of their versions. That is true, since the lowest version that is demanded is 5.
 //!
 //! The node may [prefer](crate::raft::Policy::preferred_version) a later version, if all players support it. To show its own
-//! support, the caller first demands that one for one election timeout. A leader that lacks it ignores that demand.
+//! support, the caller first demands that one for one election timeout. A leader of release 0.1.4 ignores a demand for version 7.
 //! Those replies may be lost, so a demand does not lower the version that a player has announced to the leader's server.
 
 use super::replaceable::Demand;
