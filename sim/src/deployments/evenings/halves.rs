@@ -140,7 +140,12 @@ impl Evening<'_> {
         self.calm_at = self.world.now();
 
         let is_early = self.world.now() < begun + Duration::from_secs(3);
-        if is_early && !has_lost_leader && !self.game.may_end {
+
+        // A player that finds no successor ends the lobby, which also counts as its departure.
+        self.pass(ELECTION_TIME);
+        let keeps_seat = !self.game.departed.contains(&n);
+        let is_abandoned = keeps_seat && self.find(halves.staying[0]).is_some();
+        if is_early && !has_lost_leader && is_abandoned {
             self.require_majority(halves, group, "one of two voters has quit with time to spare");
         }
         self.settle(Conduct::FollowAdvice);

@@ -44,7 +44,7 @@ const KINDS: [Kind; 14] = [
 ];
 
 /// Draws some errands of these kinds of users, and judges them.
-pub(in crate::deployments) fn run_errands(world: &mut World, rng: &mut Rng, users: &[User]) {
+pub(crate) fn run_errands(world: &mut World, rng: &mut Rng, users: &[User]) {
     for kind in KINDS {
         let errand = Errand { user: *rng.pick(users), rng: rng.fork() };
         let user = errand.user;

@@ -7,17 +7,17 @@ use hamok_server::machine::{Input, Machine, Output};
 
 use crate::deployments::process::Program;
 
-pub(in crate::deployments) struct Bare {
-    pub(in crate::deployments) machine: Machine,
+pub(crate) struct Bare {
+    pub(crate) machine: Machine,
     /// Whether all inputs share one step.
-    pub(in crate::deployments) is_batched: bool,
-    pub(in crate::deployments) inputs: Vec<Input>,
+    pub(crate) is_batched: bool,
+    pub(crate) inputs: Vec<Input>,
     /// The outputs that are not for the adapter.
-    pub(in crate::deployments) results: Vec<Output>,
+    pub(crate) results: Vec<Output>,
 }
 
 impl Bare {
-    pub(in crate::deployments) fn new(machine: Machine, is_batched: bool) -> Self {
+    pub(crate) fn new(machine: Machine, is_batched: bool) -> Self {
         Self { machine, is_batched, inputs: Vec::new(), results: Vec::new() }
     }
 }

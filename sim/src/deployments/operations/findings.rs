@@ -12,7 +12,7 @@ use hamok::{
 };
 use hamok_server::Input;
 
-use super::Stage;
+use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require};
 use crate::deployments::pid::Pid;
 use crate::deployments::spec::Spec;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use hamok::Map;
 use hamok_server::{Pending, Settings};
 
-use super::Stage;
+use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
 
 const MOVES: Map<(), i64> = Map::new("moves");

@@ -6,7 +6,7 @@ use std::time::Duration;
 use hamok::ProblemKind;
 use hamok_server::{Bytes, Input, Invitation, LobbyKey, Output, Settings, Ticket};
 
-use super::Stage;
+use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
 use crate::deployments::pid::Pid;
 use crate::deployments::process::Program;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hamok::{Collection, Failure, NotExecuted, ProblemKind, Queue};
 
-use super::Stage;
+use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
 use crate::deployments::faults::Cut;
 use crate::deployments::spec::Spec;

@@ -11,8 +11,8 @@ use hamok_server::health::{Certificate, CertificateRole};
 use hamok_server::machine::{Input, Machine, Output};
 use hamok_server::{Invitation, LobbyPhase, Settings};
 
-use super::Stage;
 use super::bare::Bare;
+use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
 use crate::deployments::faults::Cut;
 use crate::deployments::pid::Pid;

@@ -3,6 +3,7 @@
 //!
 //! | file | content |
 //! |---|---|
+//! | `stage.rs` | the world of one situation |
 //! | `findings.rs` | a finding appears with its cause, and ends with it |
 //! | `joining.rs` | a server joins the group of its deployment, and no other one |
 //! | `invitations.rs`, `requests.rs` | the texts that players paste; the requests of load balancers and browsers |
@@ -19,31 +20,14 @@ mod machines;
 mod pages;
 mod requests;
 pub(super) mod site;
+mod stage;
 
 use std::hash::Hasher;
-use std::time::Duration;
 
-use hamok::Call;
-
-use super::expectation::Checked;
-use super::pid::Pid;
-use super::spec::Spec;
+pub(super) use self::stage::OPERATED;
+use self::stage::{Situation, Stage};
 use super::world::World;
-use crate::observation::{Invariant, Violation};
 use crate::setup::Rng;
-use crate::world::catch_panic;
-
-pub(super) const OPERATED: Invariant = Invariant::new(
-    "OP",
-    "servers and players report the true cause of a mistake, and work once it has ended",
-);
-
-struct Stage {
-    world: World,
-    rng: Rng,
-}
-
-type Situation = fn(&mut Stage) -> Checked;
 
 const SITUATIONS: [(&str, Situation); 10] = [
     ("a growing state", findings::grow_state),
@@ -74,41 +58,6 @@ pub(super) fn run(world: &mut World, rng: &mut Rng) {
 
         let text = format!("in the situation {name:?}, {}", violation.text);
         world.judge(Err(violation.invariant.violated(None, text)));
-    }
-}
-
-impl Stage {
-    fn new(mut rng: Rng) -> Self {
-        Self { world: World::new(rng.raw()), rng }
-    }
-
-    /// The rules of all servers apply, too. Those for each step do not run beside a bare `Machine` or a relay.
-    fn play(&mut self, situation: Situation) -> Result<(), Violation> {
-        let ending = catch_panic(|| {
-            if let Err(error) = situation(self) {
-                self.world.fail(OPERATED.violated(None, error.to_string()));
-            }
-        });
-        self.world.verdict(ending).violation().cloned().map_or(Ok(()), Err)
-    }
-
-    /// Describes a server at a new address.
-    fn server(&mut self, seeds: &[String]) -> Spec {
-        Spec::new(&self.world.address(), seeds)
-    }
-
-    fn address_of(&self, pid: Pid) -> String {
-        self.world.processes[pid.0].address.clone()
-    }
-
-    fn retry<R: 'static>(&mut self, pid: Pid, call: Call<R>) -> Checked<R> {
-        Ok(self.world.call(pid, async |node| node.retry(call).await)?)
-    }
-
-    /// Lets a time between these numbers of milliseconds pass.
-    fn pass(&mut self, least: u64, most: u64) {
-        let time = self.rng.between(least, most);
-        self.world.run_for(Duration::from_millis(time));
     }
 }
 

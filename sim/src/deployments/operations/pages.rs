@@ -2,8 +2,8 @@
 
 use hamok::{NodeId, transfer_leadership};
 
-use super::Stage;
 use super::site::{Site, open_page};
+use super::stage::Stage;
 use crate::deployments::expectation::{Checked, same};
 use crate::deployments::pid::Pid;
 

@@ -3,7 +3,7 @@
 
 use hamok_server::http::Request;
 
-use super::Stage;
+use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
 
 #[derive(Debug, PartialEq)]

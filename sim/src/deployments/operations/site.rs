@@ -19,12 +19,12 @@ use crate::deployments::world::World;
 use crate::setup::{Rng, request_of};
 
 /// The relay, and the nodes of its guests.
-pub(in crate::deployments) struct Site {
-    pub(in crate::deployments) relay: Relay,
+pub(crate) struct Site {
+    pub(crate) relay: Relay,
     pages: BTreeMap<u64, Page>,
-    pub(in crate::deployments) copies: u64,
+    pub(crate) copies: u64,
     /// The last time that the relay has returned.
-    pub(in crate::deployments) wait: Duration,
+    pub(crate) wait: Duration,
 }
 
 struct Page {
@@ -43,11 +43,11 @@ struct Listener {
     closed: Vec<hamok_server::Connection>,
 }
 
-pub(in crate::deployments) const FRAME: Duration = Duration::from_millis(10);
+pub(crate) const FRAME: Duration = Duration::from_millis(10);
 const TICK: Duration = Duration::from_millis(50);
 
 /// Returns the listener of the new page.
-pub(in crate::deployments) fn open_page(
+pub(crate) fn open_page(
     world: &mut World,
     rng: &mut Rng,
     site: &Rc<RefCell<Site>>,
@@ -104,31 +104,31 @@ impl Program for Site {
 }
 
 impl Site {
-    pub(in crate::deployments) fn new(server: Server) -> Self {
+    pub(crate) fn new(server: Server) -> Self {
         Self { relay: Relay::new(server), pages: BTreeMap::new(), copies: 0, wait: FRAME }
     }
 
     /// Lets a page write a key.
-    pub(in crate::deployments) fn write(&mut self, number: u64, key: u64) {
+    pub(crate) fn write(&mut self, number: u64, key: u64) {
         let request = hamok::Input::Request(RequestId::new(key), request_of(KEYS.set(key, ())));
         self.page(number).inputs.push(request);
     }
 
     /// Its listener must have ended.
-    pub(in crate::deployments) fn close(&mut self, number: u64) {
+    pub(crate) fn close(&mut self, number: u64) {
         self.relay.close(number);
         self.pages.remove(&number);
     }
 
-    pub(in crate::deployments) fn is_ready(&self, number: u64) -> bool {
+    pub(crate) fn is_ready(&self, number: u64) -> bool {
         self.pages[&number].node.status().ready
     }
 
-    pub(in crate::deployments) fn keys_of_pages(&self) -> Vec<usize> {
+    pub(crate) fn keys_of_pages(&self) -> Vec<usize> {
         self.pages.values().map(|page| page.node.map(&KEYS).keys().count()).collect()
     }
 
-    pub(in crate::deployments) fn missing_members(&self) -> usize {
+    pub(crate) fn missing_members(&self) -> usize {
         let server = &self.relay.server;
         let findings = server.findings(&server.members());
         findings.iter().filter(|finding| finding.is(ProblemKind::MemberMissing)).count()

@@ -3,15 +3,15 @@
 
 use hamok::{Codec, EncodeError, Shape, ValueError};
 
-use super::{Remark, Shipment, Stop};
+use super::shipment::{Remark, Shipment, Stop};
 use crate::setup::Rng;
 
 /// The codec of such a program. It passes on bytes that are CBOR already.
-pub(in crate::deployments) enum Foreign {}
+pub(crate) enum Foreign {}
 
 /// A value in a language that has few types.
 #[derive(Clone, Debug)]
-pub(in crate::deployments) enum Item {
+pub(crate) enum Item {
     Null,
     Flag(bool),
     Integer(i128),
@@ -40,10 +40,7 @@ impl Codec<Vec<u8>> for Foreign {
 
 impl Shipment {
     /// Returns the names and the values of its fields, each in one of its forms.
-    pub(in crate::deployments) fn foreign_fields(
-        &self,
-        rng: &mut Rng,
-    ) -> Vec<(&'static str, Item)> {
+    pub(crate) fn foreign_fields(&self, rng: &mut Rng) -> Vec<(&'static str, Item)> {
         let mut counts = Vec::new();
         for (key, count) in &self.counts {
             let key = if rng.chance(500_000) { text(key) } else { Item::Integer((*key).into()) };
@@ -94,7 +91,7 @@ impl Stop {
 }
 
 impl Remark {
-    pub(in crate::deployments) fn foreign(&self, rng: &mut Rng) -> Item {
+    pub(crate) fn foreign(&self, rng: &mut Rng) -> Item {
         match self {
             Self::Flag(flag) => Item::Flag(*flag),
             Self::Count(count) => whole(*count, rng),
@@ -108,12 +105,12 @@ impl Remark {
 }
 
 impl Item {
-    pub(in crate::deployments) fn object(fields: Vec<(&str, Self)>) -> Self {
+    pub(crate) fn object(fields: Vec<(&str, Self)>) -> Self {
         Self::Table(fields.into_iter().map(|(name, item)| (text(name), item)).collect())
     }
 
     /// Draws the sizes of its floats, and which lists and tables have an indefinite length.
-    pub(in crate::deployments) fn encode(&self, rng: &mut Rng) -> Vec<u8> {
+    pub(crate) fn encode(&self, rng: &mut Rng) -> Vec<u8> {
         match self {
             Self::Null => vec![0xf6],
             Self::Flag(flag) => vec![0xf4 + u8::from(*flag)],
