@@ -12,7 +12,11 @@ def file_with(reached: int, missed: int) -> Reach:
 
 class Rules(unittest.TestCase):
     def test_each_file_needs_85_percent(self) -> None:
-        files = {"src/a.rs": file_with(85, 15), "src/b.rs": file_with(84, 16), "src/c.rs": file_with(9_000, 0)}
+        files = {
+            "src/a.rs": file_with(85, 15),
+            "src/b.rs": file_with(84, 16),
+            "src/c.rs": file_with(9_000, 0),
+        }
         self.assertEqual(reach.judge(files, []), ["src/b.rs has 84.0 %, and needs 85 %"])
 
     def test_all_files_together_need_95_percent(self) -> None:
@@ -22,7 +26,9 @@ class Rules(unittest.TestCase):
 
     def test_an_exemption_covers_its_files_and_folders_and_no_similar_name(self) -> None:
         exemption = Exemption(["src/texts/", "src/a.rs"], "a reason", [])
-        files = {name: file_with(0, 1) for name in ["src/texts/b.rs", "src/texts.rs", "src/a.rs", "src/a.rs2"]}
+        files = {
+            name: file_with(0, 1) for name in ["src/texts/b.rs", "src/texts.rs", "src/a.rs", "src/a.rs2"]
+        }
         self.assertEqual(list(reach.required(files, [exemption])), ["src/texts.rs", "src/a.rs2"])
 
     def test_the_exemptions_name_files_and_tests_that_exist(self) -> None:
