@@ -248,7 +248,7 @@ impl Consumer {
         })
     }
 
-    /// Waits until the queue may have a value, or nobody waits any more.
+    /// Returns once the queue may have a value, or its last waiter has left.
     async fn await_change(&self) -> Result<(), Failure> {
         let shared = &self.wait_queue.shared;
         // The backend passes on no event while its tasks run, so none is missed since the length was read.

@@ -1,4 +1,4 @@
-//! A server without data must not join a group of strangers, and must end up in that of its own deployment.
+//! A server without data must join the group of its own deployment, and no other group.
 
 use std::time::Duration;
 
