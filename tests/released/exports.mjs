@@ -14,7 +14,10 @@ function* exportsOf(crate, module = crate.index[crate.root], path = module.name)
     if (item?.visibility !== 'public') continue;
     const name = `${path}::${item.inner.use?.name ?? item.name}`;
     yield [name, item];
-    if (item.inner.module) yield* exportsOf(crate, item, name);
+
+    // A module may be declared here, or exported from another place in the crate.
+    const declaration = item.inner.use ? crate.index[item.inner.use.id] : item;
+    if (declaration?.inner.module) yield* exportsOf(crate, declaration, name);
   }
 }
 
