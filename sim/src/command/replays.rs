@@ -17,7 +17,7 @@ use super::runs::{self, Origin};
 
 pub(super) fn replay(arguments: &ReplayArguments) -> Result<Exit, Error> {
     let saved = SavedRun::read(&arguments.file)?;
-    runs::check_paths(&arguments.output)?;
+    saved.check_paths(&arguments.output)?;
     let execution = saved.repeat(None)?;
     runs::present(&execution, &saved.origin(&execution.report), &arguments.output)
 }
@@ -33,7 +33,7 @@ pub(super) fn shrink(arguments: &ShrinkArguments) -> Result<Exit, Error> {
         shrinking: ShrinkingArguments { shrink_steps: *steps },
         output: output.clone(),
     };
-    runs::check_paths(&files)?;
+    saved.check_paths(&files)?;
 
     let execution = saved.repeat(Some(*steps))?;
     if execution.report.verdict.violation().is_none() {
@@ -59,6 +59,18 @@ struct SavedSeed {
 }
 
 impl<'a> SavedRun<'a> {
+    /// `--save` may replace the file with the same run. A page or a history would destroy it.
+    fn check_paths(&self, arguments: &RunOutputArguments) -> Result<(), Error> {
+        let input = self.path.canonicalize().ok().filter(|path| path.is_file());
+        for path in [&arguments.history, &arguments.show.html].into_iter().flatten() {
+            if input.is_some() && path.canonicalize().ok() == input {
+                let text = format!("{} holds the saved run; name another file", path.display());
+                return Err(Error::usage(&text));
+            }
+        }
+        runs::check_paths(arguments)
+    }
+
     fn read(path: &'a Path) -> Result<Self, Error> {
         let bytes = fs::read(path).map_err(|error| Error::file(path, &error))?;
 

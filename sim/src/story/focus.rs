@@ -65,25 +65,22 @@ impl Focus {
 
     /// Returns whether a mark on a line would be a guess. A wrong mark is worse than none.
     pub(super) fn excludes(&self, line: &Line, lines: &Lines) -> bool {
-        self.writes_other_key(line) || replaces_unread_value(line, lines)
+        self.is_ambiguous() || self.writes_other_key(line) || replaces_unread_value(line, lines)
     }
 
-    /// Returns whether a line writes to the collection of a named key, but not certainly to that key.
+    /// Returns whether the message names two keys of one collection. One of them is often a count or a value, so
+    /// whatever leads to them may have nothing to do with the failure.
+    fn is_ambiguous(&self) -> bool {
+        let collections = BTreeSet::from_iter(self.named.iter().map(|key| &key.collection));
+        collections.len() < self.named.len()
+    }
+
+    /// Returns whether a line writes to the collection of a named key, but not to that key.
     fn writes_other_key(&self, line: &Line) -> bool {
-        let Some(first) = line.changed.iter().find(|key| !self.named_in(key).is_empty()) else {
-            return false;
-        };
-
-        // Of two numbers in a message, one is often a count or a value.
-        match self.named_in(first)[..] {
-            [named] => !line.changed.iter().any(|key| key.overlaps(named)),
-            _ => true,
-        }
-    }
-
-    /// Returns the named keys in the collection of this one.
-    fn named_in(&self, key: &Key) -> Vec<&Key> {
-        Vec::from_iter(self.named.iter().filter(|named| named.collection == key.collection))
+        let is_beside =
+            |named: &Key| line.changed.iter().any(|it| it.collection == named.collection);
+        let is_written = |named: &Key| line.changed.iter().any(|it| it.overlaps(named));
+        self.named.iter().any(is_beside) && !self.named.iter().any(is_written)
     }
 
     /// A number in the message may equal a key of a map, and by chance a value of a queue or the id of a job.

@@ -201,6 +201,21 @@ fn a_path_that_cannot_be_written_is_reported_before_the_run() {
 }
 
 #[test]
+fn a_replay_does_not_overwrite_its_saved_run() {
+    assert_eq!(output(&format!("run {SHORT} --save only.json")).0, Some(0));
+    let saved = fs::read(scratch("only.json")).expect("it was saved");
+
+    for command in
+        ["replay only.json --html", "replay only.json --history", "shrink only.json --html"]
+    {
+        let (code, _, err) = output(&format!("{command} ./only.json"));
+        assert!(code == Some(2) && err.contains("holds the saved run"), "{command}: {err}");
+    }
+    assert_eq!(output("replay only.json --save only.json").0, Some(0));
+    assert_eq!(fs::read(scratch("only.json")).ok(), Some(saved));
+}
+
+#[test]
 fn a_file_may_lie_in_the_folder_for_failures_before_that_exists() {
     for (out, file) in [("new", "./new/run.json"), ("outer/inner", "outer/run.json")] {
         _ = fs::remove_dir_all(scratch(out.split('/').next().expect("it has a part")));

@@ -20,7 +20,7 @@ use crate::world::{Code, StoreOutage, catch_panic, watched};
 /// Time only passes in the methods whose names begin with `run`. Meanwhile, the functions of the application and
 /// their [rounds](Process::repeat) continue. All methods panic if a machine does not exist.
 pub struct Script<'a> {
-    stage: &'a mut Stage,
+    pub(super) stage: &'a mut Stage,
 }
 
 impl Script<'_> {

@@ -200,3 +200,66 @@ const DISK_BACKLOG_TIME: Duration = Duration::from_millis(500);
 fn is_disk_timeout(error: &Error) -> bool {
     matches!(error, Error::Disk(DiskError::File { error, .. }) if error.kind() == ErrorKind::TimedOut)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+    use crate::{Application, Profile, Script, Simulation};
+
+    const MAP: hamok::Map<u8, u8> = hamok::Map::new("map");
+    const SERVER: Machine = Machine::Server(0);
+
+    /// How a shutdown on a hung disk has ended.
+    #[derive(Clone, Copy, Default)]
+    struct End {
+        after: Duration,
+        has_timed_out: bool,
+        has_disk_resumed: bool,
+    }
+
+    fn shut_down(script: &mut Script<'_>, hang: Duration, delay: Duration) -> End {
+        script.run_on(SERVER, async |node| node.retry(MAP.set(0, 0)).await.is_ok());
+        script.run_for(script.stage.next_tick - script.now());
+
+        script.stage.hang_disk(SERVER, hang);
+        script.process(SERVER).expect("it runs").spawn("write", async |node| {
+            _ = node.retry(MAP.set(0, 1)).await;
+        });
+        script.run_for(TICK + delay);
+
+        let begun = script.now();
+        let pid = script.stage.running(SERVER).expect("it runs").pid;
+        script.restart(SERVER);
+        script.run_until("it ends", |script| script.stage.world.processes[pid.0].has_ended());
+        End {
+            after: script.now() - begun,
+            has_timed_out: matches!(script.stage.world.processes[pid.0].stopped, Some(Err(_))),
+            has_disk_resumed: script.stage.machines[&SERVER].disk_hangs_until.is_none(),
+        }
+    }
+
+    fn pass(hang: Duration, delay: Duration) -> End {
+        let end = Rc::new(Cell::new(End::default()));
+        let sink = Rc::clone(&end);
+        let application = Application::new(async |_| {})
+            .script(move |script| sink.set(shut_down(script, hang, delay)));
+
+        let report = Simulation::new(0).profile(Profile::Calm).nodes(1).test(application);
+        assert_eq!(report.verdict.violation(), None);
+        end.get()
+    }
+
+    #[test]
+    fn a_shutdown_may_time_out_while_its_disk_completes_the_writes_of_a_hang() {
+        let hung = pass(Duration::from_secs(50), Duration::ZERO);
+        assert!(hung.has_timed_out && !hung.has_disk_resumed);
+
+        // The hang ends with a tick, and the time for the shutdown ends just after that.
+        let ticks = (hung.after.as_millis() / TICK.as_millis()) as u32 + 2;
+        let least_delay = (ticks - 1) * TICK - hung.after;
+        let mut ends = (0..20).map(|step| pass(ticks * TICK, least_delay + step * TICK / 400));
+        assert!(ends.any(|end| end.has_timed_out && end.has_disk_resumed));
+    }
+}

@@ -95,7 +95,10 @@ fn marks_of_overwritten_orders(message: &'static str) -> Vec<String> {
         node.read(|view| view.map(&PAID).len());
         panic!("{message}")
     });
+    marks_of(application)
+}
 
+fn marks_of(application: Application) -> Vec<String> {
     let calm = Simulation::new(0).profile(Profile::Calm).record_steps();
     let text = transcript(&calm.test(application));
     let (story, _) = text.split_once("WHOLE STORY").expect("it has a story");
@@ -111,6 +114,35 @@ fn a_word_that_is_also_the_name_of_a_map_does_not_move_the_mark() {
 #[test]
 fn nothing_is_marked_if_a_count_may_be_the_key_or_nobody_reads_the_value() {
     assert_eq!(marks_of_overwritten_orders("7 books of order 3 are missing"), [""; 0]);
+}
+
+#[test]
+fn a_count_in_the_message_does_not_mark_the_work_on_another_order() {
+    const ORDERS: hamok::Map<u64, u64> = hamok::Map::new("orders");
+    const STOCK: hamok::Map<u64, u64> = hamok::Map::new("stock");
+
+    // The stock loses an update just before order 1. That has nothing to do with order 3.
+    let shop = |message: &'static str| {
+        let application = Application::new(async |node| {
+            let left = node.read(|view| view.map(&STOCK).get(0)).ok().flatten();
+            node.sleep(Duration::from_secs(1)).await;
+            _ = node.retry(STOCK.set(0, left.unwrap_or(9) - 1)).await;
+            _ = node.retry(ORDERS.insert(1, 0)).await;
+            for _ in 0..20 {
+                node.read(|view| view.map(&ORDERS).len());
+                node.sleep(Duration::from_secs(1)).await;
+            }
+            _ = node.retry(ORDERS.insert(3, 0)).await;
+        });
+        application.finally(async move |node| {
+            node.read(|view| view.map(&ORDERS).len());
+            panic!("{message}")
+        })
+    };
+
+    let marks = marks_of(shop("order 1 is not paid"));
+    assert!(marks.iter().any(|it| it.contains("stock.set(0,")), "{marks:#?}");
+    assert_eq!(marks_of(shop("1 order is not paid: 3")), [""; 0]);
 }
 
 #[test]

@@ -105,6 +105,13 @@ fn an_update_that_cannot_win_warns_and_ends_once_its_rival_stops() {
         assert!(outcome.warnings[&outcome.actor].text.contains(cause));
         assert!(outcome.conflicts > 5);
 
+        // At a round trip of 100 ms, its attempts and its turn may delay the warning by two seconds.
+        let begun = outcome.of_actor().next().expect("it has moved").begun;
+        outcome.warnings.get_mut(&outcome.actor).expect("it has warned").at = begun + 11 * SECOND;
+        assert_eq!(judge(&outcome), Ok(()));
+        outcome.warnings.get_mut(&outcome.actor).expect("it has warned").at = begun + 13 * SECOND;
+        assert_rejects(&outcome, "UW", "has the warning Some");
+
         outcome.warnings.clear();
         assert_rejects(&outcome, "UW", "has the warning None");
         outcome.moves.iter_mut().for_each(|it| it.runs *= 10);
