@@ -117,6 +117,9 @@ impl Stretch {
         } else if self.changes > 0 && self.counted_from == other.counted_from {
             // A later leader may have replaced changes that the other one counts.
             Some(self.changes.saturating_sub(other.changes).max(1))
+        } else if other.end.index == 0 {
+            // The other player awaits its data. An estimate from 0 would count the indexes that recoveries have skipped.
+            None
         } else {
             self.estimate_after(other.end.index)
         }
@@ -233,6 +236,15 @@ mod tests {
         own.current.last_change = own.current.end;
         own.current.changes = 0;
         assert_eq!(compare(&own, &other), [None, Some(0)]);
+    }
+
+    #[test]
+    fn the_changes_beyond_a_player_without_data_are_unknown_after_a_recovery() {
+        let mut joining = History::of(&[(2, 0)]);
+        joining.current.end = LastEntry { term: 0, index: 0 };
+        joining.current.last_change = joining.current.end;
+        assert_eq!(compare(&History::of(&[(1, 5), (2, 3)]), &joining), [None, Some(0)]);
+        assert_eq!(compare(&History::of(&[(2, 3)]), &joining), [Some(3), Some(0)]);
     }
 
     #[test]

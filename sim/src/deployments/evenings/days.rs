@@ -20,6 +20,9 @@ const NO_SPACE_FOR_COPY: Refusal = Refusal {
     error: ErrorKind::StorageFull,
 };
 
+/// No evening makes nearly this many changes.
+const MOST_CHANGES: u64 = 1_000_000;
+
 impl Evening<'_> {
     /// The players close their windows one after the other. They start again in any order, and press what their screens offer.
     pub(super) fn next_day(&mut self, mut rng: Rng) {
@@ -124,6 +127,14 @@ impl Evening<'_> {
         if saves.on_status(player.peer(), player.status.group, &player.lobby.kept_matches) {
             self.note(player.n, "has evicted a kept match");
         }
+
+        let lobby = &player.lobby;
+        let of_matches = lobby.kept_matches.iter().map(|kept| kept.changes);
+        for changes in of_matches.chain(lobby.recovery_cost).chain(lobby.switch_cost) {
+            let is_possible = changes.own.max(changes.other) <= Some(MOST_CHANGES);
+            let text = format_args!("player {} reads an impossible cost: {changes:?}", player.n);
+            self.world.require(is_possible, SAVES, text);
+        }
     }
 
     pub(super) fn check_saves(&self, player: &Present) -> Result<(), String> {
@@ -192,8 +203,12 @@ impl Evening<'_> {
             && player.status.configuration.contains(player.peer());
         let saves = &mut self.players[player.n].saves;
         player.node.read(|view| {
-            if is_kept && view.status().applied <= view.status().durable {
+            let status = view.status();
+            if is_kept && status.applied <= status.durable {
                 saves.current.extend(keys_of(view));
+            }
+            if is_kept && status.last.index <= status.durable {
+                saves.on_stored_as_member(player.peer(), status.group);
             }
         });
     }

@@ -48,6 +48,15 @@ impl Saves {
         self.displaced.push(Save { keys, peer, group, is_pressed, id: None, wish: None });
     }
 
+    /// A member's log has all that its group has committed before its admission, even if its node has not applied that.
+    pub(super) fn on_stored_as_member(&mut self, peer: Peer, group: Option<GroupId>) {
+        for save in &self.displaced {
+            if save.group == group && lobby_of(save.peer) == lobby_of(peer) {
+                self.current.extend(&save.keys);
+            }
+        }
+    }
+
     /// A continuation that has failed leaves its match as an ordinary kept one.
     pub(super) fn on_press(&mut self, continued: Option<MatchId>) {
         for save in &mut self.displaced {
@@ -153,9 +162,8 @@ impl Saves {
 
     /// A player expects to lose its oldest match, or one of an earlier lobby.
     fn may_evict(&self, position: usize) -> bool {
-        let lobby_of = |save: &Save| save.peer.incarnation.get() >> 40;
         let latest = self.displaced.last().expect("it has this match");
-        lobby_of(&self.displaced[position]) != lobby_of(latest)
+        lobby_of(self.displaced[position].peer) != lobby_of(latest.peer)
             || self.displaced[..position].iter().all(|earlier| earlier.id.is_none())
     }
 
@@ -166,6 +174,38 @@ impl Saves {
     }
 }
 
+fn lobby_of(peer: Peer) -> u64 {
+    peer.incarnation.get() >> 40
+}
+
 pub(super) fn keys_of(node: &hamok::Node) -> Keys {
     node.map(&KEYS).keys().flatten().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Incarnation, NodeId};
+
+    use super::*;
+
+    /// The folder has evicted a match of group 1. The player has then joined a group, and has left it after only one key
+    /// was applied.
+    fn check_after_joining(group: u64) -> Result<(), String> {
+        let peer =
+            |incarnation| Peer { id: NodeId::new(1), incarnation: Incarnation::new(incarnation) };
+        let mut saves = Saves { current: Keys::from([1, 2]), ..Saves::default() };
+        saves.on_displaced(peer(1), Some(GroupId::new(1)), true);
+
+        saves.current.insert(1);
+        saves.on_stored_as_member(peer(2), Some(GroupId::new(group)));
+        saves.on_displaced(peer(2), Some(GroupId::new(group)), true);
+        saves.displaced[1].id = Some(MatchId::CURRENT);
+        saves.check(&Keys::new(), &[])
+    }
+
+    #[test]
+    fn only_a_later_match_of_the_same_group_has_keys_that_its_node_has_not_applied() {
+        assert_eq!(check_after_joining(1), Ok(()));
+        assert!(check_after_joining(2).is_err_and(|text| text.contains("no way back to 2 keys")));
+    }
 }
