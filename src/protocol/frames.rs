@@ -159,7 +159,7 @@ impl Change {
         self.put(out);
     }
 
-    /// Returns the size of that message. It does not encode a write to a map, whose values may be large.
+    /// Returns the size of that message for a write to a map. It does not encode the values, which may be large.
     pub(crate) fn message_bytes(&self) -> u64 {
         // Four arrays, and the texts `Change`, `Map`, and `Insert` or `Update`.
         const FIXED_BYTES: u64 = 4 + 7 + 4 + 7;
@@ -171,20 +171,20 @@ impl Change {
         } else if let ChangeKind::Map(EntryChange::Insert(new)) = &self.kind {
             entry(new)
         } else {
-            return self.measure_message();
+            unreachable!("all other changes are kept as messages")
         };
 
         let name = string(self.name.as_str().len());
         let shape = self.shape.as_ref().map_or(1, |shape| string(shape.as_str().len()));
         let bytes = FIXED_BYTES + head_bytes(self.index.get()) + name + entries + shape;
-        debug_assert_eq!(bytes, self.measure_message());
-        bytes
-    }
 
-    fn measure_message(&self) -> u64 {
-        let mut message = Vec::new();
-        self.put_message(&mut message);
-        message.len() as u64
+        #[cfg(debug_assertions)]
+        {
+            let mut message = Vec::new();
+            self.put_message(&mut message);
+            assert_eq!(bytes, message.len() as u64);
+        }
+        bytes
     }
 }
 

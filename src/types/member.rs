@@ -57,12 +57,12 @@ pub enum NextRole {
 impl Member {
     /// Whether the member is a voter, or will become one without a further request.
     pub(crate) fn will_vote(&self) -> bool {
-        match self.role {
-            MemberRole::Voter | MemberRole::Incoming => true,
-            MemberRole::Outgoing { next: NextRole::Removed | NextRole::Absent } => false,
-            MemberRole::Outgoing { next: NextRole::Learner { promote } }
-            | MemberRole::Learner { promote, .. } => promote,
-        }
+        let is_promoted = matches!(
+            self.role,
+            MemberRole::Learner { promote: true, .. }
+                | MemberRole::Outgoing { next: NextRole::Learner { promote: true } }
+        );
+        self.role.is_new_voter() || is_promoted
     }
 }
 

@@ -81,7 +81,12 @@ async fn rejoin(node: &AppNode) -> Checked {
     same("the results of two calls to join", joined, (Ok(()), Ok(())))?;
 
     node.ready().await?;
-    same("the role after `join(true)`", node.status().membership, Membership::Voter)
+    same("the role after `join(true)`", node.status().membership, Membership::Voter)?;
+
+    let joined = join(node.call(hamok::join(true)), node.call(hamok::join(false))).await;
+    same("the results of a voter's calls to join", joined, (Ok(()), Ok(())))?;
+    node.call(hamok::sync()).await?;
+    same("the role of a voter after `join(false)`", node.status().membership, Membership::Voter)
 }
 
 async fn count_generically(node: &impl RunningNode, nap: Duration) -> Result<Option<i64>, Failure> {
