@@ -44,7 +44,7 @@ pub fn change_members(changes: impl IntoIterator<Item = MemberChange>) -> Call<(
 /// If the leader refuses, the node emits [`Event::JoinRefused`](crate::Event) and retries. It
 /// continues to do so after the call has ended as `Unknown`, and after [`stop`](crate::stop), until
 /// it is a member or another `join` or [`leave`] replaces this one. The replaced call still gets
-/// its reply.
+/// its reply, which may be a timeout.
 ///
 /// A new node joins a group by [`Bootstrap::Join`](crate::Bootstrap) instead.
 pub fn join(voter: bool) -> Call<()> {

@@ -83,8 +83,7 @@ async fn rejoin(node: &AppNode) -> Checked {
     node.ready().await?;
     same("the role after `join(true)`", node.status().membership, Membership::Voter)?;
 
-    let joined = join(node.call(hamok::join(true)), node.call(hamok::join(false))).await;
-    same("the results of a voter's calls to join", joined, (Ok(()), Ok(())))?;
+    node.call(hamok::join(false)).await?;
     node.call(hamok::sync()).await?;
     same("the role of a voter after `join(false)`", node.status().membership, Membership::Voter)
 }
