@@ -74,6 +74,8 @@ pub(crate) enum Phase {
 const MAX_LEAVE_TIME: Duration = Duration::from_secs(1);
 /// A server that stops does not wait longer for a disk that does not respond.
 const MAX_CLOSE_TIME: Duration = Duration::from_secs(5);
+/// It steps this often meanwhile. In one long wait, a pause of the process would count as the time of its disk.
+const CLOSE_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest time between two steps.
 const MAX_WAIT: Duration = Duration::from_secs(60 * 60);
 const NO_DISK: &str = "this server loses its data when it stops; set `has_disk` and carry out `Output::Disk`, or \
@@ -539,7 +541,9 @@ impl<S: Slot> Lifecycle<S> {
 
         let mut result = result.clone();
         if self.storage.is_busy() {
-            if !self.endpoint.network.context.is_due(*until) {
+            let context = &mut self.endpoint.network.context;
+            if !context.is_due(*until) {
+                context.wake_at(context.now + CLOSE_INTERVAL);
                 return None;
             }
             result = result.and(Err(self.storage.timeout_error()));

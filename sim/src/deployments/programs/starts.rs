@@ -124,9 +124,10 @@ impl Stage {
             return;
         }
 
-        // A shutdown times out if the disk hangs, or if a pause has stopped the thread for the disk until now.
-        let has_resumed = self.now() <= process.paused_until + TICK;
+        // A shutdown times out if the disk hangs, or if a pause has followed that hang, and has lasted until now.
         let slot = &self.machines[&machine];
+        let has_resumed =
+            slot.disk_resumed_at.is_some() && self.now() <= process.paused_until + TICK;
         let is_catching_up =
             slot.disk_resumed_at.is_some_and(|at| self.now() <= at + DISK_BACKLOG_TIME);
         let is_disk_late = has_resumed || slot.disk_hangs_until.is_some() || is_catching_up;
@@ -210,6 +211,8 @@ mod tests {
 
     const MAP: hamok::Map<u8, u8> = hamok::Map::new("map");
     const SERVER: Machine = Machine::Server(0);
+    const LONG_HANG: Plan =
+        Plan { hang: Duration::from_secs(50), delay: Duration::ZERO, pause_after: None };
 
     /// How a shutdown on a hung disk has ended.
     #[derive(Clone, Copy, Default)]
@@ -219,7 +222,16 @@ mod tests {
         has_disk_resumed: bool,
     }
 
-    fn shut_down(script: &mut Script<'_>, hang: Duration, delay: Duration) -> End {
+    #[derive(Clone, Copy)]
+    struct Plan {
+        hang: Duration,
+        /// The shutdown begins this long after a tick.
+        delay: Duration,
+        /// The time within the shutdown at which the process is suspended for ten seconds.
+        pause_after: Option<Duration>,
+    }
+
+    fn shut_down(script: &mut Script<'_>, Plan { hang, delay, pause_after }: Plan) -> End {
         script.run_on(SERVER, async |node| node.retry(MAP.set(0, 0)).await.is_ok());
         script.run_for(script.stage.next_tick - script.now());
 
@@ -232,6 +244,11 @@ mod tests {
         let begun = script.now();
         let pid = script.stage.running(SERVER).expect("it runs").pid;
         script.restart(SERVER);
+        if let Some(time) = pause_after {
+            script.run_for(time);
+            assert!(!script.stage.world.processes[pid.0].has_ended(), "it waits for its disk");
+            script.pause(SERVER, Duration::from_secs(10));
+        }
         script.run_until("it ends", |script| script.stage.world.processes[pid.0].has_ended());
         End {
             after: script.now() - begun,
@@ -240,11 +257,11 @@ mod tests {
         }
     }
 
-    fn pass(hang: Duration, delay: Duration) -> End {
+    fn pass(plan: Plan) -> End {
         let end = Rc::new(Cell::new(End::default()));
         let sink = Rc::clone(&end);
-        let application = Application::new(async |_| {})
-            .script(move |script| sink.set(shut_down(script, hang, delay)));
+        let application =
+            Application::new(async |_| {}).script(move |script| sink.set(shut_down(script, plan)));
 
         let report = Simulation::new(0).profile(Profile::Calm).nodes(1).test(application);
         assert_eq!(report.verdict.violation(), None);
@@ -253,13 +270,24 @@ mod tests {
 
     #[test]
     fn a_shutdown_may_time_out_while_its_disk_completes_the_writes_of_a_hang() {
-        let hung = pass(Duration::from_secs(50), Duration::ZERO);
+        let hung = pass(LONG_HANG);
         assert!(hung.has_timed_out && !hung.has_disk_resumed);
 
         // The hang ends with a tick, and the time for the shutdown ends just after that.
         let ticks = (hung.after.as_millis() / TICK.as_millis()) as u32 + 2;
         let least_delay = (ticks - 1) * TICK - hung.after;
-        let mut ends = (0..20).map(|step| pass(ticks * TICK, least_delay + step * TICK / 400));
+        let mut ends = (0..20).map(|step| {
+            pass(Plan { hang: ticks * TICK, delay: least_delay + step * TICK / 400, ..LONG_HANG })
+        });
         assert!(ends.any(|end| end.has_timed_out && end.has_disk_resumed));
+    }
+
+    #[test]
+    fn a_pause_during_a_shutdown_is_not_blamed_on_the_disk() {
+        // The server waits five seconds for its disk. It is suspended after one, and the hang ends during that pause.
+        let limit = pass(LONG_HANG).after;
+        let pause_after = Some(limit - Duration::from_secs(4));
+        let end = pass(Plan { hang: limit, pause_after, ..LONG_HANG });
+        assert!(end.after > limit && !end.has_timed_out);
     }
 }
