@@ -78,7 +78,7 @@ fn check_range(stage: &mut Stage, scores: &BTreeMap<ScoreKey, u8>) -> Checked {
     same("an earlier entry", found.nth_back(skipped).transpose()?, model.nth_back(skipped))
 }
 
-/// A handle with a prefix only gets the events of its own keys, and cannot change the whole map.
+/// A handle with a prefix receives events only for keys with that prefix, and cannot change the whole map.
 fn check_prefix(stage: &mut Stage, scores: &BTreeMap<ScoreKey, u8>) -> Checked {
     let room = stage.small(2);
     let prefix = SCORES.prefix(room)?;

@@ -1,4 +1,4 @@
-//! A server without data must join the group of its own deployment, and no other group.
+//! A server that starts without data must never join the group of another deployment.
 
 use std::time::Duration;
 
