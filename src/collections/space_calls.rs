@@ -32,6 +32,10 @@ use crate::types::{Index, NameTooLong};
 /// has none. Keep it at most three quarters of the [`max_snapshot_bytes`](crate::Config::max_snapshot_bytes) of
 /// every member, so that new members can catch up.
 ///
+/// If some founders supported only format version 1 and others supported limits, the group counts as either new or
+/// upgraded. Any founder that has not restarted can then set its limit when it becomes the leader. Make this call to
+/// settle the limit of such a group.
+///
 /// Needs [format version 4](crate::NotExecuted::GroupTooOld).
 ///
 /// ```

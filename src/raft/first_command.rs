@@ -2,7 +2,10 @@
 //!
 //! The founding entry cannot contain it, since earlier releases must be able to read that entry. So a founder
 //! appends it as soon as it leads a group with the format version that it needs. A group that has run with an
-//! earlier version is no longer new, and never gets it.
+//! earlier version is no longer new, and does not get it.
+//!
+//! Every group begins with version 1, so only the leader can see that an older member holds the group there.
+//! Another founder cannot, and still appends the command if it leads after that member's upgrade.
 
 use super::roles::Leader;
 use super::state::{Core, Raft};

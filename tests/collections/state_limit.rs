@@ -75,6 +75,24 @@ fn an_upgraded_group_has_no_limit_until_one_is_set() -> Result {
     Ok(())
 }
 
+/// The group never has the versions 2 or 3 here. So only the replies to its heartbeats tell the leader that it is not new.
+#[test]
+fn a_leader_sets_no_limit_after_a_founder_with_version_1_is_upgraded() -> Result {
+    let mut cluster = Cluster::with_config(3, |it| {
+        if it.id.get() == 3 {
+            it.newest_version = 1;
+        }
+    })?;
+    cluster.advance(LONG);
+    assert_eq!(cluster.node(1).status().version, 1);
+
+    cluster.restart_with_config(3, |it| it.newest_version = Config::LATEST_VERSION)?;
+    cluster.advance(LONG);
+    assert_eq!(cluster.node(1).status().version, Config::LATEST_VERSION);
+    assert_eq!(limits(&cluster), [None; 3]);
+    Ok(())
+}
+
 #[test]
 fn a_full_state_refuses_what_adds_data_and_nothing_else() -> Result {
     let (lock, leases) = (Lock::<()>::new("lock"), Leases::<()>::new("leases"));
