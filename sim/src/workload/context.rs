@@ -240,6 +240,16 @@ impl<'a> Context<'a> {
         self.world.has_pending_trials = are_pending;
     }
 
+    /// Records that the application beside a node is shutting down now.
+    pub(crate) fn note_shutdown(&mut self, id: NodeId) {
+        self.world.last_shutdowns.insert(id, self.world.now);
+    }
+
+    /// Returns whether the application beside a node was shutting down at this time, or later.
+    pub(crate) fn has_shut_down_since(&self, id: NodeId, time: SimTime) -> bool {
+        self.world.last_shutdowns.get(&id).is_some_and(|last| *last >= time)
+    }
+
     /// Takes the next entry of the committed log, once a node has applied it.
     pub(crate) fn next_applied(&mut self) -> Option<AppliedEntry> {
         self.world.applied.entries.pop_front()

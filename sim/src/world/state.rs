@@ -38,6 +38,8 @@ pub(crate) struct World {
     pub(crate) has_own_clients: bool,
     /// Whether the rule PG still has calls to try after the recovery.
     pub(crate) has_pending_trials: bool,
+    /// When the application beside each node was last shutting down.
+    pub(crate) last_shutdowns: BTreeMap<NodeId, SimTime>,
     /// The remote maps that such a workload has dropped and written again, and not adopted yet.
     pub(crate) unadopted_maps: BTreeSet<String>,
     /// Whether such a workload has asked to change the members.
@@ -149,6 +151,7 @@ impl World {
             options,
             has_own_clients: false,
             has_pending_trials: false,
+            last_shutdowns: BTreeMap::new(),
             workload_changes_members: false,
             unadopted_maps: BTreeSet::new(),
             usage: Usage::default(),

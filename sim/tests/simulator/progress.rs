@@ -1,10 +1,11 @@
-//! The rule that each kind of call and event arrives. Each test hides one kind from the simulator's clients.
+//! The rule that each kind of call and event arrives. Each test hides some from the simulator's clients, or delays them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use hamok::{CollectionKind, Event, NodeId, Reply};
 use hamok_sim::{
-    Clients, Context, Fault, Phase, Profile, RunVerdict, SimTime, Simulation, Violation, Workload,
+    Clients, Context, Fault, Options, Phase, Plan, Profile, RunVerdict, Settings, SimTime,
+    Simulation, Violation, Workload,
 };
 
 /// The simulator's clients, which miss some events or replies after the recovery.
@@ -119,6 +120,84 @@ impl Workload for Slow {
     }
 }
 
+/// The simulator's clients, whose trial of jobs only begins while the application beside the node shuts down.
+#[derive(Default)]
+struct Overlapping {
+    clients: Clients,
+    /// The trial before that of jobs changes a lock four times.
+    lock_changes: u32,
+    held_replies: Vec<(u64, u64, Reply)>,
+    held_timers: Vec<(u64, u64)>,
+    /// The replies since the application has written its entry, which it does before a shutdown. The first is that of the write.
+    shutdown_replies: Option<u32>,
+    /// The collections of the attempts at the trial of jobs.
+    job_queues: BTreeSet<String>,
+}
+
+impl Overlapping {
+    const FIRST_CLIENT_OF_APPLICATION: u64 = 1 << 40;
+
+    fn holds(&self, client: u64) -> bool {
+        let is_released = self.shutdown_replies.is_some_and(|count| count >= 2);
+        client < Self::FIRST_CLIENT_OF_APPLICATION && self.lock_changes == 4 && !is_released
+    }
+}
+
+impl Workload for Overlapping {
+    fn on_start(&mut self, context: &mut Context<'_>) {
+        self.clients.on_start(context);
+    }
+
+    fn on_reply(&mut self, context: &mut Context<'_>, client: u64, token: u64, reply: Reply) {
+        if self.holds(client) {
+            return self.held_replies.push((client, token, reply));
+        }
+
+        if let Some(count) = &mut self.shutdown_replies {
+            *count += 1;
+            if *count == 2 {
+                for (client, token, reply) in self.held_replies.drain(..) {
+                    self.clients.on_reply(context, client, token, reply);
+                }
+                for (client, token) in self.held_timers.drain(..) {
+                    self.clients.on_timer(context, client, token);
+                }
+            }
+        }
+        self.clients.on_reply(context, client, token, reply);
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_>, client: u64, token: u64) {
+        if self.holds(client) {
+            return self.held_timers.push((client, token));
+        }
+        self.clients.on_timer(context, client, token);
+    }
+
+    fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
+        if let Event::Changed(change) = event {
+            let name = change.collection();
+            let is_trial = name.starts_with("progress");
+            if is_trial && change.kind() == CollectionKind::Lock {
+                self.lock_changes += 1;
+            } else if is_trial && change.kind() == CollectionKind::Jobs {
+                self.job_queues.insert(name.to_owned());
+            } else if name == "application servers" && self.lock_changes == 4 {
+                self.shutdown_replies.get_or_insert(0);
+            }
+        }
+        self.clients.on_event(context, node, event);
+    }
+
+    fn on_phase(&mut self, context: &mut Context<'_>, phase: Phase) {
+        self.clients.on_phase(context, phase);
+    }
+
+    fn is_idle(&self) -> bool {
+        self.clients.is_idle()
+    }
+}
+
 fn violation(misses: Missed, crashes: u32) -> Option<Violation> {
     let simulation = Simulation::new(1).profile(Profile::Calm).time(SimTime::from_secs(5));
     let mut workload = Deaf { clients: Clients::new(), misses, is_settled: false };
@@ -164,4 +243,25 @@ fn after_faults_each_call_may_take_longer_than_an_election() {
     assert!(!report.counts.faults.is_empty(), "{report}");
     assert!(2 * report.plan.knobs.election_timeout * report.plan.tick < Slow::DELAY);
     assert!(workload.has_seen_leases, "the trials have not reached their end");
+}
+
+/// The shutdown ends the process, and with it the claim that waits for the trial's job.
+#[test]
+fn a_calm_run_repeats_a_trial_whose_claim_a_shutdown_has_ended() {
+    let mut settings = Settings::new();
+    (settings.profile, settings.time) = (Profile::Calm, SimTime::from_secs(5));
+    settings.nodes = Some(1);
+
+    for seed in 0..20 {
+        let mut plan = Plan::draw(&settings, seed);
+        (plan.options, plan.application, plan.locks) = (Options::default(), true, false);
+        let mut workload = Overlapping::default();
+        let report = Simulation::new(seed).plan(plan).run(&mut workload);
+
+        assert!(report.passed(), "{report}");
+        if workload.job_queues.len() == 2 {
+            return;
+        }
+    }
+    panic!("no shutdown has ended the claim");
 }

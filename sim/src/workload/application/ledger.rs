@@ -21,6 +21,8 @@ pub(super) struct Ledger {
     pub(super) clock_jumps: u64,
     /// The processes that may still push jobs or request the lock.
     pub(super) busy: BTreeSet<Identity>,
+    /// The nodes whose process is shutting down.
+    pub(super) shutting_down: BTreeSet<NodeId>,
     /// The latest process of each node.
     pub(super) processes: BTreeMap<NodeId, Identity>,
     /// By the value of the job: whether its push has succeeded, if that is known.

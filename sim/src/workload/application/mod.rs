@@ -72,6 +72,7 @@ impl Application {
     ) {
         if let Some(processes) = self.processes(context) {
             processes.on_reply(context, client, token, reply);
+            note_shutdowns(context, &processes.program);
         }
     }
 
@@ -79,6 +80,7 @@ impl Application {
         let (node, mut remains) = (NodeId::new(client - App::FIRST_CLIENT), self.remains);
         let Some(processes) = self.processes(context) else { return };
         processes.on_timer(context, client, token);
+        note_shutdowns(context, &processes.program);
         if processes.was_disturbed(context, node) {
             processes.program.ledger().on_disturbed(node);
         }
@@ -98,6 +100,7 @@ impl Application {
             processes.program.ledger().on_event(change.index(), event);
         }
         processes.on_event(context, node, event);
+        note_shutdowns(context, &processes.program);
     }
 
     pub(super) fn on_settled(&mut self, context: &Context<'_>) {
@@ -121,6 +124,13 @@ impl Application {
             Some(_) | None => ledger.check(),
         };
         result.map_err(|text| RELIABLE.violated(None, text))
+    }
+}
+
+/// A shutdown ends what the process owns, so it also affects the other tasks on its node.
+fn note_shutdowns(context: &mut Context<'_>, app: &App) {
+    for node in &app.ledger().shutting_down {
+        context.note_shutdown(*node);
     }
 }
 

@@ -91,6 +91,7 @@ impl Program for App {
         Box::pin(async move {
             let process = it.node.status().identity;
             it.app.ledger().processes.insert(process.peer.id, process);
+            it.app.ledger().shutting_down.remove(&process.peer.id);
             let users = async {
                 it.app.ledger().busy.insert(process);
                 join4(it.push(), it.lock(), it.lock(), it.shut_down()).await;
@@ -305,7 +306,9 @@ impl Server {
             let is_online = self.node.retry(ONLINE.set(id.get(), ())).await.is_ok();
             let can_end = self.node.status().version >= 3;
             self.shutdowns.fetch_add(1, Relaxed);
+            self.app.ledger().shutting_down.insert(id);
             let _wound_down = self.node.wind_down(self.time(3000)).await;
+            self.app.ledger().shutting_down.remove(&id);
             let remains = self.node.read(|node| node.map(&ONLINE).get(id.get())) != Ok(None);
             let was_blocked = !had_blocked && self.has_blocked.load(Relaxed);
             if is_online && can_end && remains && !was_blocked {

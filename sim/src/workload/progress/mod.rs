@@ -3,7 +3,8 @@
 //! The other checkers mostly require that nothing wrong happens, and a node that does nothing satisfies them.
 //! This task makes the [`trials`] one after the other. After faults it repeats a trial that fails, since requests of that time
 //! may still fill a queue. Each attempt that is late doubles its patience, because a group under full load is slow.
-//! In a calm run, each step has one attempt and a few round trips.
+//! In a calm run, each step has one attempt and a few round trips. The exception is a shutdown of the application beside the
+//! trial's partner: it ends that process's claim of jobs, so the trial gets another attempt.
 
 mod trials;
 
@@ -45,6 +46,8 @@ pub(super) struct Progress {
 struct Attempt {
     /// The names of its collections begin with this text.
     name: String,
+    begun: SimTime,
+    partner: NodeId,
     steps: VecDeque<Step>,
     awaited: Awaited,
     /// What the current step waits for, in words.
@@ -158,6 +161,8 @@ impl Progress {
 
         self.attempt = Some(Attempt {
             name,
+            begun: context.now(),
+            partner,
             steps: steps.into(),
             awaited: Awaited::Nothing,
             description: String::new(),
@@ -209,6 +214,9 @@ impl Progress {
 
     fn fail(&mut self, context: &mut Context<'_>, problem: &str) {
         let attempt = self.attempt.take().expect("only an attempt can fail");
+        if context.is_calm() && context.has_shut_down_since(attempt.partner, attempt.begun) {
+            return context.timer(client(), PAUSE_ENDS, PAUSE);
+        }
         self.repeat_later(context, &format!("{} {problem}", attempt.description));
     }
 
