@@ -132,7 +132,7 @@ impl Evening<'_> {
         let of_matches = lobby.kept_matches.iter().map(|kept| kept.changes);
         for changes in of_matches.chain(lobby.recovery_cost).chain(lobby.switch_cost) {
             let is_possible = changes.own.max(changes.other) <= Some(MOST_CHANGES);
-            let text = format_args!("player {} reads an impossible cost: {changes:?}", player.n);
+            let text = format!("player {} reads an impossible cost: {changes:?}", player.n);
             self.world.require(is_possible, SAVES, text);
         }
     }

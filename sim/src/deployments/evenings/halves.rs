@@ -171,7 +171,7 @@ impl Evening<'_> {
         while !continues(self) && self.world.now() < deadline {
             self.pass(LOOK);
         }
-        let text = format_args!("{cause}, and the others have no majority");
+        let text = format!("{cause}, and the others have no majority");
         self.world.require(continues(self), DEPARTURES, text);
     }
 

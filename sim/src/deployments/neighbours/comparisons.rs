@@ -98,7 +98,7 @@ pub(super) fn run(mut errand: Errand) -> Checked {
 
         let is_equal = group.perform(user, async move |node| comparison.perform(&node).await)?;
         let current = written.map_or(stored.level, |player| player.level);
-        let what = format_args!("{comparison:?} with the stored level {}", stored.level);
+        let what = format!("{comparison:?} with the stored level {}", stored.level);
         same(what, is_equal, current == expected.level)?;
     }
     Ok(())

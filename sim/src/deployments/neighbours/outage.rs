@@ -115,8 +115,7 @@ pub(super) fn play(plan: Plan, acts: &[Act], ends_offline: bool) -> Vec<Violatio
         }
 
         group.run_until(BOUND, || has_ended.get());
-        let text =
-            format_args!("step {position} of {acts:?} waits for a store that it does not use");
+        let text = format!("step {position} of {acts:?} waits for a store that it does not use");
         books.scene.require(has_ended.get(), UNBLOCKED, text);
     }
 
@@ -131,19 +130,18 @@ pub(super) fn play(plan: Plan, acts: &[Act], ends_offline: bool) -> Vec<Violatio
     group.run_until(4 * BOUND, || books.results.borrow().iter().all(Option::is_some));
 
     group.run_until(4 * BOUND, || books.waiting_reads.get() == 0);
-    let text = format_args!("a read of {acts:?} still waits although the store is back");
+    let text = format!("a read of {acts:?} still waits although the store is back");
     books.scene.require(books.waiting_reads.get() == 0, UNBLOCKED, text);
 
     for key in books.unwritten.take() {
         let stored = group.retry(Process::HOST, INVOICES.read(key)).map_err(|it| it.to_string());
-        let text =
-            format_args!("a change of {acts:?} was not executed, but the store has {stored:?}");
+        let text = format!("a change of {acts:?} was not executed, but the store has {stored:?}");
         books.scene.require(stored == Ok(None), UNBLOCKED, text);
     }
 
     // Each of them has replaced the value of the one before.
     for (order, result) in (0_u64..).zip(books.results.take()) {
-        let text = format_args!("change {order} of {acts:?} ends with {result:?}");
+        let text = format!("change {order} of {acts:?} ends with {result:?}");
         books.scene.require(result == Some(Ok(order.checked_sub(1))), UNBLOCKED, text);
     }
     books.scene.violations.take()
@@ -184,7 +182,7 @@ impl Books {
                 let value = self.scene.next_number();
                 let (_, read) =
                     join(node.retry(RECEIPTS.set(0, value)), node.retry(RECEIPTS.read(0))).await;
-                let text = format_args!("a read after the change to {value} returns {read:?}");
+                let text = format!("a read after the change to {value} returns {read:?}");
                 self.scene.require(read == Ok(Some(value)), UNBLOCKED, text);
             }
         }
@@ -209,7 +207,7 @@ impl Books {
         let read = node.retry(INVOICES.read(0)).await;
         self.waiting_reads.update(|reads| reads - 1);
 
-        let text = format_args!("a read after change {last:?} returns {read:?}");
+        let text = format!("a read after change {last:?} returns {read:?}");
         self.scene.require(read.as_ref().is_ok_and(|value| *value >= last), UNBLOCKED, text);
     }
 
@@ -221,12 +219,12 @@ impl Books {
         }
         while let Some(result) = additions.next().await {
             self.seats.update(|seats| seats + 1);
-            let text = format_args!("change {} ends with {result:?}", self.seats.get());
+            let text = format!("change {} ends with {result:?}", self.seats.get());
             self.scene.require(result == Ok(Some(self.seats.get())), UNBLOCKED, text);
         }
 
         let read = node.retry(SEATS.read(())).await.map(Option::unwrap_or_default);
-        let text = format_args!("a read returns {read:?} after {} changes", self.seats.get());
+        let text = format!("a read returns {read:?} after {} changes", self.seats.get());
         self.scene.require(read == Ok(self.seats.get()), UNBLOCKED, text);
     }
 }

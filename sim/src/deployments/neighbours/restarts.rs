@@ -117,8 +117,7 @@ impl Shift {
         scene.require(lost == 0, CONSUMED, format_args!("a clean stop has lost {lost} values"));
 
         let (running, failures) = (self.running.get(), self.failures.take());
-        let text =
-            format_args!("{running} consumers still run, and others failed with {failures:?}");
+        let text = format!("{running} consumers still run, and others failed with {failures:?}");
         scene.require(running == 0 && failures.is_empty(), CONSUMED, text);
     }
 }

@@ -49,7 +49,8 @@ pub(super) fn run(mut errand: Errand) -> Checked {
         User::Trusted | User::Limited => &[Mishap::Nothing, Mishap::Removal],
     };
 
-    let wait = *errand.rng.pick(&[wait_for_lock, wait_for_job]);
+    let waits = [wait_for_lock, wait_for_job];
+    let wait = *errand.rng.pick(&waits);
     for _ in 0..3 {
         let mishap = *errand.rng.pick(mishaps);
         wait(&mut group, user, mishap, errand.time(300, 1_500))?;
