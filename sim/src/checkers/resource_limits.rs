@@ -5,6 +5,9 @@
 //! its command. The limits on pending requests do not apply to commands that wait for room, which
 //! their caller limits.
 //!
+//! A crash may come before an image has replaced the file. The next process then restores entries that the last one
+//! had dropped. Its log may exceed the limit by what it has restored, until a snapshot has brought it below the limit.
+//!
 //! The limit on sessions is part of the group's first entry. A forged message can change it, so
 //! hostile runs do not check it.
 
@@ -24,6 +27,15 @@ pub(super) struct ResourceLimits {
     hostile: bool,
     /// The size of each pending request that a gateway has made.
     of_clients: BTreeMap<NodeId, BTreeMap<RequestId, u64>>,
+    logs: BTreeMap<NodeId, LogSize>,
+}
+
+/// The bytes of a node's log.
+#[derive(Debug)]
+struct LogSize {
+    after_last_step: u64,
+    /// What the node has restored, while that may exceed the limit. Otherwise 0.
+    restored: u64,
 }
 
 impl ResourceLimits {
@@ -46,6 +58,7 @@ impl Rule for ResourceLimits {
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let mut config = with_room_for_waiting(&cluster.node(step.node).config, step);
         self.add_room_for_clients(&mut config, step);
+        self.add_room_for_restored_log(&mut config, step);
         let config = &*config;
         let before = &step.before.load;
         let excess = check_limits(config, &step.after.load)
@@ -75,6 +88,26 @@ impl ResourceLimits {
         config.max_pending_bytes = config.max_pending_bytes.saturating_add(pending.values().sum());
         for reply in replies(step) {
             pending.remove(&reply.id());
+        }
+    }
+
+    fn add_room_for_restored_log(&mut self, config: &mut Cow<'_, Config>, step: &Step<'_>) {
+        let (before, after) = (step.before.load.log_bytes, step.after.load.log_bytes);
+        let first = LogSize { after_last_step: before, restored: 0 };
+        let log = self.logs.entry(step.node).or_insert(first);
+
+        // Only a restart changes the log between two steps.
+        if before > log.after_last_step {
+            log.restored = before;
+        }
+        log.after_last_step = after;
+
+        if after < before && after <= max_log_bytes(config, &step.after.load) {
+            log.restored = 0;
+        }
+        if log.restored > 0 {
+            let config = config.to_mut();
+            config.trailing_log_bytes = config.trailing_log_bytes.saturating_add(log.restored);
         }
     }
 }
@@ -284,6 +317,33 @@ mod tests {
         check("bytes of early events: 64, the limit is 63", |config, load| {
             (config.max_inflight_bytes, load.buffered_event_bytes) = (1, 64);
         });
+    }
+
+    /// Checks steps of one node. Each has the size of the log before and after it, in a unit that exceeds the limit.
+    fn check_log(sizes: &[(u64, u64)]) -> Result<(), String> {
+        const UNIT: u64 = 1 << 30;
+
+        let mut recorded = Recording::correct().find_step(is_ordinary_commit).clone();
+        let mut checker = ResourceLimits::default();
+        for (before, after) in sizes {
+            recorded.before.load.log_bytes = before * UNIT;
+            recorded.after.load.log_bytes = after * UNIT;
+            checker.on_step(&Cluster { nodes: &recorded.nodes }, &recorded.as_step())?;
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn a_restored_log_may_exceed_the_limit_until_a_snapshot_has_shortened_it() {
+        let (usual, restart) = ((0, 0), (2, 2));
+        assert_eq!(check_log(&[usual, restart, (2, 1), (1, 0)]), Ok(()));
+
+        let grows_without_restart = [usual, (0, 2)];
+        let grows_after_restart = [usual, restart, (2, 3)];
+        let grows_after_snapshot = [usual, restart, (2, 0), (0, 1)];
+        for sizes in [&grows_without_restart[..], &grows_after_restart, &grows_after_snapshot] {
+            assert!(check_log(sizes).is_err_and(|text| text.contains("bytes of the log")));
+        }
     }
 
     /// In hostile seed 1078 a forged first entry raised the limit of 18 sessions to 24.
