@@ -41,7 +41,7 @@ impl Lateness {
 
     pub(super) fn on_step(&mut self, network: &Network, status: &Status, omits_ticks: bool) {
         let now = network.context.now;
-        let delay = network.context.pause + SLICE;
+        let delay = network.context.pause.saturating_add(SLICE);
         if delay <= SLICE.max(self.election_timeout / 2) {
             if now - self.last_late_at >= self.election_timeout.saturating_mul(CALM_TIME) {
                 *self = Self::new(self.election_timeout);
@@ -55,7 +55,7 @@ impl Lateness {
         self.losses = if slows_group { self.losses.saturating_add(1) } else { self.losses / 2 };
 
         // A successor steps down if it lacks the replies of a majority for an election timeout.
-        let replies_in_time = delay + SLICE < self.election_timeout;
+        let replies_in_time = delay.saturating_add(SLICE) < self.election_timeout;
         let is_other =
             |peer| peer != status.identity.peer && !network.own.missing_since.contains_key(&peer);
         self.yields = self.late_steps >= YIELDS_FROM

@@ -323,6 +323,19 @@ fn a_machine_starts_with_a_tick_of_any_length() {
 }
 
 #[test]
+fn a_machine_survives_a_pause_of_any_length() {
+    for pause in [Duration::MAX, Duration::MAX - Duration::from_millis(50)] {
+        let mut machine = Machine::new(Settings::new("ada"), [0; 32]).expect("they are valid");
+        machine.step(Duration::ZERO, Input::Wakeup);
+        assert!(machine.node().is_some());
+
+        machine.step(pause, Input::Wakeup);
+        machine.step(Duration::MAX, Input::Wakeup);
+        assert!(machine.node().is_some());
+    }
+}
+
+#[test]
 fn a_lobby_is_only_recovered_without_a_majority_and_while_that_is_wanted() {
     let refusal = |error: RecoverError| format!("RecoveryRefused({error:?})");
     let mut servers = Group::of_servers();
