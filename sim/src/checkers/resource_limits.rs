@@ -92,7 +92,8 @@ impl ResourceLimits {
     }
 
     fn add_room_for_restored_log(&mut self, config: &mut Cow<'_, Config>, step: &Step<'_>) {
-        let (before, after) = (step.before.load.log_bytes, step.after.load.log_bytes);
+        let before = step.before.load.log_bytes;
+        let after = step.after.load.log_bytes;
         let first = LogSize { after_last_step: before, restored: 0 };
         let log = self.logs.entry(step.node).or_insert(first);
 
@@ -335,7 +336,8 @@ mod tests {
 
     #[test]
     fn a_restored_log_may_exceed_the_limit_until_a_snapshot_has_shortened_it() {
-        let (usual, restart) = ((0, 0), (2, 2));
+        let usual = (0, 0);
+        let restart = (2, 2);
         assert_eq!(check_log(&[usual, restart, (2, 1), (1, 0)]), Ok(()));
 
         let grows_without_restart = [usual, (0, 2)];

@@ -249,12 +249,16 @@ fn after_faults_each_call_may_take_longer_than_an_election() {
 #[test]
 fn a_calm_run_repeats_a_trial_whose_claim_a_shutdown_has_ended() {
     let mut settings = Settings::new();
-    (settings.profile, settings.time) = (Profile::Calm, SimTime::from_secs(5));
+    settings.profile = Profile::Calm;
+    settings.time = SimTime::from_secs(5);
     settings.nodes = Some(1);
 
     for seed in 0..20 {
         let mut plan = Plan::draw(&settings, seed);
-        (plan.options, plan.application, plan.locks) = (Options::default(), true, false);
+        plan.options = Options::default();
+        plan.application = true;
+        plan.locks = false;
+
         let mut workload = Overlapping::default();
         let report = Simulation::new(seed).plan(plan).run(&mut workload);
 
