@@ -3,8 +3,8 @@
 //! The other checkers mostly require that nothing wrong happens, and a node that does nothing satisfies them.
 //! This task makes the [`trials`] one after the other. After faults it repeats a trial that fails, since requests of that time
 //! may still fill a queue. Each attempt that is late doubles its patience, because a group under full load is slow.
-//! In a calm run, each step has one attempt and a few round trips. The exception is a shutdown of the application beside the
-//! trial's partner: it ends that process's claim of jobs, so the trial gets another attempt.
+//! In a calm run, each step has one attempt and a few round trips. The exception is the trial of jobs: if the application
+//! beside its partner shuts down, that ends the trial's claim. It then gets further attempts for a minute.
 
 mod trials;
 
@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use hamok::{Event, Failure, Index, NodeId, NotExecuted, Reply, WaitsFor};
 
-use self::trials::{Continuation, Step, TRIALS, Trial};
+use self::trials::{Continuation, Step, TRIAL_OF_JOBS, TRIALS, Trial};
 use super::context::Context;
 use super::rounds::{PAUSE_ENDS, Rounds, Task};
 use crate::history::Tally;
@@ -214,18 +214,20 @@ impl Progress {
 
     fn fail(&mut self, context: &mut Context<'_>, problem: &str) {
         let attempt = self.attempt.take().expect("only an attempt can fail");
-        if context.is_calm() && context.has_shut_down_since(attempt.partner, attempt.begun) {
+        let has_lost_claim = self.passed == TRIAL_OF_JOBS
+            && context.has_shut_down_since(attempt.partner, attempt.begun);
+        if has_lost_claim && self.has_time_left(context) {
             return context.timer(client(), PAUSE_ENDS, PAUSE);
         }
+
         self.repeat_later(context, &format!("{} {problem}", attempt.description));
     }
 
     /// Reports a violation instead, if no further attempt is allowed.
     fn repeat_later(&mut self, context: &mut Context<'_>, reason: &str) {
-        let begun = self.passed_at.or(self.settled).expect("trials follow the recovery");
         let text = if context.is_calm() {
             format!("in a calm run, {reason}")
-        } else if context.now().since(begun) > TRIAL_WITHIN {
+        } else if !self.has_time_left(context) {
             format!("after a minute of attempts in the recovered group, {reason}")
         } else {
             return context.timer(client(), PAUSE_ENDS, PAUSE);
@@ -234,6 +236,12 @@ impl Progress {
         self.passed = TRIALS.len();
         context.set_pending_trials(false);
         context.judge(ARRIVES, None, Err(text));
+    }
+
+    /// Returns whether the current trial may still be repeated.
+    fn has_time_left(&self, context: &Context<'_>) -> bool {
+        let begun = self.passed_at.or(self.settled).expect("trials follow the recovery");
+        context.now().since(begun) <= TRIAL_WITHIN
     }
 }
 

@@ -11,6 +11,9 @@ use crate::setup::parts_of;
 pub(super) const TRIALS: [fn(&Trial) -> Vec<Step>; 11] =
     [map, queue, record, remote_map, emitter, expiry, schedule, lock, jobs, lease, node_calls];
 
+/// The index of [`jobs`] in [`TRIALS`].
+pub(super) const TRIAL_OF_JOBS: usize = 8;
+
 /// Who takes part in a trial. The caller may also be its partner.
 #[derive(Clone)]
 pub(super) struct Trial {
