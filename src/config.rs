@@ -107,7 +107,8 @@ pub struct Config {
     ///
     /// The log first has to become as large as the last snapshot. So each entry causes a constant
     /// amount of writing, however large the state is. The log takes up to three times the larger of
-    /// this limit and that snapshot, and the file also contains the snapshot.
+    /// this limit and that snapshot, and the file also contains the snapshot. If a node crashes before
+    /// an image has replaced its file, it restores a longer log, and keeps it until its next snapshot.
     ///
     /// A node stores its data once, since the live state shares the memory of the latest snapshot. While a new
     /// snapshot is written, data that has changed since the last one is in memory twice. The memory of removed and
