@@ -75,9 +75,8 @@ fn an_upgraded_group_has_no_limit_until_one_is_set() -> Result {
     Ok(())
 }
 
-/// The group never has the versions 2 or 3 here. So only the replies to its heartbeats tell the leader that it is not new.
-#[test]
-fn a_leader_sets_no_limit_after_a_founder_with_version_1_is_upgraded() -> Result {
+/// Returns a group whose third founder supported only format version 1 at first.
+fn group_after_upgrade_of_a_founder() -> Result<Cluster> {
     let mut cluster = Cluster::with_config(3, |it| {
         if it.id.get() == 3 {
             it.newest_version = 1;
@@ -89,7 +88,31 @@ fn a_leader_sets_no_limit_after_a_founder_with_version_1_is_upgraded() -> Result
     cluster.restart_with_config(3, |it| it.newest_version = Config::LATEST_VERSION)?;
     cluster.advance(LONG);
     assert_eq!(cluster.node(1).status().version, Config::LATEST_VERSION);
-    assert_eq!(limits(&cluster), [None; 3]);
+    Ok(cluster)
+}
+
+/// The group never has the versions 2 or 3 here. So only the replies to its heartbeats tell the leader that it is not new.
+#[test]
+fn a_leader_sets_no_limit_after_a_founder_with_version_1_is_upgraded() -> Result {
+    assert_eq!(limits(&group_after_upgrade_of_a_founder()?), [None; 3]);
+    Ok(())
+}
+
+#[test]
+fn a_call_settles_the_limit_of_a_group_whose_founders_disagree() -> Result {
+    let limits_under_next_leader = |is_settled: bool| -> Result<Vec<Option<u64>>> {
+        let mut cluster = group_after_upgrade_of_a_founder()?;
+        if is_settled {
+            cluster.call(set_state_limit(None))?;
+        }
+
+        cluster.call(hamok::transfer_leadership(Some(2.into())))?;
+        cluster.advance(LONG);
+        Ok(limits(&cluster))
+    };
+
+    assert!(limits_under_next_leader(false)?.iter().all(Option::is_some));
+    assert_eq!(limits_under_next_leader(true)?, [None; 3]);
     Ok(())
 }
 
