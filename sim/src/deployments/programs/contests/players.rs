@@ -93,6 +93,10 @@ impl Moves {
             Some(End { at: node.true_time(), count: count.ok() });
     }
 
+    pub(super) fn is_moving(&self, player: Machine) -> bool {
+        self.0.borrow().iter().any(|it| it.made.player == player && it.made.end.is_none())
+    }
+
     pub(super) fn is_struggling(&self, player: Machine) -> bool {
         let struggles = |Counted { made, runs }: &Counted| {
             made.player == player && made.end.is_none() && runs.load(Relaxed) >= 3

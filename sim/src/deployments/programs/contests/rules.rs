@@ -7,7 +7,7 @@ use hamok::Collection;
 use super::outcome::{Move, Outcome, percentile};
 use super::plan::{Plan, Situation, Way};
 use super::players::BOARD;
-use super::run::play;
+use super::run::{LONGEST_WAIT, play};
 use crate::observation::{Invariant, Violation};
 
 pub(super) const SEQUENTIAL: Invariant =
@@ -108,6 +108,10 @@ fn does_nobody_starve(outcome: &Outcome) -> Verdict {
             (true, false) => usual + cost_to_others(*plan),
             (true, true) => limit_of_actor(outcome, made),
         };
+        assert!(
+            limit <= LONGEST_WAIT || limit == Duration::MAX,
+            "a contest ends before a limit of {limit:?}"
+        );
         require(made.time() <= limit, || format!("{made:?} takes longer than {limit:?}"))?;
     }
     Ok(())

@@ -112,10 +112,9 @@ impl<'a, 'b> Contest<'a, 'b> {
         if let Situation::IsCutOff(_) = self.plan.situation {
             self.script.heal();
         }
-        self.watch_until(self.end + SETTLING_TIME);
-        if let Situation::IsFar(round_trip) = self.plan.situation {
-            self.watch_until(self.script.now() + 4 * round_trip);
-        }
+        self.watch_until(self.end);
+        self.await_last_moves();
+        self.watch_until(self.script.now() + SETTLING_TIME);
 
         let leader = self.script.leader().unwrap_or(self.leader);
         let entries = self.process(leader).status().last.index.get() - first_entry.get();
@@ -239,6 +238,18 @@ impl<'a, 'b> Contest<'a, 'b> {
             .spawn("burst", async move |node| moves.burst(node, method, count).await);
     }
 
+    /// The moves of a crashed player never end, so this does not wait for them.
+    fn await_last_moves(&mut self) {
+        let mut players = self.script.machines();
+        players.retain(|player| self.script.process(*player).is_some());
+
+        while self.script.now() < self.end + LONGEST_WAIT
+            && players.iter().any(|player| self.moves.is_moving(*player))
+        {
+            self.watch_until(self.script.now() + SECOND / 4);
+        }
+    }
+
     /// Lets the time pass, and collects the warnings.
     fn watch_until(&mut self, end: Duration) {
         while self.script.now() < end {
@@ -280,5 +291,7 @@ impl Outcome {
 
 const QUICK: Method = Method::Update(Duration::ZERO);
 const SECOND: Duration = Duration::from_secs(1);
-/// The time in which the last moves must end.
+/// How long a contest waits for its last moves. A move that has not ended by then has exceeded each limit of the rules.
+pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(180);
+/// The time after the last move in which the queue and the lock must disappear.
 const SETTLING_TIME: Duration = Duration::from_secs(12);

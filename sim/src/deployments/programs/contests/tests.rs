@@ -82,6 +82,18 @@ fn a_backlog_a_slow_function_and_a_far_or_unsteady_client_get_their_turns() {
 }
 
 #[test]
+fn a_contest_waits_for_a_backlog_that_outlasts_it_and_rejects_a_move_that_never_ends() {
+    let situation = Situation::HasBacklog(200, SECOND / 25);
+    let mut outcome = pass(Plan { situation, clients: 1, time: 6 * SECOND, ..Plan::GAME });
+
+    let last = outcome.moves.iter_mut().max_by_key(|it| it.time()).expect("it has moves");
+    assert!(last.time() > 20 * SECOND, "{last:?}");
+
+    last.end = None;
+    assert_rejects(&outcome, "UP", "takes longer than");
+}
+
+#[test]
 fn a_client_with_a_round_trip_of_two_seconds_moves_while_the_others_play() {
     let outcome = pass(Plan {
         situation: Situation::IsFar(2 * SECOND),
