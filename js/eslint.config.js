@@ -35,6 +35,6 @@ export default defineConfig(
   globalIgnores(['build/', 'dist/', 'playground/dist/', ...exempt]),
   js.configs.recommended,
   typescript.configs.recommended,
-  hooks.configs['recommended-latest'],
+  hooks.configs.flat.recommended,
   { files: ['**/*.{js,mjs,cjs}'], languageOptions: { globals: globals.node } },
 );

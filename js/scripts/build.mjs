@@ -40,7 +40,7 @@ write('react.d.mts', `export * from './types/react/index.js';`);
 write('remote-map.d.cts', `export type { PlainRemoteMap as RemoteMap } from './types/index.js';`);
 write('remote-map.cjs', 'exports.RemoteMap = undefined;');
 fs.rmSync('dist/types', { recursive: true, force: true });
-run(process.execPath, ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json']);
+run(process.execPath, ['node_modules/typescript-7/bin/tsc', '-p', 'tsconfig.build.json']);
 removeUnusedTypes();
 await writeClient();
 await writeReact();

@@ -159,8 +159,7 @@ function writeEntry(name, parts, shared) {
 
 /**
  * Replaces the module that Node.js loads for `hamok` by one without imports of Node.js. A page can then load
- * it, too, from a server that has found it with `import.meta.resolve`. Before Node.js 20.16, it takes the small
- * engine.
+ * it, too, from a server that has found it with `import.meta.resolve`.
  *
  * @param {string} file
  * @param {{ fast: Part, small: Part, core: Part }} parts

@@ -205,7 +205,7 @@ async function play(serve: Serve, script: Script): Promise<Outcome> {
   const client = connect({ host: '127.0.0.1', port, noDelay: true, allowHalfOpen: true });
   const closed = new Promise((resolve) => client.on('close', resolve));
   let replies = Buffer.of();
-  client.on('data', (chunk) => (replies = Buffer.concat([replies, chunk])));
+  client.on('data', (chunk: Buffer) => (replies = Buffer.concat([replies, chunk])));
   // A server may close the connection while the client still writes.
   client.on('error', () => {});
 

@@ -15,8 +15,8 @@ export interface WebSocketLike {
   readonly readyState: number;
   /** The number of bytes that wait to be sent. */
   readonly bufferedAmount: number;
-  /** Sends a message. */
-  send(data: string | Uint8Array): void;
+  /** Sends a string or a `Uint8Array`. Since TypeScript 6, the `WebSocket` of browsers does not accept that type in full. */
+  send(data: any): void;
   /** Begins to close the socket. */
   close(code?: number, reason?: string): void;
   /** Closes the socket without waiting for the other side. */

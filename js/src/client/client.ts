@@ -58,7 +58,7 @@ export interface HamokClientConfig {
    * If it throws, the client calls it again later.
    */
   token: string | (() => string | Promise<string>);
-  /** By default the global `WebSocket`. Before Node.js 22, pass that of the package `ws`. */
+  /** By default the global `WebSocket`. That of the package `ws` works, too. */
   WebSocket?: (new (url: string) => ClientSocket) | undefined;
   /**
    * The time after which a call fails. The default, 5,000, does not pass while a long transfer makes progress. With

@@ -5,6 +5,8 @@ export interface ClientSocket {
     type: 'open' | 'message' | 'error' | 'close',
     listener: (event: object) => void,
   ): void;
-  send(frame: Uint8Array): void;
+  /** Gets a `Uint8Array`. Since TypeScript 6, the `WebSocket` of browsers does not accept that type in full. */
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- a narrower type would break implementations or callers
+  send(frame: any): void;
   close(): void;
 }

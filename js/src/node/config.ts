@@ -30,8 +30,8 @@ export interface ServerConfig<Port = ClientPortConfig> extends Omit<
    *
    * A lock keeps out other servers in Node.js and in Rust, until the process ends. On Linux, that needs the
    * program `flock`, from util-linux. Without it, the server reports `WeakLock`. The lock then keeps out only
-   * servers in Node.js in the same network namespace, or before Node.js 20.8 those of the same user in the same
-   * container. The lock of macOS and the BSDs is not tested. Windows does not support this option.
+   * servers in Node.js in the same network namespace. The lock of macOS and the BSDs is not tested.
+   * Windows does not support this option.
    */
   dataDir?: string | undefined;
   /** Keeps the data only in memory. If a majority of the servers stops, the group is lost. */

@@ -118,7 +118,7 @@ function validitiesOfPort(chain: TlsConfig['cert']): Value[][] {
 
 /**
  * OpenSSL only ends a chain at an intermediate authority that has trust settings. The option
- * `allowPartialTrustChain` would do the same, but needs Node.js 20.18, and listeners ignore it.
+ * `allowPartialTrustChain` would do the same, but listeners ignore it.
  */
 function asAnchor({ fields, pem }: Certificate): string {
   if (!fields.ca || fields.issuer === fields.subject || pem.startsWith('-----BEGIN TRUSTED'))

@@ -160,6 +160,7 @@ function usePresence<K, V>(
       error = thrown as HamokError;
     }
     // An inline key runs this effect after each render, so storing each error would never end.
+    // eslint-disable-next-line react-hooks/set-state-in-effect -- only this effect learns of the error
     if (error?.code !== invalid?.code) setInvalid(error);
   }, [presence, logins, map, key, value, invalid]);
 

@@ -26,7 +26,7 @@ function frame(...parts: (string | number[])[]): Buffer {
 /** Sends bytes, and returns all that arrive until the server closes the connection. */
 async function exchange(address: string, bytes: Buffer, ends = false): Promise<Buffer> {
   const [socket, chunks] = [connect(portOf(address), '127.0.0.1'), new Array<Buffer>()];
-  socket.on('error', () => {}).on('data', (chunk) => chunks.push(chunk));
+  socket.on('error', () => {}).on('data', (chunk: Buffer) => chunks.push(chunk));
   socket[ends ? 'end' : 'write'](bytes);
   await new Promise((resolve, reject) => {
     socket.on('close', resolve).setTimeout(PATIENCE, () => reject(new Error('it remains open')));
@@ -90,7 +90,7 @@ describe('connections', { concurrency: 8 }, () => {
     await other.hamok.close();
     let recorded: Buffer | undefined;
     await serve(world, recorder, (socket) =>
-      socket.on('data', (it) => (recorded = it) && socket.end()),
+      socket.on('data', (it: Buffer) => (recorded = it) && socket.end()),
     );
     await world.local({ address: b, dataDir, seeds: [recorder] });
     const hello = await until('it has asked its seed', () => recorded);
