@@ -56,7 +56,7 @@ def main() -> int:
     os.chdir(Path(__file__).resolve().parent.parent)
 
     try:
-        check_tools()
+        check_tools(options.sanitizer)
         programs = build(options.targets, options.sanitizer)
     except SetupError as error:
         print(error, file=sys.stderr)
@@ -111,9 +111,9 @@ def positive(text: str) -> int:
     return int(text)
 
 
-def check_tools() -> None:
+def check_tools(sanitizer: str) -> None:
     missing = []
-    if not succeeds(["rustc", "+nightly", "--version"]):
+    if toolchain(sanitizer) and not succeeds(["rustc", *toolchain(sanitizer), "--version"]):
         missing.append("a nightly toolchain: rustup toolchain install nightly")
     if not succeeds(["cargo", "fuzz", "--version"]):
         missing.append("cargo-fuzz: cargo install --locked cargo-fuzz@0.13.2")
@@ -133,6 +133,11 @@ def succeeds(command: list[str]) -> bool:
     return subprocess.run(command, env=environment, capture_output=True, check=False).returncode == 0
 
 
+def toolchain(sanitizer: str) -> list[str]:
+    """Returns the arguments that select the toolchain. Only a sanitizer needs a nightly one."""
+    return [] if sanitizer == "none" else ["+nightly"]
+
+
 def build_flags(sanitizer: str) -> list[str]:
     # Tracing comparisons takes a third of the time. It finds magic numbers, which the seeds and the dictionary have.
     return ["--sanitizer", sanitizer, "--codegen-units", "16", "--no-trace-compares"]
@@ -146,8 +151,8 @@ def build(targets: list[str], sanitizer: str) -> list[Path]:
         if target not in known:
             raise SetupError(f"unknown target '{target}'; the targets are {', '.join(known)}")
 
-    host = execute("rustc", "+nightly", "--print", "host-tuple").strip()
-    command = ["cargo", "+nightly", "fuzz", "build", "--target", host, *build_flags(sanitizer)]
+    host = execute("rustc", *toolchain(sanitizer), "--print", "host-tuple").strip()
+    command = ["cargo", *toolchain(sanitizer), "fuzz", "build", "--target", host, *build_flags(sanitizer)]
     if named:
         for target in named:
             execute(*command, target)
@@ -325,8 +330,9 @@ class Fuzzer:
             cause = f"ended with exit code {code}" if code >= 0 else f"ended with signal {-code}"
 
         if saved:
-            flags = shlex.join(build_flags(self.options.sanitizer))
-            command = f"cargo +nightly fuzz run {flags} {self.target} {saved[1]}"
+            sanitizer = self.options.sanitizer
+            run = shlex.join(["cargo", *toolchain(sanitizer), "fuzz", "run", *build_flags(sanitizer)])
+            command = f"{run} {self.target} {saved[1]}"
             if "/timeout-" in saved[1]:
                 command += f" -- -timeout={INPUT_TIMEOUT}"
             advice = f"reproduce   {command}"

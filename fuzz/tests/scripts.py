@@ -93,7 +93,7 @@ class Scripts(unittest.TestCase):
         report = self.saved("report.txt")
         self.assertRegex(report, r"result\nstep .* FINDING\nadmin .* FINDING\nframes .* no finding\n\n")
         self.assertIn("step: panicked at src/step.rs:1:2: a second reply\n", report)
-        self.assertRegex(report, r"cargo \+nightly fuzz run .* step fuzz/artifacts/step/crash-0123\n")
+        self.assertRegex(report, r"cargo fuzz run .* step fuzz/artifacts/step/crash-0123\n")
         self.assertIn("admin: ended with signal 9\n", report)
 
     def test_ctrl_c_keeps_all_results(self) -> None:
@@ -117,8 +117,16 @@ class Scripts(unittest.TestCase):
         self.assertRegex(self.saved("report.txt"), r"\nstep +900 .* interrupted\n")
 
     def test_all_missing_tools_are_named(self) -> None:
-        output = self.finish(self.start(CAMPAIGN, BROKEN="+nightly fuzz", CXX="./missing"), 2)
+        command = [*CAMPAIGN, "--sanitizer", "address"]
+        output = self.finish(self.start(command, BROKEN="+nightly fuzz", CXX="./missing"), 2)
         self.assertRegex(output, r"toolchain install nightly\n.*cargo install .*\n.*C\+\+ compiler")
+
+    def test_only_a_sanitizer_needs_a_nightly_toolchain(self) -> None:
+        self.finish(self.start([*CAMPAIGN, "step"], BROKEN="+nightly"), 0)
+
+        command = [*CAMPAIGN, "--sanitizer", "address", "step"]
+        output = self.finish(self.start(command, FUZZER_step="panic"), 1)
+        self.assertIn("cargo +nightly fuzz run --sanitizer address ", output)
 
     def test_wrong_arguments_and_a_failed_build_start_no_fuzzer(self) -> None:
         self.assertIn(", ".join(TARGETS), self.finish(self.start([*CAMPAIGN, "steps"]), 2))
