@@ -37,7 +37,7 @@ copy_dependencies() (
     exec 7>>.cargo-lock 8>>"$built/.cargo-lock"
     flock 7
     flock 8
-    printf '%s\n' .fingerprint/* build/* deps/lib* | sed '/hamok/d; /^$/d' |
+    printf '%s\n' build/*/* | sed '/hamok/d; /^$/d' |
         tar -c --format=posix -T - | tar -x --skip-old-files -C "$built"
 )
 
@@ -61,11 +61,14 @@ write_workspace() {
     echo '//! The library is a dependency.' | tee {.,app,server,sim,tokio}/src/lib.rs >/dev/null
     rm -r tests/released
     ln -s "$root/tests/released" tests/released
+    # Since Rust 1.100, tests are three folders further from the examples.
+    sed -i 's/test.ancestors().nth(2)/test.ancestors().nth(5)/' tokio/tests/processes/examples.rs
     use_todays_crates
     sed -i "s/^members = \[/&\"$members\", /; /^\[profile/,\$d" Cargo.toml
     awk '/^\[/ { is_profile = /^\[profile/ } is_profile' "$root/Cargo.toml" >>Cargo.toml
     # Today's versions of all dependencies, and the released versions of those that are no longer used.
-    awk -v RS= -v ORS='\n\n' 'NR == FNR { seen[$4]; print; next } /\nsource = / && !($4 in seen)' \
+    awk -v RS= -v ORS='\n\n' '{ split($7, version, "."); key = $4 version[1] }
+        NR == FNR { seen[key]; print; next } /\nsource = / && !(key in seen)' \
         "$root/Cargo.lock" "$copies/$latest/Cargo.lock" >Cargo.lock
     cd "$root"
 }

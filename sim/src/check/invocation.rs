@@ -24,13 +24,12 @@ impl Invocation {
     }
 }
 
-/// `arguments` begins with the path of the program. Cargo builds tests in `PROFILE/deps`.
+/// `arguments` begins with the path of the program.
 fn command(test: &str, package: Option<&str>, arguments: &[String]) -> String {
     let program = Path::new(arguments.first().map_or("", String::as_str));
-    let folder = |level| program.ancestors().nth(level)?.file_name()?.to_str();
-    let is_in_deps = folder(1) == Some("deps");
+    let profile = profile_of_test(program);
     let is_doc_test = program.file_stem().is_some_and(|name| name == "rust_out");
-    if test.is_empty() && !is_in_deps && !is_doc_test {
+    if test.is_empty() && profile.is_none() && !is_doc_test {
         return Vec::from_iter(arguments.iter().map(shell_word)).join(" ");
     }
 
@@ -42,7 +41,7 @@ fn command(test: &str, package: Option<&str>, arguments: &[String]) -> String {
         words.extend(["-p", package]);
     }
     // The profile decides whether debug assertions and overflows panic.
-    match folder(2).filter(|_| is_in_deps) {
+    match profile {
         None | Some("debug") => {}
         Some("release") => words.push("--release"),
         Some(profile) => words.extend(["--profile", profile]),
@@ -57,6 +56,15 @@ fn command(test: &str, package: Option<&str>, arguments: &[String]) -> String {
     words.join(" ")
 }
 
+/// Cargo builds tests in `PROFILE/build/PACKAGE/HASH/out`. Returns `None` for a program in another folder.
+fn profile_of_test(program: &Path) -> Option<&str> {
+    let folder = |level| program.ancestors().nth(level)?.file_name()?.to_str();
+    if folder(1)? != "out" || folder(4)? != "build" {
+        return None;
+    }
+    folder(5)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -64,18 +72,25 @@ mod tests {
     #[test]
     fn the_command_runs_the_same_test_in_the_same_profile() {
         for (test, started, expected) in [
-            ("a::b", "target/debug/deps/x-1", "cargo test -p shop a::b -- --exact"),
-            ("", "target/fast/deps/x-1", "cargo test -p shop --profile fast"),
+            ("a::b", "target/debug/build/shop/1/out/x-1", "cargo test -p shop a::b -- --exact"),
+            ("", "target/fast/build/shop/1/out/x-1", "cargo test -p shop --profile fast"),
             ("", "rustdoctest1/rust_out", "cargo test --doc -p shop"),
             ("", "target/debug/soak a*", "target/debug/soak 'a*'"),
             (
                 "b",
-                "target/release/deps/x-1 --ignored",
+                "target/release/build/shop/1/out/x-1 --ignored",
                 "cargo test -p shop --release b -- --exact --include-ignored",
             ),
         ] {
             let arguments = Vec::from_iter(started.split(' ').map(str::to_owned));
             assert_eq!(command(test, Some("shop"), &arguments), expected);
         }
+    }
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "the test is about this program")]
+    fn cargo_has_built_this_test_where_the_command_expects_it() {
+        let program = env::args_os().next().unwrap();
+        assert!(profile_of_test(Path::new(&program)).is_some(), "{}", program.display());
     }
 }

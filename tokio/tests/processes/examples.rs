@@ -249,9 +249,9 @@ pub(crate) fn output(name: &str, arguments: &[String]) -> String {
 }
 
 pub(crate) fn command(name: &str) -> Command {
-    // Cargo builds the examples next to the folder of the tests.
+    // Cargo builds tests in `PROFILE/build/PACKAGE/HASH/out`, and puts examples into `PROFILE/examples`.
     let test = std::env::current_exe().expect("the test is a file");
-    let target: PathBuf = test.ancestors().nth(2).expect("the test is in the target").into();
+    let target: PathBuf = test.ancestors().nth(5).expect("the test is in the target").into();
     Command::new(target.join("examples").join(name))
 }
 
