@@ -34,7 +34,7 @@ jobs:
     # The script installs packages of Debian. Tests create network namespaces and mount small disks.
     # Chromium needs more shared memory than Docker's default.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged --shm-size=1g
     steps:
       - uses: actions/checkout@v5
@@ -43,10 +43,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt && rustup target add wasm32-unknown-unknown
-      - if: matrix.part == 'fuzz'
-        run: rustup toolchain install nightly --profile minimal --no-self-update
       - run: .ci/long ${{ matrix.part }}

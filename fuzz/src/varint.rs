@@ -44,7 +44,7 @@ impl Edit {
             New::Value(value) => value,
             New::Difference(difference) => old.wrapping_add_signed(difference),
         };
-        bytes.splice(start..end, postcard::to_allocvec(&new).expect("a number can be encoded"));
+        bytes.splice(start..end, postcard::to_vec(&new).expect("a number can be encoded"));
     }
 }
 

@@ -143,7 +143,6 @@ mod lobby;
 mod log_file;
 pub mod machine;
 #[cfg(feature = "os")]
-#[clippy::msrv = "1.89"]
 pub mod os;
 mod settings;
 

@@ -241,8 +241,11 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Postcard {
         if needs_check::<T>(purpose) {
             return default_codec::encode::<T>(value, buffer);
         }
-        let extended = postcard::to_extend(value, core::mem::take(buffer));
-        *buffer = extended.map_err(|_| EncodeError::Unencodable)?;
+        let start = buffer.len();
+        if postcard::to_extend(value, buffer).is_err() {
+            buffer.truncate(start);
+            return Err(EncodeError::Unencodable);
+        }
         Ok(())
     }
 

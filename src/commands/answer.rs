@@ -161,7 +161,7 @@ impl Answer {
 impl AnswerData {
     /// Encodes the answer of a command in a transaction.
     pub(crate) fn encode(&self) -> Bytes {
-        postcard::to_allocvec(self).expect("an answer serialises into memory").into()
+        postcard::to_vec(self).expect("an answer serialises into memory").into()
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {

@@ -84,7 +84,7 @@ mod tests {
             (JobsCommand::Answer { receipt, result: value() }, b"\x0a\x09\x07\x01v"),
         ];
         for (command, bytes) in all {
-            assert_eq!(postcard::to_allocvec(&command).expect("it is small"), bytes);
+            assert_eq!(postcard::to_vec(&command).expect("it is small"), bytes);
             let command = CollectionCommand::Jobs(command);
             assert_eq!(Operation::Collection { name: Name::default(), command }.first_version(), 5);
         }
@@ -105,7 +105,7 @@ mod tests {
             (JobsCommand::Forget { ticket, pusher: None }, b"\x0c\x07\x09\x00"),
         ];
         for (command, bytes) in all {
-            assert_eq!(postcard::to_allocvec(&command).expect("it is small"), bytes);
+            assert_eq!(postcard::to_vec(&command).expect("it is small"), bytes);
             let command = CollectionCommand::Jobs(command);
             assert_eq!(Operation::Collection { name: Name::default(), command }.first_version(), 6);
         }

@@ -313,7 +313,7 @@ impl RemoteOutcome {
     /// Encodes the outcome for the map's [`RemoteRow`](crate::RemoteRow).
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("an outcome serialises into memory")
+        postcard::to_vec(self).expect("an outcome serialises into memory")
     }
 
     /// Decodes an outcome of [`encode`](RemoteOutcome::encode). Returns `None` if the bytes are

@@ -90,7 +90,7 @@ impl TransactionCommand {
 
     /// Encodes the transaction for a schedule.
     pub(crate) fn encode(&self) -> Bytes {
-        postcard::to_allocvec(self).expect("a transaction serialises into memory").into()
+        postcard::to_vec(self).expect("a transaction serialises into memory").into()
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
@@ -106,7 +106,7 @@ impl TransactionCommand {
 
 impl ScheduledTransaction {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("it serialises into memory")
+        postcard::to_vec(self).expect("it serialises into memory")
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {

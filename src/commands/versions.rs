@@ -258,7 +258,7 @@ mod tests {
 
     #[track_caller]
     fn assert_encoding(value: impl serde::Serialize, bytes: &[u8]) {
-        assert_eq!(postcard::to_allocvec(&value).as_deref(), Ok(bytes));
+        assert_eq!(postcard::to_vec(&value).as_deref(), Ok(bytes));
     }
 
     #[test]

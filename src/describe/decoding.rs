@@ -233,7 +233,7 @@ fn length(bytes: &mut &[u8]) -> Option<usize> {
 /// Reads a value of postcard.
 fn take<T: Serialize + DeserializeOwned>(bytes: &mut &[u8]) -> Option<T> {
     let value = postcard::from_bytes(bytes).ok()?;
-    *bytes = bytes.strip_prefix(&*postcard::to_allocvec(&value).ok()?)?;
+    *bytes = bytes.strip_prefix(&*postcard::to_vec(&value).ok()?)?;
     Some(value)
 }
 

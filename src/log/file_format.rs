@@ -325,7 +325,8 @@ pub(super) fn marked_frame(record: &Record, preceding: Preceding, bytes: &mut Ve
     let start = begin_frame(record, bytes);
 
     // A sector contains at least three whole pieces. So it has several set bits unless a piece is zero.
-    let is_padded = bytes[start + HEADER..].chunks_exact(PIECE).any(is_zero);
+    let is_padded =
+        bytes[start + HEADER..].as_chunks::<PIECE>().0.iter().any(|piece| is_zero(piece));
     if is_padded {
         let body = bytes.split_off(start + HEADER);
         for piece in body.chunks(PIECE) {

@@ -102,7 +102,7 @@ impl SnapshotHead {
     }
 
     pub(crate) fn encode(&self) -> Bytes {
-        postcard::to_allocvec(self).expect("serialization into memory does not fail").into()
+        postcard::to_vec(self).expect("serialization into memory does not fail").into()
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {

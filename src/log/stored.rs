@@ -227,7 +227,7 @@ impl Stored {
         else {
             return Err(RestoreError::InvalidMembers);
         };
-        let seed = postcard::to_allocvec(&(old, me, self.hard.life, last, &configuration))
+        let seed = postcard::to_vec(&(old, me, self.hard.life, last, &configuration))
             .expect("serialization into memory does not fail");
         let group = GroupId::new(xxh3_64(&seed));
         self.hard.group = Some(group);
@@ -735,7 +735,7 @@ mod tests {
         let (mut draws, mut outcomes) = (Draws::new(0), [0; 4]);
         let mut below = |end: usize| draws.below(end as u64) as usize;
         for records in files.iter().cycle().take(4_000) {
-            let mut bodies = Vec::from_iter(records.iter().flat_map(postcard::to_allocvec));
+            let mut bodies = Vec::from_iter(records.iter().flat_map(postcard::to_vec));
             assert!(Stored::decode(&framed(&bodies)).is_ok());
             for _ in 0..=below(2) {
                 let body = &mut bodies[below(records.len())];

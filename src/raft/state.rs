@@ -209,8 +209,6 @@ fn draw_mark(config: &Config, hard: &HardState, last: EntryId) -> u32 {
 
 fn seeded(parts: [u64; 4]) -> ChaCha8Rng {
     let mut key = [0; 32];
-    for (bytes, part) in key.chunks_exact_mut(8).zip(parts) {
-        bytes.copy_from_slice(&part.to_le_bytes());
-    }
+    key.copy_from_slice(parts.map(u64::to_le_bytes).as_flattened());
     ChaCha8Rng::from_seed(key)
 }

@@ -696,11 +696,11 @@ mod tests {
             ),
         ];
         for (content, bytes) in golden {
-            let written = postcard::to_allocvec(&content).expect("it serialises into memory");
+            let written = postcard::to_vec(&content).expect("it serialises into memory");
             assert_eq!(written, bytes, "{content:?}");
             assert_eq!(postcard::from_bytes(bytes), Ok(content));
         }
-        let shape = postcard::to_allocvec(&Item::Shape(Shape::new("u8")));
+        let shape = postcard::to_vec(&Item::Shape(Shape::new("u8")));
         assert_eq!(shape.as_deref(), Ok(&b"\x08\x02u8"[..]));
     }
 

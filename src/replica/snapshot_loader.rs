@@ -261,7 +261,7 @@ mod tests {
     fn load(items: &[Item]) -> (Loader, Result<(), Unreadable>) {
         let mut chunk = Vec::from([VERSION]);
         for item in [&limits(), &time()].into_iter().chain(items) {
-            chunk = postcard::to_extend(item, chunk).expect("an item serialises into memory");
+            postcard::to_extend(item, &mut chunk).expect("an item serialises into memory");
         }
         let mut loader = Loader::new(0);
         let result = loader.load(&chunk.into());

@@ -93,7 +93,7 @@ mod tests {
         let golden: [(Metadata, &[u8]); 2] =
             [(Metadata::new(CollectionKind::Queue), &[1]), (remote, &[4, 7, 3, 0xac, 2])];
         for (metadata, bytes) in golden {
-            assert_eq!(postcard::to_allocvec(&metadata).as_deref(), Ok(bytes));
+            assert_eq!(postcard::to_vec(&metadata).as_deref(), Ok(bytes));
             assert_eq!(postcard::from_bytes(bytes), Ok(metadata));
         }
         assert!(postcard::from_bytes::<Metadata>(&[4, 7]).is_err());

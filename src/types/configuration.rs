@@ -671,7 +671,7 @@ mod tests {
             configuration = with.without_silent(peer(id)).unwrap();
         }
         assert!(configuration.absent().eq((37..100).map(peer)));
-        let bytes = postcard::to_allocvec(&configuration).unwrap();
+        let bytes = postcard::to_vec(&configuration).unwrap();
         assert_eq!(postcard::from_bytes::<Configuration>(&bytes), Ok(configuration));
     }
 
@@ -681,8 +681,7 @@ mod tests {
         let member = Member { role: MemberRole::Voter, metadata: Bytes::default() };
         let members: Vec<(Peer, Member)> =
             (0..400_000).rev().map(|id| (peer(id), member.clone())).collect();
-        let bytes =
-            postcard::to_allocvec(&(OLDEST_VERSION, 0_u32, members, AbsentPeers::default()));
+        let bytes = postcard::to_vec(&(OLDEST_VERSION, 0_u32, members, AbsentPeers::default()));
         let decoded = postcard::from_bytes::<Configuration>(&bytes.unwrap());
         assert!(decoded.is_err(), "{decoded:?}");
     }
@@ -762,7 +761,7 @@ mod tests {
         }
         let ids: BTreeSet<NodeId> = after.voters().map(|voter| voter.id).collect();
         prop_assert_eq!(ids.len(), after.voters().count(), "two incarnations in {}", after);
-        let bytes = postcard::to_allocvec(joint).unwrap();
+        let bytes = postcard::to_vec(joint).unwrap();
         prop_assert_eq!(postcard::from_bytes::<Configuration>(&bytes), Ok(joint.clone()));
         Ok(())
     }

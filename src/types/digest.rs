@@ -54,7 +54,7 @@ impl Digest {
     /// Adds the encoding that snapshots use, because it is stable.
     pub(crate) fn encoded(self, data: &impl Serialize) -> Self {
         let bytes: Vec<u8> =
-            postcard::to_allocvec(data).expect("serialization into memory does not fail");
+            postcard::to_vec(data).expect("serialization into memory does not fail");
         self.bytes(&bytes)
     }
 

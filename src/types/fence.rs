@@ -235,7 +235,7 @@ mod tests {
     #[test]
     fn serde_uses_the_same_parts() {
         let first = fence(300, 258, 3);
-        let encoded = postcard::to_allocvec(&first).expect("a fence can be encoded");
+        let encoded = postcard::to_vec(&first).expect("a fence can be encoded");
         assert_eq!(encoded, [0xac, 2, 0x82, 2, 3]);
         assert_eq!(postcard::from_bytes(&encoded), Ok(first));
     }

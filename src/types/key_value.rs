@@ -213,7 +213,8 @@ mod tests {
             prop_assert_eq!((entry.key(), entry.value()), (&*key, &*value));
             prop_assert_eq!(entry.to_bytes(), (Bytes::from(key.clone()), Bytes::from(value.clone())));
             prop_assert_eq!(&KeyValue::encode(add(key), add(value)), &Ok(entry.clone()));
-            let encoded = postcard::to_extend(&entry, vec![7; before]).unwrap();
+            let mut encoded = vec![7; before];
+            postcard::to_extend(&entry, &mut encoded).unwrap();
             prop_assert_eq!(&encoded[before..], entry.encoded());
             prop_assert_eq!(KeyValue::place(&encoded, before), Some(before..encoded.len()));
             prop_assert_eq!(postcard::from_bytes(&encoded[before..]), Ok(entry));

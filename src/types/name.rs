@@ -96,7 +96,7 @@ mod tests {
         let longer = "n".repeat(MAX_NAME_BYTES + 1);
         for (text, fits) in [("", true), ("scores", true), (&*longest, true), (&*longer, false)] {
             assert_eq!(Name::new(text).is_ok(), fits, "{} bytes", text.len());
-            let read: Result<Name, _> = postcard::from_bytes(&postcard::to_allocvec(text).unwrap());
+            let read: Result<Name, _> = postcard::from_bytes(&postcard::to_vec(text).unwrap());
             assert_eq!(read.is_ok(), fits, "{} bytes", text.len());
         }
     }

@@ -110,7 +110,7 @@ mod tests {
                 (peer, Member { role, metadata: Bytes::default() })
             })
             .collect();
-        let bytes = postcard::to_allocvec(&(1_u8, 0_u32, members, [(); 0].as_slice())).unwrap();
+        let bytes = postcard::to_vec(&(1_u8, 0_u32, members, [(); 0].as_slice())).unwrap();
         postcard::from_bytes(&bytes).unwrap()
     }
 

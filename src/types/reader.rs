@@ -3,7 +3,6 @@
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use postcard::ser_flavors::Size;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -184,7 +183,7 @@ impl<'a> Reader<'a> {
         let (decoded, left) = postcard::take_from_bytes(rest).map_err(|_| Malformed)?;
         let length = rest.len() - left.len();
         // Postcard also accepts integers in more bytes than necessary.
-        let shortest = postcard::serialize_with_flavor(&decoded, Size::default());
+        let shortest = postcard::serialized_size(&decoded);
         self.at += length;
         if shortest == Ok(length) { Ok(decoded) } else { Err(Malformed) }
     }

@@ -56,7 +56,7 @@ mod tests {
             last in prop_oneof![0_u8..3, any::<u8>()],
         ) {
             bytes.push(last);
-            let is_shortest = |number: &u64| postcard::to_allocvec(number).unwrap() == bytes;
+            let is_shortest = |number: &u64| postcard::to_vec(number).unwrap() == bytes;
             let number = postcard::from_bytes(&bytes).ok().filter(is_shortest);
             prop_assert_eq!(read(&bytes, 0), number.map(|number| (number, bytes.len())));
             if let Some(number) = number {

@@ -1,6 +1,7 @@
 //! Encodes frequent data without serde, which would need several times as many instructions.
 
 use alloc::vec::Vec;
+use core::convert::Infallible;
 
 use postcard::ser_flavors::Flavor;
 use serde::Serialize;
@@ -52,20 +53,22 @@ impl Writer<'_> {
 /// `postcard::to_extend` would copy strings through an iterator, which is slower.
 impl Flavor for Writer<'_> {
     type Output = ();
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
         self.0.push(byte);
         Ok(())
     }
 
     #[inline]
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), Infallible> {
         self.0.extend_from_slice(bytes);
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<()> {
+    fn finalize(self) -> Result<(), Infallible> {
         Ok(())
     }
 }

@@ -143,7 +143,7 @@ proptest! {
 
     #[test]
     fn the_default_codec_accepts_exactly_what_postcard_reads_back(value in values()) {
-        let bytes = postcard::to_allocvec(&value).unwrap();
+        let bytes = postcard::to_vec(&value).unwrap();
         let is_read_back = Postcard::decode(&bytes) == Ok(value.clone());
         prop_assert_eq!(Postcard::encode(&value).ok(), is_read_back.then_some(bytes));
     }
@@ -244,7 +244,7 @@ enum Unchecked {}
 
 impl<T: Serialize + DeserializeOwned> Codec<T> for Unchecked {
     fn encode(value: &T) -> Result<Vec<u8>, EncodeError> {
-        Ok(postcard::to_allocvec(value).unwrap())
+        Ok(postcard::to_vec(value).unwrap())
     }
 
     fn decode(bytes: &[u8]) -> Result<T, ValueError> {

@@ -60,7 +60,7 @@ fn the_command_and_the_chapter_have_each_problem() -> Result {
         let (name, severity) = (kind.name(), kind.severity().name());
         assert!(CHAPTER.contains(&format!("\n| `{name}` | {severity} |")), "{name}");
         status.problems = vec![Finding::new(&Problem::new(*kind, "do this"), Some("other:1"))];
-        let reply = postcard::to_allocvec(&status)?;
+        let reply = postcard::to_vec(&status)?;
         let code = if kind.severity() == Severity::Error { 3 } else { 0 };
         status_with(&reply, "")?.ends(code, name).ends(code, "other:1  do this");
         let expected = json!([{ "problem": name, "severity": severity, "server": "other:1", "text": "do this" }]);
@@ -74,7 +74,7 @@ fn the_status_of_a_released_server_has_no_list_and_no_size() -> Result {
     let mut status = healthy_status()?;
     (status.problems, status.state, status.largest) = Default::default();
     status.releases.clear();
-    let reply = postcard::to_allocvec(&status)?;
+    let reply = postcard::to_vec(&status)?;
     let released = reply.strip_suffix(&[0; 5]).ok_or("five fields are new")?;
     assert!(!status_with(released, "")?.ends(0, "healthy").output.contains("limit"));
     Ok(())

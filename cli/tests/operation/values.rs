@@ -263,9 +263,9 @@ fn what_json_cannot_show_in_proportion_is_shown_as_bytes() -> Result {
 
     // Units and names take no bytes.
     let units: Vec<Vec<()>> = (0..500).rev().map(|length| vec![(); length]).collect();
-    served.store("units", "? => [[()]]", postcard::to_allocvec(&units)?)?;
+    served.store("units", "? => [[()]]", postcard::to_vec(&units)?)?;
     let shape = format!("? => [{{{}: u8}}]", "a".repeat(1000));
-    served.store("names", &shape, postcard::to_allocvec(&vec![0_u8; 500])?)?;
+    served.store("names", &shape, postcard::to_vec(&vec![0_u8; 500])?)?;
     assert!(served.dump().len() < 10_000);
     Ok(())
 }

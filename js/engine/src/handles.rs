@@ -88,8 +88,9 @@ impl Arguments {
 
     /// Takes what [`token`] has returned.
     pub(crate) fn token<T: DeserializeOwned>(&mut self) -> Result<T, Error> {
-        let bytes = self.text()?.split('-').try_fold(Vec::new(), |bytes, number| {
-            postcard::to_extend(&number.parse::<u64>().ok()?, bytes).ok()
+        let bytes = self.text()?.split('-').try_fold(Vec::new(), |mut bytes, number| {
+            postcard::to_extend(&number.parse::<u64>().ok()?, &mut bytes).ok()?;
+            Some(bytes)
         });
         match bytes.as_deref().map(postcard::take_from_bytes) {
             Some(Ok((token, []))) => Ok(token),
@@ -100,7 +101,7 @@ impl Arguments {
 
 /// Returns an id that consists of numbers, such as that of a lease, as text: `17-4711`.
 pub(crate) fn token(id: &impl Serialize) -> Value {
-    let bytes = postcard::to_allocvec(id).expect("numbers can be encoded");
+    let bytes = postcard::to_vec(id).expect("numbers can be encoded");
     let (mut rest, mut numbers) = (bytes.as_slice(), Vec::new());
     while let Ok((number, later)) = postcard::take_from_bytes::<u64>(rest) {
         numbers.push(number.to_string());

@@ -218,7 +218,7 @@ const DIGITS: &[u8; 16] = b"0123456789abcdef";
 
 fn to_hex(bytes: &[u8]) -> String {
     let mut hex = vec![0; 2 * bytes.len()];
-    for (pair, byte) in hex.chunks_exact_mut(2).zip(bytes) {
+    for (pair, byte) in hex.as_chunks_mut::<2>().0.iter_mut().zip(bytes) {
         pair[0] = DIGITS[usize::from(byte >> 4)];
         pair[1] = DIGITS[usize::from(byte & 15)];
     }
@@ -235,7 +235,7 @@ fn from_hex(hex: &str) -> Option<Vec<u8>> {
 
     let mut bytes = vec![0; hex.len() / 2];
     let mut all = 0;
-    for (byte, pair) in bytes.iter_mut().zip(hex.as_bytes().chunks_exact(2)) {
+    for (byte, pair) in bytes.iter_mut().zip(hex.as_bytes().as_chunks::<2>().0) {
         let high = values[usize::from(pair[0])];
         let low = values[usize::from(pair[1])];
         all |= high | low;

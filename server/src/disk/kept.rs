@@ -149,7 +149,7 @@ impl Header {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let bytes = postcard::to_allocvec(self).expect("it is plain data");
+        let bytes = postcard::to_vec(self).expect("it is plain data");
         assert!(bytes.len() <= MAX_HEADER_BYTES, "a start reads the header at once");
         bytes
     }

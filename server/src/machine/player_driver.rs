@@ -204,11 +204,10 @@ impl PlayerDriver {
 
         let event = if let Some(group) = self.player.joins() {
             Event::Sought { is_led: group_to_join(me, survey, Some(group)).is_ok() }
-        } else if let Some(history) = self.history(&status).filter(|_| me.has_group) {
+        } else {
+            let history = self.history(&status).filter(|_| me.has_group)?;
             let seen = Sighting::new(me, &status, survey, self.election_timeout, history);
             Event::Surveyed(Box::new(seen))
-        } else {
-            return None;
         };
 
         // A press that was withdrawn in this step must not take effect.

@@ -102,8 +102,7 @@ impl Follower {
         let refuses =
             |it: &Event| matches!(it, Event::VoteRefused { .. } | Event::EnvelopeDropped { .. });
         if step.received().any(|it| it.kind() == "RequestVote") && !events(step).any(refuses) {
-            self.vote =
-                Some(earliest_tick(cluster, step)).filter(|_| step.after.role == Role::Follower);
+            self.vote = (step.after.role == Role::Follower).then(|| earliest_tick(cluster, step));
         }
         self.vote.take_if(|_| step.before.leader.or(step.after.leader).is_some());
         let (voted, node) = (

@@ -33,7 +33,6 @@
 
 mod adapter;
 #[cfg(feature = "adapters")]
-#[clippy::msrv = "1.89"]
 pub(crate) mod adapters;
 mod audit;
 mod calls;

@@ -1,5 +1,4 @@
 //! Adapters in the simulator. This program needs the feature `adapters`, so it is not a part of `simulator`.
-#![allow(clippy::incompatible_msrv, reason = "the feature needs Rust 1.89")]
 
 mod examples;
 mod mistakes;

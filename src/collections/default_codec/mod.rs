@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 use core::any::type_name;
 use core::marker::PhantomData;
 
+use postcard::SerializerError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -35,7 +36,7 @@ pub(super) fn encode<T: Serialize + DeserializeOwned>(
         Ok(written) => check::<T>(value, &buffer[start..], &written)
             .map_err(|reason| unreadable(written.explain(reason))),
         // `flatten` does not know how many fields it writes.
-        Err(postcard::Error::SerializeSeqLengthUnknown) => Err(unreadable(Unreadable::NeedsNames)),
+        Err(SerializerError::SeqLengthUnknown) => Err(unreadable(Unreadable::NeedsNames)),
         Err(_) => Err(EncodeError::Unencodable),
     };
     checked.inspect_err(|_| buffer.truncate(start))

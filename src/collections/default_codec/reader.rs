@@ -1,7 +1,9 @@
 //! Decodes a value, and records its parts.
 
+use core::convert::Infallible;
+
 use postcard::de_flavors::Slice;
-use postcard::{Error, Result};
+use postcard::{DeserializerError, UnexpectedEnd};
 use serde::Deserialize;
 use serde::de::value::U32Deserializer;
 use serde::de::{
@@ -11,6 +13,12 @@ use serde::de::{
 
 use super::outline::{Kind, Outline};
 use crate::collections::codec_errors::Unreadable;
+
+type Error = DeserializerError<UnexpectedEnd, Infallible>;
+type Result<T> = core::result::Result<T, Error>;
+
+/// Ends the reading of a value that postcard itself would read. Only `Custom` would blame the type.
+const REFUSED: Error = Error::TrailingBytes;
 
 struct Reader<'de> {
     rest: &'de [u8],
@@ -40,8 +48,12 @@ pub(crate) fn read<'de, S: DeserializeSeed<'de>>(
     let mut reader = Reader::new(bytes, variants, (usize::MAX, usize::MAX));
     match seed.deserialize(&mut reader) {
         Ok(value) if reader.rest.is_empty() => Ok((value, reader.outline)),
-        Err(Error::WontImplement) => Err(Unreadable::NeedsNames),
-        Err(Error::SerdeDeCustom) => Err(Unreadable::Rejected),
+        Err(
+            Error::UnsupportedDeserAny
+            | Error::UnsupportedDeserIdent
+            | Error::UnsupportedDeserIgnoredAny,
+        ) => Err(Unreadable::NeedsNames),
+        Err(Error::Custom(_)) => Err(Unreadable::Rejected),
         Ok(_) | Err(_) => Err(Unreadable::Different),
     }
 }
@@ -60,7 +72,7 @@ impl<'de> Reader<'de> {
     /// Reads a part of a value.
     fn nested<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let room = self.room.0.checked_sub(1).zip(self.room.1.checked_sub(1));
-        self.room = room.ok_or(Error::DeserializeBadEncoding)?;
+        self.room = room.ok_or(REFUSED)?;
         let part = read(self);
         self.room.0 += 1;
         part
@@ -144,7 +156,7 @@ impl<'de> EnumAccess<'de> for Parts<'_, 'de> {
         let written = self.reader.variants.split_off_first();
         let mut earlier = self.names.unwrap_or_default().iter().take(index as usize);
         if earlier.any(|name| Some(name) == written) {
-            return Err(Error::DeserializeBadEnum);
+            return Err(REFUSED);
         }
         let index: U32Deserializer<Error> = index.into_deserializer();
         Ok((seed.deserialize(index)?, self))

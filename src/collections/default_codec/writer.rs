@@ -1,9 +1,9 @@
 //! Encodes a value, and records its parts.
 
 use alloc::vec::Vec;
+use core::convert::Infallible;
 
-use postcard::ser_flavors::Flavor;
-use postcard::{Error, Result};
+use postcard::SerializerError;
 use serde::ser::{
     Serialize, SerializeMap, SerializeSeq, SerializeStruct, SerializeStructVariant, SerializeTuple,
     SerializeTupleStruct, SerializeTupleVariant, Serializer,
@@ -12,6 +12,10 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::outline::{Kind, Outline};
 use crate::collections::codec_errors::Unreadable;
+use crate::types::Writer as Buffer;
+
+type Error = SerializerError<Infallible, Infallible>;
+type Result<T> = core::result::Result<T, Error>;
 
 /// What a value has written.
 #[derive(Debug, Default)]
@@ -32,7 +36,7 @@ pub(super) struct Contents {
 }
 
 struct Writer<'a> {
-    output: postcard::Serializer<Buffer<'a>>,
+    buffer: &'a mut Vec<u8>,
     /// Where the encoding begins in the buffer.
     start: usize,
     /// The innermost field that is being written.
@@ -41,8 +45,6 @@ struct Writer<'a> {
     /// `None` if they are not needed.
     contents: Option<Contents>,
 }
-
-struct Buffer<'a>(&'a mut Vec<u8>);
 
 /// Adds the encoding of a value to a buffer.
 pub(crate) fn write(value: &(impl Serialize + ?Sized), buffer: &mut Vec<u8>) -> Result<Written> {
@@ -72,13 +74,12 @@ impl Written {
 impl<'a> Writer<'a> {
     fn new(buffer: &'a mut Vec<u8>, contents: Option<Contents>) -> Self {
         let start = buffer.len();
-        let output = postcard::Serializer { output: Buffer(buffer) };
-        Self { output, start, field: "", written: Written::default(), contents }
+        Self { buffer, start, field: "", written: Written::default(), contents }
     }
 
     #[inline]
     fn len(&self) -> usize {
-        self.output.output.0.len() - self.start
+        self.buffer.len() - self.start
     }
 
     /// Lets postcard write a simple value.
@@ -86,10 +87,10 @@ impl<'a> Writer<'a> {
     fn write_value(
         &mut self,
         kind: Kind,
-        write: impl FnOnce(&mut postcard::Serializer<Buffer<'a>>) -> Result<()>,
+        write: impl FnOnce(&mut postcard::Serializer<Buffer<'_>>) -> Result<()>,
     ) -> Result<()> {
         let start = self.len();
-        write(&mut self.output)?;
+        write(&mut postcard::Serializer::from_flavor(Buffer(self.buffer)))?;
         self.written.outline.add_value(start, self.len(), kind);
         if self.contents.is_some() {
             self.add_to_contents(start);
@@ -99,7 +100,7 @@ impl<'a> Writer<'a> {
 
     fn add_to_contents(&mut self, start: usize) {
         let Some(contents) = &mut self.contents else { return };
-        let bytes = &self.output.output.0[self.start + start..];
+        let bytes = &self.buffer[self.start + start..];
         let digest = xxh3_64_with_seed(bytes, xxh3_64(self.field.as_bytes()));
         contents.values = contents.values.wrapping_add(digest);
     }
@@ -111,26 +112,6 @@ impl<'a> Writer<'a> {
         part.serialize(&mut *self)?;
         self.field = enclosing;
         self.written.outline.add_part(start, self.len(), name);
-        Ok(())
-    }
-}
-
-impl Flavor for Buffer<'_> {
-    type Output = ();
-
-    #[inline]
-    fn try_push(&mut self, byte: u8) -> Result<()> {
-        self.0.push(byte);
-        Ok(())
-    }
-
-    #[inline]
-    fn try_extend(&mut self, bytes: &[u8]) -> Result<()> {
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
-
-    fn finalize(self) -> Result<()> {
         Ok(())
     }
 }

@@ -201,7 +201,7 @@ impl Model {
         Action::Run(match small(20) {
             0..6 => {
                 let key = ["", "a", "b"][usize::try_from(small(3)).expect("small")];
-                let ordering_key = Some(Name::new(key).expect("short")).filter(|_| !key.is_empty());
+                let ordering_key = (!key.is_empty()).then(|| Name::new(key).expect("short"));
                 let (delay, priority) = (small(3) * 4, u8::from(small(3) == 0));
                 let options =
                     JobOptions { delay, priority, max_attempts: MAX_ATTEMPTS, ordering_key };

@@ -343,7 +343,7 @@ pub(super) fn first_in_line(jobs: CollectionRef<'_>, pusher: &[u8]) -> Option<Jo
 
 /// Returns the bytes that stand for a pusher in keys. Those of no other pusher begin with them.
 pub(super) fn encode_pusher(pusher: &Pusher) -> Bytes {
-    Bytes::from(postcard::to_allocvec(pusher).expect("it serialises into memory"))
+    Bytes::from(postcard::to_vec(pusher).expect("it serialises into memory"))
 }
 
 /// Returns whether a ticket belongs to a job with this origin, and whether its reader may see that job.

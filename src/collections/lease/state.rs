@@ -51,11 +51,11 @@ pub(crate) fn apply(leases: &mut CollectionMut<'_>, command: &LeaseCommand) -> A
         LeaseCommand::Open { value, time, mark } => {
             let lease = Lease { opened_at: leases.index(), mark: *mark };
             let terms = Terms { time: *time, value: value.clone() };
-            let terms = postcard::to_allocvec(&terms).expect("it serialises into memory");
+            let terms = postcard::to_vec(&terms).expect("it serialises into memory");
             let expiry = Expiry::WithOwner(Some(Owner::Lease(lease)));
             leases.write(KeyValue::new(&key(lease), &terms), expiry);
             leases.report(ChangeKind::Lease(LeaseChange::Opened { lease, value: value.clone() }));
-            let lease = postcard::to_allocvec(&lease).expect("it serialises into memory");
+            let lease = postcard::to_vec(&lease).expect("it serialises into memory");
             AnswerData::Values([Bytes::from(lease)].into())
         }
         LeaseCommand::End(lease) => AnswerData::Flag(end(leases, *lease)),

@@ -138,7 +138,7 @@ pub(crate) fn append(
     value: &Bytes,
     permits: u32,
 ) {
-    let value = postcard::to_allocvec(&Request { permits, value: value.clone() });
+    let value = postcard::to_vec(&Request { permits, value: value.clone() });
     let entry = KeyValue::new(&key(request), &value.expect("it serialises into memory"));
     lock.write(entry, Expiry::WithOwner(Some(owner.into())));
 }

@@ -107,7 +107,6 @@ impl<K, V, C> MapPrefix<K, V, C> {
     }
 
     /// Returns [`is_affected_by`](Self::is_affected_by) as a function that does not depend on the types.
-    #[must_use]
     pub fn change_filter(&self) -> Box<dyn Fn(&Change) -> bool + Send + Sync> {
         let map = Map::<(), ()>::named(self.name().into()).expect("the name was checked");
         let untyped = MapPrefix { map, prefix: self.prefix.clone() };

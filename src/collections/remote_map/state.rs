@@ -77,7 +77,7 @@ impl QueuedOperation {
     }
 
     fn encode(&self) -> Bytes {
-        postcard::to_allocvec(self).expect("an operation serialises into memory").into()
+        postcard::to_vec(self).expect("an operation serialises into memory").into()
     }
 }
 

@@ -111,12 +111,12 @@ impl Responses {
 
 pub(crate) fn number_field(field: u64, value: u64) -> Vec<u8> {
     // postcard and protobuf have the same encoding for unsigned numbers, and for bytes with their length.
-    postcard::to_allocvec(&(field << 3 | NUMBER, value)).expect("numbers can be encoded")
+    postcard::to_vec(&(field << 3 | NUMBER, value)).expect("numbers can be encoded")
 }
 
 pub(crate) fn bytes_field(field: u64, value: &[u8]) -> Vec<u8> {
     let head = (field << 3 | BYTES, value.len());
-    let mut encoded = postcard::to_allocvec(&head).expect("numbers can be encoded");
+    let mut encoded = postcard::to_vec(&head).expect("numbers can be encoded");
     encoded.extend_from_slice(value);
     encoded
 }

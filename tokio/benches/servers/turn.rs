@@ -33,7 +33,7 @@ const VARIABLE: &str = "HAMOK_BENCH_TURN";
 impl Turn {
     /// Lets a new process of `program` take the turn.
     pub(crate) fn run_in(&self, program: &Path) -> Result<Measurement> {
-        let encoded = hex::encode(postcard::to_allocvec(self)?);
+        let encoded = hex::encode(postcard::to_vec(self)?);
         let output =
             Command::new(program).env(VARIABLE, encoded).stderr(Stdio::inherit()).output()?;
         if !output.status.success() {
@@ -52,7 +52,7 @@ impl Turn {
         let limit = 2 * LONGEST_START + 50 * self.time;
         let measurement =
             Runtime::new()?.block_on(async { timeout(limit, self.measure()).await })??;
-        Ok(io::stdout().write_all(&postcard::to_allocvec(&measurement)?)?)
+        Ok(io::stdout().write_all(&postcard::to_vec(&measurement)?)?)
     }
 
     /// Opens connections to the servers in turn. Each has made one write.

@@ -51,7 +51,7 @@ impl<W: Write> Writer<W> {
     pub(super) fn new(mut output: W, taken: Taken) -> io::Result<Self> {
         output.write_all(&[MAGIC, &[VERSION]].concat())?;
         let mut writer = Self { output, sum: 0 };
-        writer.block(&postcard::to_allocvec(&taken).map_err(io::Error::other)?)?;
+        writer.block(&postcard::to_vec(&taken).map_err(io::Error::other)?)?;
         Ok(writer)
     }
 

@@ -53,7 +53,9 @@ pub fn decode_status(frame: &[u8]) -> Option<Result<GroupStatus, Rejection>> {
 }
 
 pub(super) fn encode(message: &impl Serialize) -> Vec<u8> {
-    postcard::to_extend(message, FOR_OPERATORS.to_vec()).expect("it serialises into memory")
+    let mut bytes = FOR_OPERATORS.to_vec();
+    postcard::to_extend(message, &mut bytes).expect("it serialises into memory");
+    bytes
 }
 
 /// Decodes a status. Earlier versions send fewer fields, whose defaults are encoded as zeros.

@@ -119,7 +119,7 @@ fn parse_cut(key: &str, index: u64) -> Option<Cut> {
 
 fn key_of_fork(fork: &Fork) -> String {
     let mut key = FORK.to_owned();
-    for byte in postcard::to_allocvec(fork).expect("it is plain data") {
+    for byte in postcard::to_vec(fork).expect("it is plain data") {
         write!(key, "{byte:02x}").expect("a text takes all characters");
     }
     key

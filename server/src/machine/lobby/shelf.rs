@@ -153,7 +153,7 @@ impl Kept {
 impl Note {
     /// A checksum follows, since a wrong number could evict the only copy of a match.
     fn encode(&self) -> Vec<u8> {
-        let mut bytes = postcard::to_allocvec(self).expect("it is plain data");
+        let mut bytes = postcard::to_vec(self).expect("it is plain data");
         bytes.extend(fnv1a(&bytes).to_be_bytes());
         bytes
     }

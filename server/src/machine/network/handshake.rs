@@ -251,8 +251,8 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
 
     // Nodes ignore the bytes after those that they can decode.
     let fields = (message, features, &extension, progress, last_entry, condition);
-    let start = [MAGIC, &[VERSION]].concat();
-    let mut frame = postcard::to_extend(&fields, start).expect("it is plain data");
+    let mut frame = [MAGIC, &[VERSION]].concat();
+    postcard::to_extend(&fields, &mut frame).expect("it is plain data");
     if let Some(profile) = profile {
         // A field is also sent if a later one is.
         let sends_release = profile.release.is_some() || profile.history.is_some();
@@ -261,27 +261,27 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
         let sends_digest = profile.token_digest.is_some() || sends_cuts;
         let sends_vacated = profile.has_trunks || sends_digest;
         if profile.client_address.is_some() || sends_vacated {
-            frame = postcard::to_extend(&profile.client_address, frame).expect("it is plain data");
+            postcard::to_extend(&profile.client_address, &mut frame).expect("it is plain data");
         }
         if sends_vacated {
-            frame = postcard::to_extend(&profile.vacated, frame).expect("it is plain data");
+            postcard::to_extend(&profile.vacated, &mut frame).expect("it is plain data");
         }
         if sends_digest {
-            frame = postcard::to_extend(&profile.token_digest, frame).expect("it is plain data");
+            postcard::to_extend(&profile.token_digest, &mut frame).expect("it is plain data");
         }
         if sends_cuts {
-            frame = postcard::to_extend(&profile.cuts, frame).expect("it is plain data");
+            postcard::to_extend(&profile.cuts, &mut frame).expect("it is plain data");
         }
         if sends_log_end {
-            frame = postcard::to_extend(&profile.log_end, frame).expect("it is plain data");
+            postcard::to_extend(&profile.log_end, &mut frame).expect("it is plain data");
         }
         if let Some(release) = &profile.release {
-            frame = postcard::to_extend(release, frame).expect("it is plain data");
+            postcard::to_extend(release, &mut frame).expect("it is plain data");
         } else if sends_release {
             frame.extend(NO_RELEASE);
         }
         if let Some(history) = &profile.history {
-            frame = postcard::to_extend(history, frame).expect("it is plain data");
+            postcard::to_extend(history, &mut frame).expect("it is plain data");
         }
     }
 

@@ -114,5 +114,7 @@ impl Adapter {
 /// Returns the reply to an introduction.
 pub(super) fn reply(card: &Card, features: u64) -> Vec<u8> {
     let fields = (Ok::<_, ()>(card), features, &card.profile, false);
-    postcard::to_extend(&fields, b"hamok\x01".to_vec()).expect("it is plain data")
+    let mut frame = b"hamok\x01".to_vec();
+    postcard::to_extend(&fields, &mut frame).expect("it is plain data");
+    frame
 }

@@ -405,7 +405,7 @@ pub(super) fn check_then_act_of_a_rare_task() -> Application {
 fn beat(node: &Process) {
     const BEATS: Map<u64, u64> = Map::new("beats");
     node.spawn("heartbeat", async |node| {
-        for count in 0.. {
+        for count in 0..u64::MAX {
             _ = node.call(BEATS.set(node.number() as u64, count)).await;
             node.sleep(Duration::from_secs(2)).await;
         }

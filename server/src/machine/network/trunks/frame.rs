@@ -40,7 +40,7 @@ pub(super) const MAX_DATA: usize = 2 << 10;
 impl<'a> Frame<'a> {
     /// Appends the frame that follows `number` others.
     pub(super) fn write(&self, number: u64, output: &mut BytesMut) {
-        let mut bytes = postcard::to_allocvec(self).expect("it is plain data");
+        let mut bytes = postcard::to_vec(self).expect("it is plain data");
         if let Self::Present(presence) = self {
             bytes.extend(presence.newest_version);
         }

@@ -59,8 +59,8 @@ impl Terminal {
     /// From now on, it gives this reply to the handshakes of links.
     pub(super) fn welcome(&self, id: u64, address: &str, features: u8) {
         let card: Welcome<'_> = Ok((id, address, false, Vec::new()));
-        let reply = postcard::to_extend(&(card, features), b"hamok\x01".to_vec())
-            .expect("it is plain data");
+        let mut reply = b"hamok\x01".to_vec();
+        postcard::to_extend(&(card, features), &mut reply).expect("it is plain data");
         self.ports.borrow_mut().welcome = Some(with_length(&reply));
     }
 
@@ -171,7 +171,9 @@ impl Program for Ports {
 /// Returns the handshake of a node that wants to send messages.
 pub(super) fn hello(cluster: &str, address: &str, features: u8) -> Vec<u8> {
     let introduction = (cluster, TERMINAL_ID, address, FOR_MESSAGES, features);
-    postcard::to_extend(&introduction, b"hamok\x01".to_vec()).expect("it is plain data")
+    let mut hello = b"hamok\x01".to_vec();
+    postcard::to_extend(&introduction, &mut hello).expect("it is plain data");
+    hello
 }
 
 pub(super) fn with_length(content: &[u8]) -> Vec<u8> {
