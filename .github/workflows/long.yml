@@ -46,5 +46,5 @@ jobs:
           node-version: 26
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: rustup component add clippy rustfmt && rustup target add wasm32-unknown-unknown
+      - run: rustup component add clippy llvm-tools rustfmt && rustup target add wasm32-unknown-unknown
       - run: .ci/long ${{ matrix.part }}
