@@ -50,7 +50,7 @@ class Search:
 def main() -> int:
     options = parse_options()
     try:
-        campaign.check_tools()
+        campaign.check_tools("none")
         power(options, "--copy-only")
         os.chdir(options.folder)
         programs = campaign.build([], "none")
