@@ -223,8 +223,7 @@ fn settings(url: &Config, options: &Options) -> Config {
         settings.keepalives_retries(count);
     }
 
-    // The client has read libpq's milliseconds as seconds.
-    let unacknowledged = url.get_tcp_user_timeout().map(|limit| MIN_TIMEOUT.max(*limit / 1000));
+    let unacknowledged = url.get_tcp_user_timeout().map(|limit| MIN_TIMEOUT.max(*limit));
     settings.tcp_user_timeout(unacknowledged.unwrap_or(TIMEOUT));
     settings
 }
@@ -260,12 +259,13 @@ mod tests {
             sslnegotiation=direct keepalives_idle=60 keepalives_interval=7 sslmode=disable";
         let of_libpq =
             "host=a fallback_application_name=d keepalives_count=3 tcp_user_timeout=9000";
-        let of_client = "application_name=d keepalives_retries=3 tcp_user_timeout=9";
+        let of_client = "application_name=d keepalives_retries=3 tcp_user_timeout=9000";
         let connector = Connector::new(&format!("{common} {of_libpq}")).expect("it is valid");
         assert_eq!(
             connector.settings,
             format!("{common} {of_client}").parse().expect("it is valid")
         );
+        assert_eq!(connector.settings.get_tcp_user_timeout(), Some(&Duration::from_secs(9)));
     }
 
     #[test]

@@ -234,9 +234,9 @@ fn describe(error: &RedisError) -> String {
     let text = error.to_string();
     let text = text.split_once(", with args").map_or(&*text, |(start, _)| start);
 
-    // While it connects, the client discards the message of a server with too many connections.
+    // For the client, a server with too many connections refuses the login, too.
     let advice = if error.kind() == ErrorKind::AuthenticationFailed {
-        "; check the user and the password, and then whether the server is at `maxclients`"
+        "; authentication failed, so check the user and the password, and then whether the server is at `maxclients`"
     } else if error.is_connection_dropped() && !error.is_connection_refusal() && !error.is_timeout()
     {
         "; if this repeats, check `maxclients`, `proto-max-bulk-len`, and whether the server requires TLS"

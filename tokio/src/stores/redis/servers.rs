@@ -188,8 +188,22 @@ async fn open_with(
         // installed one remains.
         #[expect(deprecated, reason = "the connections between nodes use `ring`, too")]
         let _ = rustls::crypto::ring::default_provider().install_default();
+        forget_authorities();
     }
     Client::open(info)?.get_multiplexed_async_connection_with_config(config).await
+}
+
+/// Lets the next connection read the trusted authorities again, since they may have been renewed.
+#[cfg(feature = "redis-tls")]
+#[allow(dead_code, unused_imports, reason = "the features of the client decide which is used")]
+fn forget_authorities() {
+    // The client has neither its cache nor this function if the program enables another source of authorities,
+    // such as `tls-rustls-webpki-roots`. Otherwise the import shadows this one.
+    fn invalidate_cert_bundle() {}
+    {
+        use redis::*;
+        invalidate_cert_bundle();
+    }
 }
 
 /// The client does not expose the error of rustls, but only its text.
