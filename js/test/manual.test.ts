@@ -8,6 +8,8 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
+/** `tests/released/run manual` sets the folder of the previous release. */
+const manual = process.env.HAMOK_MANUAL ?? root;
 
 interface Program {
   file: string;
@@ -16,7 +18,7 @@ interface Program {
 
 /** A program has the name in its first line, if others import it, and otherwise that of its page and line. */
 function programsOf(page: string): Program[] {
-  const content = fs.readFileSync(join(root, page), 'utf8');
+  const content = fs.readFileSync(join(manual, page), 'utf8');
   const programs = [];
   for (const block of content.matchAll(/^```(tsx?)\n(.*?)^```/gms)) {
     const [, extension, text = ''] = block;
@@ -28,7 +30,7 @@ function programsOf(page: string): Program[] {
 }
 
 test('the programs of the manual compile', (t) => {
-  const chapters = fs.readdirSync(join(root, 'docs')).map((name) => `docs/${name}`);
+  const chapters = fs.readdirSync(join(manual, 'docs')).map((name) => `docs/${name}`);
   const programs = [...chapters, 'js/README.md'].flatMap(programsOf);
   assert(programs.length > 20, `only ${programs.length} programs were found`);
 
@@ -36,7 +38,7 @@ test('the programs of the manual compile', (t) => {
   const folder = fs.mkdtempSync(join(root, 'js/build/manual-'));
   t.after(() => fs.rmSync(folder, { recursive: true }));
   for (const { file, text } of programs) fs.writeFileSync(join(folder, file), text, { flag: 'wx' });
-  fs.copyFileSync(join(root, 'tests/released/manual.d.ts'), join(folder, 'manual.d.ts'));
+  fs.copyFileSync(join(manual, 'tests/released/manual.d.ts'), join(folder, 'manual.d.ts'));
 
   const compilerOptions = { noUnusedLocals: false, noUnusedParameters: false };
   const project = { extends: '../../tsconfig.json', include: ['.'], compilerOptions };

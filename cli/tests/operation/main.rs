@@ -34,9 +34,6 @@ mod proxy;
 mod readme;
 mod recovery;
 mod released;
-#[path = "../../../tokio/tests/released/releases.rs"]
-#[expect(dead_code, reason = "only the first release refuses operators")]
-mod releases;
 mod restored;
 mod round_trips;
 mod secrets;

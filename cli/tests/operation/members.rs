@@ -5,7 +5,6 @@ use std::process::Command;
 
 use hamok_tokio::admin::{AdminError, Client, MemberAction, Rejection};
 
-use crate::releases;
 use crate::support::*;
 
 /// Repeats a command while the group has no leader. A busy machine causes elections.
@@ -130,37 +129,4 @@ fn without_tls_operators_need_a_loopback_address() -> Result {
     hamok(&root, "status 127.0.0.1:7401 --wait 60").ends(0, "healthy");
     hamok(&root, "backup 192.0.2.1:7401 file").ends(5, "loopback");
     Ok(())
-}
-
-#[test]
-fn the_first_release_refuses_operators_and_is_administered_through_a_newer_server() -> Result {
-    if !releases::FIRST.is_tested() {
-        return Ok(());
-    }
-    let (root, seeds) = (TempDir::new()?, addresses::<2>());
-    let ([old, new], mut command) = (&seeds, Command::new(releases::FIRST.server()));
-    // It ends when its input is closed.
-    let mut released = spawn(command.current_dir(&root).args(["serve", old, "old"]).args(&seeds))?;
-    let node = server(new, &seeds).blocking_start()?;
-    let status =
-        hamok(&root, &format!("status {new} --wait 60 --voters 2 --json")).ends(0, "").json();
-    assert_eq!(
-        (&status["format_version"], &status["members"][0]["lag"]),
-        (&json!(1), &Value::Null)
-    );
-    hamok(&root, &format!("status {old}")).ends(5, "upgrade that server");
-    node.blocking_retry(SCORES.set("ada", 7))?;
-    for source in [new, "old"] {
-        hamok(&root, &format!("backup {source} file --yes")).ends(0, "");
-        hamok(&root, "dump file").ends(0, "ada");
-    }
-    released.wait()?;
-
-    // The release also starts from a restored folder.
-    hamok(&root, "restore file restored").ends(0, "");
-    let ([first, second], mut command) = (addresses(), Command::new(command.get_program()));
-    let mut released = spawn(command.current_dir(&root).args(["serve", &first, "restored"]))?;
-    let node = server(&second, &[first]).blocking_start()?;
-    wait_until(|| node.read(|view| view.map(&SCORES).len()) == 1);
-    Ok(released.wait().map(drop)?)
 }

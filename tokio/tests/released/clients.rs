@@ -2,14 +2,13 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use hamok::{Config, JobResult, Sequence, Ticks};
 use hamok_tokio::{Client, Node};
 use tempfile::TempDir;
 
 use crate::contents::{LONG, PLACES, Result};
-use crate::data::{copy_folder, recorded, recordings};
+use crate::data::{copy_folder, recordings_of};
 use crate::format_4::{
     CLEARED, COUNTS, LINE, LOCK, SESSIONS, STATE_LIMIT, TEXTS, TOKENS, administer, kept_value,
     make_calls, start,
@@ -17,19 +16,13 @@ use crate::format_4::{
 use crate::format_5::{ECHO, TICKETS, ask_and_answer, pusher_of};
 use crate::mixed_group::{STARTING, Server, common_state, spawn};
 use crate::ports::reserve_address;
-use crate::releases::{FIFTH, FOURTH, Release, SIXTH, THIRD};
+use crate::releases::{FORMAT, released_program, with_release};
 use crate::{in_time, pause};
 
 #[tokio::test]
 async fn recorded_clients_keep_their_results_and_leases() -> Result {
-    for release in [THIRD, FOURTH, FIFTH, SIXTH] {
-        assert!(recorded(release.number).join("clients").exists());
-    }
-    for (recording, _) in recordings() {
-        let folder = recording.join("clients");
-        if folder.exists() {
-            in_time(open(&folder)).await?;
-        }
+    for folder in recordings_of("clients", 4) {
+        in_time(open(&folder)).await?;
     }
     Ok(())
 }
@@ -66,14 +59,8 @@ async fn open(folder: &Path) -> Result {
 
 #[tokio::test]
 async fn a_recorded_lobby_keeps_its_key_and_the_results_of_its_jobs() -> Result {
-    for release in [FOURTH, FIFTH, SIXTH] {
-        assert!(recorded(release.number).join("lobby").exists());
-    }
-    for (recording, _) in recordings() {
-        let folder = recording.join("lobby");
-        if folder.exists() {
-            in_time(open_lobby(&folder)).await?;
-        }
+    for folder in recordings_of("lobby", 5) {
+        in_time(open_lobby(&folder)).await?;
     }
     Ok(())
 }
@@ -118,29 +105,11 @@ async fn open_lobby(folder: &Path) -> Result {
 }
 
 #[tokio::test]
-async fn clients_continue_while_servers_of_the_third_release_are_upgraded() -> Result {
-    in_time(upgrade(THIRD)).await
+async fn clients_continue_while_their_servers_are_upgraded() -> Result {
+    with_release(upgrade()).await
 }
 
-#[tokio::test]
-async fn clients_continue_while_servers_of_the_fourth_release_are_upgraded() -> Result {
-    in_time(upgrade(FOURTH)).await
-}
-
-#[tokio::test]
-async fn clients_continue_while_servers_of_the_fifth_release_are_upgraded() -> Result {
-    in_time(upgrade(FIFTH)).await
-}
-
-#[tokio::test]
-async fn clients_continue_while_servers_of_the_sixth_release_are_upgraded() -> Result {
-    in_time(upgrade(SIXTH)).await
-}
-
-async fn upgrade(release: Release) -> Result {
-    if !release.is_tested() {
-        return Ok(());
-    }
+async fn upgrade() -> Result {
     let root = TempDir::new()?;
     let folders = ["1", "2", "3"].map(|name| root.path().join(name).display().to_string());
     let seeds = [(); 3].map(|()| reserve_address());
@@ -149,14 +118,14 @@ async fn upgrade(release: Release) -> Result {
     let mut servers = Vec::new();
     for at in 0..3 {
         let arguments = ["serve-clients", &ports[at], &seeds[at], &folders[at]];
-        servers.push(spawn(Command::new(release.server()).args(arguments).args(&seeds)).await?);
+        servers.push(spawn(released_program().args(arguments).args(&seeds)).await?);
     }
-    wait_for_format(&mut servers, release.format).await?;
+    wait_for_format(&mut servers, FORMAT).await?;
 
     // These clients use the first server, so they meet both versions of a gateway in a mixed group.
     let mut lasting = Vec::new();
     for token in TOKENS {
-        lasting.push(Clients::connect(release, token, &ports[0]).await?);
+        lasting.push(Clients::connect(token, &ports[0]).await?);
     }
 
     let mut rounds = 0;
@@ -172,17 +141,15 @@ async fn upgrade(release: Release) -> Result {
                 Server::Current(node) => assert_eq!(administer(node).await?, 0),
                 Server::Released(..) => assert_eq!(server.execute("format 4").await?, "0"),
             }
-            let mut brief = Clients::connect(release, "trusted", port).await?;
+            let mut brief = Clients::connect("trusted", port).await?;
             brief.make_calls(&mut rounds).await?;
             brief.current.shutdown().await;
 
-            if release.format >= 5 {
-                let mut asker = spawn(Command::new(release.server()).args(["ask", port])).await?;
-                assert_eq!(asker.execute("released").await?, "RELEASED");
-                assert_eq!(ask_and_answer(port, "current").await?, "CURRENT");
-            }
+            let mut asker = spawn(released_program().args(["ask", port])).await?;
+            assert_eq!(asker.execute("released").await?, "RELEASED");
+            assert_eq!(ask_and_answer(port, "current").await?, "CURRENT");
         }
-        wait_for_format(&mut servers, release.format).await?;
+        wait_for_format(&mut servers, FORMAT).await?;
 
         servers.remove(at).stop().await?;
         let _turn = STARTING.lock().await;
@@ -206,8 +173,8 @@ struct Clients {
 }
 
 impl Clients {
-    async fn connect(release: Release, token: &'static str, port: &str) -> Result<Self> {
-        let released = spawn(Command::new(release.server()).args(["client", token, port])).await?;
+    async fn connect(token: &'static str, port: &str) -> Result<Self> {
+        let released = spawn(released_program().args(["client", token, port])).await?;
         let current = Client::connect([port]).token(token).await?;
         Ok(Self { token, released, current })
     }

@@ -1,4 +1,4 @@
-//! What the server and the tests share. It only uses the API of the first release.
+//! What the server and the tests share.
 
 use std::error::Error;
 

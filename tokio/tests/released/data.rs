@@ -11,8 +11,11 @@ use tempfile::TempDir;
 use crate::contents::{Collections, LONG, PLACES, Result, player};
 use crate::format_3::{Additions, NOTES};
 use crate::ports::reserve_address;
-use crate::releases::{FIFTH, FOURTH, SECOND, SIXTH, THIRD};
 use crate::{in_time, pause};
+
+/// The releases that have recorded data, with their format versions. Release 0.1.0 has written `format-1`.
+pub(crate) const RELEASES: [(&str, u8); 5] =
+    [("0.1.1", 3), ("0.1.2", 4), ("0.1.3", 5), ("0.1.4", 6), ("0.1.5", 7)];
 
 pub(crate) fn recorded(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released").join(name)
@@ -21,7 +24,16 @@ pub(crate) fn recorded(name: &str) -> PathBuf {
 /// Returns the folder of each recording, with its format version.
 pub(crate) fn recordings() -> impl Iterator<Item = (PathBuf, u8)> {
     let formats = (1..=Config::LATEST_VERSION).map(|it| (recorded(&format!("format-{it}")), it));
-    formats.chain([SECOND, THIRD, FOURTH, FIFTH, SIXTH].map(|it| (recorded(it.number), it.format)))
+    formats.chain(RELEASES.map(|(release, version)| (recorded(release), version)))
+}
+
+/// Returns the folders with this name in all recordings. Each release from format version `since` on must have one.
+#[cfg(feature = "clients")]
+pub(crate) fn recordings_of(name: &str, since: u8) -> impl Iterator<Item = PathBuf> {
+    for (release, version) in RELEASES {
+        assert_eq!(recorded(release).join(name).exists(), version >= since, "{release}");
+    }
+    recordings().map(move |(folder, _)| folder.join(name)).filter(|folder| folder.exists())
 }
 
 /// The folders `format-1` to `format-3` have neither a backup nor the commands of format version 3.

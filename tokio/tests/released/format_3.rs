@@ -1,4 +1,4 @@
-//! The commands of format version 3, and backups. It only uses the API of release 0.1.1.
+//! The commands of format version 3, and backups.
 
 use std::path::Path;
 

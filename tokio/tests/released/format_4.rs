@@ -1,9 +1,8 @@
-//! Clients, lobbies, and the other commands of format version 4. It only uses the API of release 0.1.2.
+//! Clients, and the other commands of format version 4.
 //!
 //! - `record-clients FOLDER` writes the data folder of a server with clients. It uses the ports 7401 and 7501.
 //! - `serve-clients PORT ADDRESS FOLDER SEED…` is `serve` with a port for clients.
 //! - `client TOKEN PORT…` prints the result of [`make_calls`] for each line of its input.
-//! - `play ADDRESS [INVITATION]` is `serve` in a lobby, with the further orders `invitation` and `leave`.
 
 use std::time::Duration;
 use std::{io, process};
@@ -12,7 +11,7 @@ use hamok::{
     Cbor, Collection, CollectionKind, Failure, Jobs, Lock, Map, NotExecuted, Queue, SessionId,
     Transaction, clear_collection, set_state_limit,
 };
-use hamok_tokio::{AtMost, Builder, Client, ClientPort, Node, Rights};
+use hamok_tokio::{AtMost, Client, ClientPort, Node, Rights};
 use tokio::sync::Notify;
 
 use crate::contents::{PLACES, Result, execute};
@@ -52,27 +51,8 @@ pub(crate) async fn run(command: &str, arguments: &[String]) -> Result {
             client.shutdown().await;
             Ok(())
         }
-        ("play", [address]) => play(Node::builder(address).host()).await,
-        ("play", [address, invitation]) => {
-            play(Node::builder(address).join(invitation.parse()?)).await
-        }
         _ => crate::format_5::run(command, arguments).await,
     }
-}
-
-pub(crate) async fn play(builder: Builder) -> Result {
-    let node = builder.in_memory().start().await?;
-    for order in io::stdin().lines() {
-        match order?.as_str() {
-            "invitation" => {
-                node.ready().await?;
-                println!("{}", node.invitation().ok_or("no lobby")?);
-            }
-            "leave" => println!("{:?}", node.leave().await),
-            order => println!("{}", execute(&node, order).await?),
-        }
-    }
-    Ok(node.shutdown().await?)
 }
 
 /// Starts a server of a mixed group, with a port for clients.

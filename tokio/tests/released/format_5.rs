@@ -1,7 +1,6 @@
-//! Lobbies with a key, and the commands of format version 5. It only uses the API of release 0.1.3.
+//! Lobbies with a key, and the commands of format version 5.
 //!
 //! - `record-lobby FOLDER` writes the data folder of a host with a key and asked jobs. It uses the ports 7401 and 7501.
-//! - `host-encrypted ADDRESS` is `play` as the host of a lobby with a key.
 //! - `ask PORT` prints the result of [`ask_and_answer`] for each line of its input.
 
 use std::path::Path;
@@ -12,7 +11,7 @@ use hamok_tokio::{Client, Node};
 use tokio::sync::Notify;
 
 use crate::contents::{LONG, PLACES, Result};
-use crate::format_4::{JOBS, TOKENS, client_port, play};
+use crate::format_4::{JOBS, TOKENS, client_port};
 
 pub(crate) const ECHO: Service<String, String, Cbor> = Service::new(JOBS);
 
@@ -22,7 +21,6 @@ pub(crate) const TICKETS: Map<(String, String), [JobTicket; 2]> = Map::new("tick
 pub(crate) async fn run(command: &str, arguments: &[String]) -> Result {
     match (command, arguments) {
         ("record-lobby", [folder]) => record(Path::new(folder)).await,
-        ("host-encrypted", [address]) => play(Node::builder(address).host_encrypted()).await,
         ("ask", [port]) => {
             for text in io::stdin().lines() {
                 println!("{}", ask_and_answer(port, &text?).await?);

@@ -1,17 +1,16 @@
-//! Requests, and the budget of results. It only uses the API of release 0.1.4.
+//! Requests, and the budget of results.
 //!
 //! - `record-requests FOLDER` writes the data folder of a server with requests. It uses the port 7401.
 //! - `request PORT` prints the result of a request to [`UPPER_CASE`] for each line of its input.
 //! - `serve-requests PORT` answers those requests.
-//! - `play-saved FOLDER ADDRESS INVITATION` is `serve` in a lobby, with the further order `recover`.
 
 use std::time::Duration;
 use std::{io, process};
 
 use hamok::{JobReceipt, JobTicket, Jobs, Map, Service, Ticks};
-use hamok_tokio::{Client, LobbyPhase, Node};
+use hamok_tokio::{Client, Node};
 
-use crate::contents::{LONG, PLACES, Result, execute};
+use crate::contents::{LONG, PLACES, Result};
 
 pub(crate) const UPPER_CASE: Service<String, String> =
     Service::new(Jobs::new("upper case")).with_deadline(Duration::from_secs(180));
@@ -30,34 +29,8 @@ pub(crate) async fn run(command: &str, arguments: &[String]) -> Result {
             Ok(())
         }
         ("serve-requests", [port]) => serve(&Client::connect([port]).token("trusted").await?).await,
-        ("play-saved", [folder, address, invitation]) => {
-            let builder = Node::builder(address).join(invitation.parse()?).data_dir(folder);
-            play_saved(builder.start().await?).await
-        }
         _ => crate::format_7::run(command, arguments).await,
     }
-}
-
-async fn play_saved(mut node: Node) -> Result {
-    for order in io::stdin().lines() {
-        let order = order?;
-        if order == "recover" {
-            node = recover(&node).await?;
-            println!("recovered");
-        } else {
-            println!("{}", execute(&node, &order).await?);
-        }
-    }
-    Ok(node.shutdown().await?)
-}
-
-/// Waits until the screen offers a recovery, and presses.
-pub(crate) async fn recover(node: &Node) -> Result<Node> {
-    let offers = [LobbyPhase::Superseded, LobbyPhase::Stranded { can_recover: true }];
-    while !offers.contains(&node.lobby_status().ok_or("no lobby")?.phase) {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    Ok(node.recover().await?)
 }
 
 pub(crate) async fn serve(client: &Client) -> Result {

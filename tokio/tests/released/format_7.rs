@@ -1,4 +1,4 @@
-//! Updates. It only uses the API of release 0.1.5.
+//! Updates.
 //!
 //! `count PORT` makes as many updates as each line of its input says, and prints the result of [`count`].
 

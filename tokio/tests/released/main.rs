@@ -1,4 +1,4 @@
-//! Data and servers of releases work with this version.
+//! The data of all releases, and the servers and clients of the previous one, work with this version.
 
 #[cfg(feature = "clients")]
 mod clients;
@@ -15,7 +15,6 @@ mod format_5;
 mod format_6;
 #[cfg(feature = "clients")]
 mod format_7;
-mod lobbies;
 mod mixed_group;
 mod nodejs;
 #[path = "../support/ports.rs"]

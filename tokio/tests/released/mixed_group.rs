@@ -1,4 +1,4 @@
-//! Processes of the releases and nodes of this version form one group, and have the same state.
+//! Processes of the previous release and nodes of this version form one group, and have the same state.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
@@ -11,55 +11,36 @@ use tokio::sync::{Mutex, mpsc};
 use self::Version::{Current, Released};
 use crate::contents::{LONG, Result, execute, start};
 use crate::ports::reserve_address;
-use crate::releases::{FIFTH, FIRST, FOURTH, Release, SECOND, SIXTH, THIRD};
-use crate::{format_3, in_time, pause};
+use crate::releases::{FORMAT, released_program, with_release};
+use crate::{format_3, pause};
 
 /// A process that is being started shares the locks and sockets of all nodes in this one.
 pub(crate) static STARTING: Mutex<()> = Mutex::const_new(());
 
 #[tokio::test]
-async fn a_group_of_the_first_release_is_upgraded_one_server_at_a_time() -> Result {
-    upgrade_with_disks(FIRST).await
+async fn a_group_is_upgraded_one_server_at_a_time() -> Result {
+    let folder = TempDir::new()?;
+    let folders = ["1", "2", "3"].map(|name| folder.path().join(name).display().to_string());
+    // The upgrade of the first server is undone once.
+    let restarts = [(0, Current), (1, Current), (0, Released), (2, Current), (0, Current)];
+    with_release(upgrade(folders, [Released; 3], &restarts)).await
 }
 
 #[tokio::test]
-async fn a_group_of_the_second_release_is_upgraded_one_server_at_a_time() -> Result {
-    upgrade_with_disks(SECOND).await
+async fn both_releases_found_a_group_and_replace_each_other_without_disks() -> Result {
+    let restarts = [(0, Released), (1, Current), (2, Current), (0, Current)];
+    with_release(upgrade(["-"; 3].map(String::from), [Current, Released, Released], &restarts))
+        .await
 }
 
 #[tokio::test]
-async fn a_group_of_the_third_release_is_upgraded_one_server_at_a_time() -> Result {
-    upgrade_with_disks(THIRD).await
+async fn followers_commit_by_themselves_under_a_leader_of_either_release() -> Result {
+    with_release(commit_as_follower()).await
 }
 
-#[tokio::test]
-async fn a_group_of_the_fourth_release_is_upgraded_one_server_at_a_time() -> Result {
-    upgrade_with_disks(FOURTH).await
-}
-
-#[tokio::test]
-async fn a_group_of_the_fifth_release_is_upgraded_one_server_at_a_time() -> Result {
-    upgrade_with_disks(FIFTH).await
-}
-
-#[tokio::test]
-async fn a_group_of_the_sixth_release_is_upgraded_one_server_at_a_time() -> Result {
-    upgrade_with_disks(SIXTH).await
-}
-
-#[tokio::test]
-async fn followers_commit_by_themselves_beside_a_release_unless_it_leads() -> Result {
-    for release in [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH] {
-        if release.is_tested() {
-            in_time(commit_as_follower_beside(release)).await?;
-        }
-    }
-    Ok(())
-}
-
-async fn commit_as_follower_beside(release: Release) -> Result {
+async fn commit_as_follower() -> Result {
     let seeds = [(); 3].map(|()| reserve_address());
-    let mut servers = vec![Server::start(Released(release), &seeds[0], "-", &seeds).await?];
+    let mut servers = vec![Server::start(Released, &seeds[0], "-", &seeds).await?];
     for address in &seeds[1..] {
         let _turn = STARTING.lock().await;
         let builder = Node::builder(address).seeds(&seeds).in_memory();
@@ -80,8 +61,7 @@ async fn commit_as_follower_beside(release: Release) -> Result {
 
             let after = follower_status(&servers, leader);
             if after.term == before.term && after.role == Role::Follower {
-                let commits = after.counters.commits_as_follower;
-                assert_eq!(commits > before.counters.commits_as_follower, leader != 0);
+                assert!(after.counters.commits_as_follower > before.counters.commits_as_follower);
                 break;
             }
         }
@@ -99,16 +79,11 @@ fn follower_status(servers: &[Server], leader: usize) -> Status {
 
 #[tokio::test]
 async fn an_upgrade_is_undone_without_a_loss_before_the_group_has_switched() -> Result {
-    for release in [THIRD, FOURTH, FIFTH, SIXTH] {
-        if release.is_tested() {
-            in_time(undo_upgrade(release)).await?;
-        }
-    }
-    Ok(())
+    with_release(undo_upgrade()).await
 }
 
 /// Only folders that this version has written hold the last writes, so no other server can repair them.
-async fn undo_upgrade(release: Release) -> Result {
+async fn undo_upgrade() -> Result {
     let folder = TempDir::new()?;
     let folders = ["1", "2", "3"].map(|name| folder.path().join(name).display().to_string());
     let seeds = [(); 3].map(|()| reserve_address());
@@ -117,15 +92,15 @@ async fn undo_upgrade(release: Release) -> Result {
 
     let mut servers = Vec::new();
     for at in 0..3 {
-        servers.push(run(at, Released(release)).await?);
+        servers.push(run(at, Released).await?);
     }
     let mut writes = 0;
     write_through_all(&mut servers, &mut writes).await?;
-    use_common_format(&mut servers, [Released(release); 3], writes).await?;
+    use_common_format(&mut servers, [Released; 3], writes).await?;
 
     // The third server stays away, so the group cannot switch.
     servers.clear();
-    for version in [Current, Released(release)] {
+    for version in [Current, Released] {
         servers = vec![run(0, version).await?, run(1, version).await?];
         for server in &mut servers {
             assert_eq!(server.execute("count").await?, writes.to_string());
@@ -134,7 +109,7 @@ async fn undo_upgrade(release: Release) -> Result {
         // The servers replace their logs, and append to the new ones.
         write_through_all(&mut servers, &mut writes).await?;
         let state = common_state(&mut servers).await?;
-        assert!(state.starts_with(&format!("version {},", release.format)), "{state}");
+        assert!(state.starts_with(&format!("version {FORMAT},")), "{state}");
 
         for server in servers.drain(..) {
             server.stop().await?;
@@ -143,109 +118,16 @@ async fn undo_upgrade(release: Release) -> Result {
     Ok(())
 }
 
-#[cfg(feature = "clients")]
-#[tokio::test]
-async fn a_client_follows_a_group_with_the_first_two_releases_and_writes_once_they_have_left()
--> Result {
-    use hamok::{Collection, Failure, NotExecuted};
-    use hamok_tokio::{Client, ClientPort};
-
-    if !FIRST.is_tested() {
-        return Ok(());
-    }
-    let (seeds, port) = ([(); 3].map(|()| reserve_address()), reserve_address());
-    let scores = Map::<u8, u8>::new("scores");
-    in_time(async {
-        let turn = STARTING.lock().await;
-        let builder = Node::builder(&seeds[0]).seeds(&seeds).in_memory();
-        let node = builder.clients(ClientPort::new(&port, "token")).start().await?;
-        drop(turn);
-        let mut released = Vec::new();
-        for (release, address) in [FIRST, SECOND].into_iter().zip(&seeds[1..]) {
-            released.push(Server::start(Released(release), address, "-", &seeds).await?);
-        }
-        let client = Client::connect([&port]).token("token").await?;
-        client.retry(scores.follow()).await?;
-        for server in &mut released {
-            server.execute("lead").await?;
-            node.retry(scores.set(1, 1)).await?;
-            assert_eq!(client.retry(scores.read(1)).await?, Some(1));
-            let too_old = NotExecuted::GroupTooOld { version: 1, needed: 4 };
-            assert_eq!(client.retry(scores.set(1, 2)).await, Err(Failure::NotExecuted(too_old)));
-        }
-        assert_eq!(client.read(|view| view.map(&scores).get(1))?, Some(1));
-
-        let mut upgraded = Vec::new();
-        for (server, address) in released.into_iter().zip(&seeds[1..]) {
-            drop(server);
-            let node = (STARTING.lock().await, start(address, "-", &seeds).await?).1;
-            node.ready().await?;
-            while !node.status().configuration.is_voter(node.status().identity.peer)
-                || node.status().configuration.is_joint()
-            {
-                pause().await;
-            }
-            upgraded.push(node);
-        }
-        while node.status().version < 4 {
-            pause().await;
-        }
-        assert_eq!(client.retry(scores.set(1, 2)).await?, Some(1));
-        Ok(())
-    })
-    .await
-}
-
-async fn upgrade_with_disks(release: Release) -> Result {
-    if !release.is_tested() {
-        return Ok(());
-    }
-    let release = Released(release);
-    let folder = TempDir::new()?;
-    let folders = ["1", "2", "3"].map(|name| folder.path().join(name).display().to_string());
-    // The upgrade of the first server is undone once.
-    let restarts = [(0, Current), (1, Current), (0, release), (2, Current), (0, Current)];
-    in_time(upgrade(folders, [release; 3], &restarts)).await
-}
-
-#[tokio::test]
-async fn early_releases_found_a_group_and_replace_each_other_without_disks() -> Result {
-    if !FIRST.is_tested() {
-        return Ok(());
-    }
-    let [first, second, third, fourth] = [FIRST, SECOND, THIRD, FOURTH].map(Released);
-    // The group raises its format version at the third and the fifth restart, while it has servers of a release.
-    let restarts = [(0, first), (1, Current), (0, second), (2, third), (0, fourth), (2, Current)];
-    in_time(upgrade(["-"; 3].map(String::from), [Current, first, second], &restarts)).await
-}
-
-#[tokio::test]
-async fn recent_releases_found_a_group_and_replace_each_other_without_disks() -> Result {
-    replace_without_disks(THIRD, FOURTH).await?;
-    replace_without_disks(FOURTH, FIFTH).await?;
-    replace_without_disks(FIFTH, SIXTH).await
-}
-
-async fn replace_without_disks(older: Release, newer: Release) -> Result {
-    if !older.is_tested() {
-        return Ok(());
-    }
-    let [older, newer] = [older, newer].map(Released);
-    // The group raises its format version at the second restart, and at the last one if this version has a later format.
-    let restarts = [(0, newer), (1, Current), (2, Current), (0, Current)];
-    in_time(upgrade(["-"; 3].map(String::from), [Current, older, newer], &restarts)).await
-}
-
 #[derive(Clone, Copy)]
 enum Version {
-    Released(Release),
+    Released,
     Current,
 }
 
 impl Version {
     fn latest_format(self) -> u8 {
         match self {
-            Released(release) => release.format,
+            Released => FORMAT,
             Current => Config::LATEST_VERSION,
         }
     }
@@ -297,17 +179,15 @@ async fn use_common_format(servers: &mut [Server], versions: [Version; 3], round
         }
         pause().await;
     }
-    if expected >= 3 {
-        for (at, server) in servers.iter_mut().enumerate() {
-            let place = format!("{round} {at}");
-            let notes = match server {
-                Server::Current(node) => format_3::fill(node, &place).await?,
-                Server::Released(..) => server.execute(&format!("format 3 {place}")).await?,
-            };
-            assert_eq!(notes, format_3::NOTES.join(", "));
-        }
-        common_state(servers).await?;
+    for (at, server) in servers.iter_mut().enumerate() {
+        let place = format!("{round} {at}");
+        let notes = match server {
+            Server::Current(node) => format_3::fill(node, &place).await?,
+            Server::Released(..) => server.execute(&format!("format 3 {place}")).await?,
+        };
+        assert_eq!(notes, format_3::NOTES.join(", "));
     }
+    common_state(servers).await?;
     Ok(())
 }
 
@@ -336,7 +216,7 @@ pub(crate) async fn common_state(servers: &mut [Server]) -> Result<String> {
     }
 }
 
-/// Starts a program of a release.
+/// Starts the released program.
 pub(crate) async fn spawn(command: &mut Command) -> Result<Server> {
     let _turn = STARTING.lock().await;
     Server::spawn(command)
@@ -352,9 +232,9 @@ impl Server {
         let _turn = STARTING.lock().await;
         match version {
             Current => Ok(Self::Current(start(address, folder, seeds).await?)),
-            Released(release) => Self::spawn(
-                Command::new(release.server()).args(["serve", address, folder]).args(seeds),
-            ),
+            Released => {
+                Self::spawn(released_program().args(["serve", address, folder]).args(seeds))
+            }
         }
     }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 use crate::contents::{PLACES, Result};
-use crate::data::{copy_folder, list, recorded};
+use crate::data::{RELEASES, copy_folder, list, recorded};
 use crate::ports::reserve_address;
 use crate::{in_time, pause};
 
@@ -20,7 +20,7 @@ struct Player {
 
 #[tokio::test]
 async fn folders_of_nodejs_open_whole() -> Result {
-    for release in ["0.1.1", "0.1.2", "0.1.3", "0.1.4", "0.1.5"] {
+    for (release, _) in RELEASES {
         open(release).await?;
     }
     Ok(())

@@ -1,7 +1,6 @@
 //! Requests and their results outlast an upgrade: in recorded data, and in a running group.
 
 use std::path::Path;
-use std::process::Command;
 
 use hamok::RequestState::{Answered, Expired, Failed, Pending, Unknown};
 use hamok::{Collection, Config, Failure, Jobs, Refusal, Ticks, set_state_limit};
@@ -10,22 +9,18 @@ use tempfile::TempDir;
 
 use crate::clients::wait_for_format;
 use crate::contents::{LONG, PLACES, Result};
-use crate::data::{copy_folder, recorded, recordings};
+use crate::data::{copy_folder, recordings_of};
 use crate::format_4::start;
 use crate::format_6::{TICKETS, UPPER_CASE, claim_one, fill, serve, service_of};
 use crate::mixed_group::{STARTING, Server, common_state, spawn};
 use crate::ports::reserve_address;
-use crate::releases::{FIFTH, Release, SIXTH};
+use crate::releases::{FORMAT, released_program, with_release};
 use crate::{in_time, pause};
 
 #[tokio::test]
 async fn recorded_requests_keep_their_states() -> Result {
-    assert!(recorded("0.1.4/requests").exists() && recorded("0.1.5/requests").exists());
-    for (recording, _) in recordings() {
-        let folder = recording.join("requests");
-        if folder.exists() {
-            in_time(open(&folder)).await?;
-        }
+    for folder in recordings_of("requests", 6) {
+        in_time(open(&folder)).await?;
     }
     Ok(())
 }
@@ -68,20 +63,11 @@ async fn finish_requests(node: &Node, place: &str) -> Result {
 }
 
 #[tokio::test]
-async fn a_group_keeps_the_results_of_the_fifth_release_until_its_last_server_is_upgraded() -> Result
-{
-    in_time(upgrade(FIFTH)).await
+async fn a_group_keeps_its_results_during_an_upgrade() -> Result {
+    with_release(upgrade()).await
 }
 
-#[tokio::test]
-async fn a_group_keeps_the_results_of_the_sixth_release_during_its_upgrade() -> Result {
-    in_time(upgrade(SIXTH)).await
-}
-
-async fn upgrade(release: Release) -> Result {
-    if !release.is_tested() {
-        return Ok(());
-    }
+async fn upgrade() -> Result {
     let root = TempDir::new()?;
     let folders = ["1", "2", "3"].map(|name| root.path().join(name).display().to_string());
     let seeds = [(); 3].map(|()| reserve_address());
@@ -92,26 +78,25 @@ async fn upgrade(release: Release) -> Result {
     };
 
     let arguments = ["serve-clients", &ports[0], &seeds[0], &folders[0]];
-    let released = spawn(Command::new(release.server()).args(arguments).args(&seeds)).await?;
+    let released = spawn(released_program().args(arguments).args(&seeds)).await?;
     let node = start_current(1).await?;
     let mut servers =
         vec![released, Server::Current(node.clone()), Server::Current(start_current(2).await?)];
-    wait_for_format(&mut servers, release.format).await?;
+    wait_for_format(&mut servers, FORMAT).await?;
     node.retry(set_state_limit(Some(STATE_LIMIT))).await?;
     fill(&node, "mixed").await?;
 
     for leader in [0, 1] {
         servers[leader].execute("lead").await?;
-        let is_excused = refused_result_excuses_payment(&node, &mut servers).await?;
-        assert_eq!(is_excused, release.format < 7);
+        refuse_result_beside_payment(&node, &mut servers).await?;
     }
-    serve_released_caller(release, &ports[0]).await?;
-    serve_released_caller(release, &ports[1]).await?;
+    serve_released_caller(&ports[0]).await?;
+    serve_released_caller(&ports[1]).await?;
 
     // This worker lasts through the upgrade.
-    let worker = spawn(Command::new(release.server()).args(["serve-requests", &ports[1]])).await?;
+    let worker = spawn(released_program().args(["serve-requests", &ports[1]])).await?;
     assert_eq!(node.request(&UPPER_CASE, "before").await?, "BEFORE");
-    assert_eq!(node.status().version, release.format);
+    assert_eq!(node.status().version, FORMAT);
 
     servers.remove(0).stop().await?;
     let upgraded = start_current(0).await?;
@@ -120,18 +105,18 @@ async fn upgrade(release: Release) -> Result {
 
     assert_eq!(node.request(&UPPER_CASE, "after").await?, "AFTER");
     finish_requests(&upgraded, "mixed").await?;
-    assert!(!refused_result_excuses_payment(&upgraded, &mut servers).await?);
+    refuse_result_beside_payment(&upgraded, &mut servers).await?;
 
     // The lease of the killed worker remains, so its claim would get the next request.
     drop(worker);
     node.retry(UPPER_CASE.jobs().drop_collection()).await?;
-    serve_released_caller(release, &ports[0]).await?;
+    serve_released_caller(&ports[0]).await?;
     common_state(&mut servers).await?;
     Ok(())
 }
 
-/// The only attempt of a payment fails, after a result in another queue was refused. Returns whether it may run again.
-async fn refused_result_excuses_payment(node: &Node, servers: &mut [Server]) -> Result<bool> {
+/// The only attempt of a payment fails, after a result in another queue was refused. The payment must not run again.
+async fn refuse_result_beside_payment(node: &Node, servers: &mut [Server]) -> Result {
     let payments = Jobs::<String>::new("payments").with_max_attempts(1);
     node.retry(payments.push("payment")).await?;
     let payment = claim_one(node, &payments).await?;
@@ -148,18 +133,18 @@ async fn refused_result_excuses_payment(node: &Node, servers: &mut [Server]) -> 
 
     assert!(node.retry(payments.retry(payment, Ticks::ZERO, "declined")).await?);
     let counts = node.read(|view| view.jobs(&payments).counts());
-    assert_eq!(counts.ready + counts.failed, 1);
+    assert_eq!((counts.ready, counts.failed), (0, 1));
     common_state(servers).await?;
 
     node.retry(payments.drop_collection()).await?;
     node.retry(reports.jobs().drop_collection()).await?;
-    Ok(counts.ready == 1)
+    Ok(())
 }
 
 /// A current client answers the request of a released one.
-async fn serve_released_caller(release: Release, port: &str) -> Result {
+async fn serve_released_caller(port: &str) -> Result {
     let worker = Client::connect([port]).token("trusted").await?;
-    let mut caller = spawn(Command::new(release.server()).args(["request", port])).await?;
+    let mut caller = spawn(released_program().args(["request", port])).await?;
     tokio::select! {
         ended = serve(&worker) => panic!("the worker has ended: {ended:?}"),
         result = caller.execute("released") => assert_eq!(result?, "RELEASED"),

@@ -1,4 +1,5 @@
-//! A program that `tests/released/run` builds with the library of a release.
+//! A program that `tests/released/run` builds with the crates of the previous release. So it only uses the API
+//! that both releases have.
 //!
 //! - `record FOLDER` writes the data folders of three servers, exports and a backup. It uses the
 //!   ports 7401 to 7403.

@@ -1,6 +1,4 @@
-//! Clients of release 0.1.5 take turns with new processes.
-
-use std::process::Command;
+//! Clients of the previous release take turns with new processes.
 
 use futures_util::future::join_all;
 use hamok_tokio::{AppNode, Client};
@@ -9,10 +7,9 @@ use tempfile::TempDir;
 use crate::contents::Result;
 use crate::format_4::start;
 use crate::format_7::{TOTAL, count};
-use crate::in_time;
 use crate::mixed_group::{STARTING, spawn};
 use crate::ports::reserve_address;
-use crate::releases::SIXTH;
+use crate::releases::{released_program, with_release};
 
 const UPDATES: u64 = 300;
 /// A process that starves would only get its next update once the others have made all of theirs.
@@ -20,7 +17,7 @@ const MOST_IN_BETWEEN: u64 = UPDATES * 2 / 3;
 
 #[tokio::test]
 async fn released_and_new_processes_update_one_key_and_none_starves() -> Result {
-    if SIXTH.is_tested() { in_time(compete()).await } else { Ok(()) }
+    with_release(compete()).await
 }
 
 async fn compete() -> Result {
@@ -35,7 +32,7 @@ async fn compete() -> Result {
     let client = Client::connect([&port]).token("trusted").await?;
     let mut released = Vec::new();
     for _ in 0..2 {
-        let mut process = spawn(Command::new(SIXTH.server()).args(["count", &port])).await?;
+        let mut process = spawn(released_program().args(["count", &port])).await?;
         // It has then connected.
         process.execute("0").await?;
         released.push(process);
