@@ -3,8 +3,8 @@
 use std::error::Error;
 
 use hamok::{
-    Cbor, Emitter, Jobs, Lease, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule, SessionId,
-    Ticks, Transaction,
+    Cbor, Emitter, Jobs, Lease, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule, Sequence,
+    SessionId, Ticks, Transaction, open_session,
 };
 use hamok_tokio::Node;
 use serde::{Deserialize, Serialize};
@@ -76,6 +76,40 @@ impl Collections {
 pub(crate) fn player(name: &str) -> Player {
     let moves = vec![Move::Wait, Move::Walk { x: -300, y: 0.5 }];
     Player { name: name.into(), clan: Some("red".into()), cache: 0, moves }
+}
+
+/// Writes to each collection. The process of `node` owns some of that.
+pub(crate) async fn fill(node: &Node, all: &Collections) -> Result {
+    let lease = node.retry(all.leases.open("ada", LONG)).await?;
+    let session = node.retry(open_session()).await?;
+    node.retry(all.ids.set((), (session, lease))).await?;
+    node.retry(all.map.set(4, player("stays"))).await?;
+    node.retry(all.map.clone().expires_after(LONG).set(3, player("expires"))).await?;
+    node.retry(all.map.clone().owned().set(2, player("of a process"))).await?;
+    node.retry(all.map.clone().owned_by(lease).set(1, player("of a lease"))).await?;
+    node.retry(all.cbor.set(1, player("cbor"))).await?;
+    node.retry(all.queue.push_all(["popped", "first", "second"])).await?;
+    node.call(all.queue.pop().in_session(session, Sequence::new(1), Sequence::new(1))).await?;
+    node.retry(all.record.create(&player("record"))).await?;
+    node.retry(all.emitter.subscribe("news", 7)).await?;
+    // There is no store, so the operation stays in the queue.
+    drop(node.call(all.remote.set(1, "remote").with_timeout(Ticks::new(10))).await);
+    node.retry(all.lock.acquire("holds")).await?;
+    node.retry(all.lock.acquire("waits")).await?;
+
+    node.retry(all.jobs.clone().with_max_attempts(1).push("failed")).await?;
+    node.retry(all.jobs.push("claimed")).await?;
+    let claim = node.retry(all.jobs.claim(2, LONG)).await?;
+    let job = node.read(|view| view.jobs(&all.jobs).claimed(claim).next()).ok_or("no job")?;
+    node.retry(all.jobs.retry(job.receipt, Ticks::ZERO, "broken")).await?;
+    node.retry(all.jobs.push("ready")).await?;
+    node.retry(all.jobs.clone().with_delay(LONG).push("delayed")).await?;
+
+    node.retry(all.schedule.after("once", LONG, all.push("once"))).await?;
+    node.retry(all.schedule.every("regularly", LONG, all.push("regularly"))).await?;
+    node.retry(all.schedule.when_lease_ends("lease", lease, all.push("lease ended"))).await?;
+    node.retry(all.schedule.when_process_ends("process", all.push("process ended"))).await?;
+    Ok(())
 }
 
 /// Starts a server of a mixed group. `folder` is `-` for one without a disk.

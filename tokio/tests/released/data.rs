@@ -14,8 +14,8 @@ use crate::ports::reserve_address;
 use crate::{in_time, pause};
 
 /// The releases that have recorded data, with their format versions. Release 0.1.0 has written `format-1`.
-pub(crate) const RELEASES: [(&str, u8); 5] =
-    [("0.1.1", 3), ("0.1.2", 4), ("0.1.3", 5), ("0.1.4", 6), ("0.1.5", 7)];
+pub(crate) const RELEASES: [(&str, u8); 6] =
+    [("0.1.1", 3), ("0.1.2", 4), ("0.1.3", 5), ("0.1.4", 6), ("0.1.5", 7), ("0.1.6", 8)];
 
 pub(crate) fn recorded(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released").join(name)
@@ -51,14 +51,21 @@ pub(crate) fn copy_folder(from: &Path, to: &Path) -> Result {
 }
 
 #[tokio::test]
-async fn data_folders_open_whole() -> Result {
+async fn data_folders_open_whole_with_all_servers_and_with_two() -> Result {
     for (folder, version) in recordings() {
-        in_time(open(&folder, version)).await?;
+        in_time(open(&folder, version, Third::Returns)).await?;
+        in_time(open(&folder, version, Third::IsDead)).await?;
     }
     Ok(())
 }
 
-async fn open(folder: &Path, version: u8) -> Result {
+/// What happens to the third server. The recorded change demotes it, so no other pair than the first two has a quorum.
+enum Third {
+    Returns,
+    IsDead,
+}
+
+async fn open(folder: &Path, version: u8, third: Third) -> Result {
     let (addresses, copies) = ([(); 3].map(|()| reserve_address()), TempDir::new()?);
     let start = async |number: usize| -> Result<Node> {
         let name = format!("server-{number}");
@@ -92,16 +99,22 @@ async fn open(folder: &Path, version: u8) -> Result {
             pause().await;
         }
     }
-    let owner = start(3).await?;
-    for all in &places {
-        while owner.retry(all.queue.read_len()).await? < 4 {
-            pause().await;
+    let _third = match third {
+        Third::Returns => {
+            let owner = start(3).await?;
+            has_ended_its_process(&owner, &places).await?;
+            Some(owner)
         }
-        let queue = owner.retry(all.queue.pop_many(9)).await?;
-        assert_eq!(queue, ["first", "second", "lease ended", "process ended"]);
-        assert_eq!(owner.read(|view| list(view.map(&all.map).keys())), [4, 3]);
-        assert!(owner.read(|view| view.lock(&all.lock).holder())?.is_none());
-    }
+        Third::IsDead => {
+            // The process of the dead server has a long lock timeout, so it keeps what it owns.
+            for all in &places {
+                let queue = second.retry(all.queue.pop_many(9)).await?;
+                assert_eq!(queue, ["first", "second", "lease ended"]);
+                assert_eq!(second.read(|view| list(view.map(&all.map).keys())), [4, 3, 2]);
+            }
+            None
+        }
+    };
     assert!(!first.status().configuration.is_joint());
     if has_additions(folder) {
         for place in PLACES {
@@ -111,6 +124,19 @@ async fn open(folder: &Path, version: u8) -> Result {
             assert!(first.retry(all.leases.end(lease)).await?);
             has_all_additions(&first, &all).await?;
         }
+    }
+    Ok(())
+}
+
+async fn has_ended_its_process(owner: &Node, places: &[Collections]) -> Result {
+    for all in places {
+        while owner.retry(all.queue.read_len()).await? < 4 {
+            pause().await;
+        }
+        let queue = owner.retry(all.queue.pop_many(9)).await?;
+        assert_eq!(queue, ["first", "second", "lease ended", "process ended"]);
+        assert_eq!(owner.read(|view| list(view.map(&all.map).keys())), [4, 3]);
+        assert!(owner.read(|view| view.lock(&all.lock).holder())?.is_none());
     }
     Ok(())
 }
@@ -131,25 +157,55 @@ async fn restore(file: &Path, version: u8) -> Result {
     let node = Node::builder(reserve_address()).data_dir(folder.path()).start().await?;
     node.ready().await?;
     assert_eq!(node.read(|view| view.collections().count()), 30, "all except the locks");
+    // A restore ends all processes and leases.
     for place in PLACES {
         let all = Collections::new(place)?;
-        // A restore ends all processes and leases.
+        let queue = node.read(|view| list(view.queue(&all.queue).iter()));
+        assert_eq!(queue, ["first", "second", "process ended", "lease ended"]);
+    }
+    has_lasting_contents(&node).await?;
+    Ok(node.shutdown().await?)
+}
+
+/// Ends the recorded leases that still exist.
+pub(crate) async fn end_leases(node: &Node) -> Result {
+    for place in PLACES {
+        let all = Collections::new(place)?;
+        let additions = Additions::new(place)?;
+        for (lease, _) in node.read(|view| list(view.leases(&all.leases).iter())) {
+            node.retry(all.leases.end(lease)).await?;
+        }
+        for (lease, ()) in node.read(|view| list(view.leases(&additions.leases).iter())) {
+            node.retry(additions.leases.end(lease)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Waits for the ends of the recorded processes and leases, and checks what remains.
+pub(crate) async fn has_lasting_contents(node: &Node) -> Result {
+    for place in PLACES {
+        let all = Collections::new(place)?;
+        while node.retry(all.queue.read_len()).await? < 4 {
+            pause().await;
+        }
         node.read(|view| -> Result {
             let entries = list(view.map(&all.map).iter());
             assert_eq!(entries, [(4, player("stays")), (3, player("expires"))]);
             assert!(view.map(&all.map).time_left(3)?.is_some());
             assert_eq!(list(view.map(&all.cbor).iter()), [(1, player("cbor"))]);
             assert_eq!(view.record(&all.record).instance()?, player("record"));
-            let queue = list(view.queue(&all.queue).iter());
-            assert_eq!(queue, ["first", "second", "process ended", "lease ended"]);
+            let mut queue = list(view.queue(&all.queue).iter());
+            queue[2..].sort();
+            assert_eq!(queue, ["first", "second", "lease ended", "process ended"]);
             assert_eq!(list(view.schedule(&all.schedule).keys()), ["once", "regularly"]);
             let jobs = view.jobs(&all.jobs).iter().map(|job| job.value);
             assert_eq!(list(jobs), ["failed", "claimed", "ready", "delayed"]);
             Ok(())
         })?;
-        has_all_additions(&node, &Additions::new(place)?).await?;
+        has_all_additions(node, &Additions::new(place)?).await?;
     }
-    Ok(node.shutdown().await?)
+    Ok(())
 }
 
 /// Checks what `format_3.rs` has written, after the end of its lease.

@@ -17,11 +17,15 @@ mod format_6;
 mod format_7;
 mod mixed_group;
 mod nodejs;
+#[expect(dead_code, reason = "only `server.rs` has commands")]
+mod players;
 #[path = "../support/ports.rs"]
 mod ports;
 mod releases;
 #[cfg(feature = "clients")]
 mod requests;
+mod saves;
+mod tails;
 #[cfg(feature = "clients")]
 mod updates;
 

@@ -5,7 +5,7 @@
 //!   ports 7401 to 7403.
 //! - `serve ADDRESS FOLDER SEED…` runs a server, and executes one order per line of its input.
 //!
-//! With the feature `clients`, it also has the commands of `format_4.rs` to `format_7.rs`.
+//! It also has the commands of `players.rs`, and with the feature `clients` those of `format_4.rs` to `format_7.rs`.
 
 mod contents;
 mod format_3;
@@ -17,20 +17,27 @@ mod format_5;
 mod format_6;
 #[cfg(feature = "clients")]
 mod format_7;
+mod players;
 
 use std::path::Path;
 use std::time::Duration;
 use std::{env, fs, io};
 
-use hamok::{Collection, Map, MemberChange, Sequence, Ticks, change_members, open_session};
+use hamok::{Collection, Map, MemberChange, Ticks, change_members};
 use hamok_tokio::Node;
 
-use self::contents::{Collections, LONG, PLACES, Result, execute, player, start};
+use self::contents::{Collections, LONG, PLACES, Result, execute, fill, start};
 
 #[tokio::main]
 async fn main() -> Result {
     match env::args().collect::<Vec<_>>().as_slice() {
         [_, command, folder] if command == "record" => record(Path::new(folder)).await,
+        [_, command, folder] if command == "record-players" => {
+            players::record_players(Path::new(folder)).await
+        }
+        [_, command, folder] if command == "record-kept" => {
+            players::record_kept(Path::new(folder)).await
+        }
         [_, command, address, folder, seeds @ ..] if command == "serve" => {
             let node = start(address, folder, seeds).await?;
             for order in io::stdin().lines() {
@@ -93,37 +100,4 @@ async fn record(folder: &Path) -> Result {
     assert!(leader.status().configuration.is_joint());
     // Like a crash: the owner keeps what it has.
     std::process::exit(0)
-}
-
-async fn fill(node: &Node, all: &Collections) -> Result {
-    let lease = node.retry(all.leases.open("ada", LONG)).await?;
-    let session = node.retry(open_session()).await?;
-    node.retry(all.ids.set((), (session, lease))).await?;
-    node.retry(all.map.set(4, player("stays"))).await?;
-    node.retry(all.map.clone().expires_after(LONG).set(3, player("expires"))).await?;
-    node.retry(all.map.clone().owned().set(2, player("of a process"))).await?;
-    node.retry(all.map.clone().owned_by(lease).set(1, player("of a lease"))).await?;
-    node.retry(all.cbor.set(1, player("cbor"))).await?;
-    node.retry(all.queue.push_all(["popped", "first", "second"])).await?;
-    node.call(all.queue.pop().in_session(session, Sequence::new(1), Sequence::new(1))).await?;
-    node.retry(all.record.create(&player("record"))).await?;
-    node.retry(all.emitter.subscribe("news", 7)).await?;
-    // There is no store, so the operation stays in the queue.
-    drop(node.call(all.remote.set(1, "remote").with_timeout(Ticks::new(10))).await);
-    node.retry(all.lock.acquire("holds")).await?;
-    node.retry(all.lock.acquire("waits")).await?;
-
-    node.retry(all.jobs.clone().with_max_attempts(1).push("failed")).await?;
-    node.retry(all.jobs.push("claimed")).await?;
-    let claim = node.retry(all.jobs.claim(2, LONG)).await?;
-    let job = node.read(|view| view.jobs(&all.jobs).claimed(claim).next()).ok_or("no job")?;
-    node.retry(all.jobs.retry(job.receipt, Ticks::ZERO, "broken")).await?;
-    node.retry(all.jobs.push("ready")).await?;
-    node.retry(all.jobs.clone().with_delay(LONG).push("delayed")).await?;
-
-    node.retry(all.schedule.after("once", LONG, all.push("once"))).await?;
-    node.retry(all.schedule.every("regularly", LONG, all.push("regularly"))).await?;
-    node.retry(all.schedule.when_lease_ends("lease", lease, all.push("lease ended"))).await?;
-    node.retry(all.schedule.when_process_ends("process", all.push("process ended"))).await?;
-    Ok(())
 }
