@@ -15,6 +15,9 @@ mod format_5;
 mod format_6;
 #[cfg(feature = "clients")]
 mod format_7;
+#[cfg(feature = "clients")]
+#[expect(dead_code, reason = "only `server.rs` has commands")]
+mod load;
 mod mixed_group;
 mod nodejs;
 #[expect(dead_code, reason = "only `server.rs` has commands")]
@@ -26,6 +29,8 @@ mod releases;
 mod requests;
 mod saves;
 mod tails;
+#[cfg(feature = "clients")]
+mod under_load;
 #[cfg(feature = "clients")]
 mod updates;
 

@@ -5,7 +5,8 @@
 //!   ports 7401 to 7403.
 //! - `serve ADDRESS FOLDER SEED…` runs a server, and executes one order per line of its input.
 //!
-//! It also has the commands of `players.rs`, and with the feature `clients` those of `format_4.rs` to `format_7.rs`.
+//! It also has the commands of `players.rs`, and with the feature `clients` those of `format_4.rs` to `format_7.rs`
+//! and of `load.rs`.
 
 mod contents;
 mod format_3;
@@ -17,6 +18,8 @@ mod format_5;
 mod format_6;
 #[cfg(feature = "clients")]
 mod format_7;
+#[cfg(feature = "clients")]
+mod load;
 mod players;
 
 use std::path::Path;
@@ -49,6 +52,8 @@ async fn main() -> Result {
             }
             Ok(node.shutdown().await?)
         }
+        #[cfg(feature = "clients")]
+        [_, command, name, ports @ ..] if command == "load" => load::run(name, ports).await,
         #[cfg(feature = "clients")]
         [_, command, arguments @ ..] => format_4::run(command, arguments).await,
         _ => Err("expected `record FOLDER` or `serve ADDRESS FOLDER SEED…`".into()),
