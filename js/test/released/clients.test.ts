@@ -1,4 +1,4 @@
-// The clients of releases use current servers, and current clients use the servers of releases.
+// The clients of the previous release use current servers, and current clients use its servers.
 // `tokio/tests/released/format_4.rs` has the same collections, rights and calls.
 
 import assert from 'node:assert/strict';
@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import type { HamokClient } from 'hamok/client';
 import WebSocket from 'ws';
 import { PACKAGE, PATIENCE, Program, scenario, until, type World } from '../servers/support.js';
-import { isTested, program, releasedPackage, releasedServer } from '../support/needs.js';
+import { program, RELEASE, releasedPackage } from '../support/needs.js';
 
 /** The servers and clients of one version. */
 interface Version {
@@ -17,19 +17,16 @@ interface Version {
   client: typeof import('hamok/client');
 }
 
-const RELEASES = ['0.1.2', '0.1.3', '0.1.4', '0.1.5'].filter(isTested);
 const NEEDS = ['released_server', 'python3', 'HAMOK_RELEASED_SERVER', 'HAMOK_RELEASED_NODEJS'];
 
-for (const release of RELEASES) {
-  for (const [language, serve] of Object.entries({ Rust: serveInRust, 'Node.js': serveInNode })) {
-    scenario(`clients of ${release} use a current server in ${language}`, NEEDS, async (world) => {
-      await useClients(world, await released(release), await serve(world, await current()));
-    });
+for (const [language, serve] of Object.entries({ Rust: serveInRust, 'Node.js': serveInNode })) {
+  scenario(`clients of ${RELEASE} use a current server in ${language}`, NEEDS, async (world) => {
+    await useClients(world, await released(), await serve(world, await current()));
+  });
 
-    scenario(`current clients use a server of ${release} in ${language}`, NEEDS, async (world) => {
-      await useClients(world, await current(), await serve(world, await released(release)));
-    });
-  }
+  scenario(`current clients use a server of ${RELEASE} in ${language}`, NEEDS, async (world) => {
+    await useClients(world, await current(), await serve(world, await released()));
+  });
 }
 
 async function current(): Promise<Version> {
@@ -41,11 +38,11 @@ async function current(): Promise<Version> {
   };
 }
 
-async function released(release: string): Promise<Version> {
-  const folder = releasedPackage(release);
+async function released(): Promise<Version> {
+  const folder = releasedPackage(RELEASE);
   const urlOf = (file: string): string => pathToFileURL(join(folder, file)).href;
   return {
-    rust: releasedServer(release),
+    rust: program('HAMOK_RELEASED_SERVER'),
     pythonPath: join(folder, 'cli/examples'),
     node: (await import(urlOf('node.mjs'))) as Version['node'],
     client: (await import(urlOf('client.mjs'))) as Version['client'],
@@ -57,7 +54,7 @@ async function serveInRust(world: World, version: Version): Promise<string> {
   const [address, port] = await world.addresses();
   const args = ['serve-clients', port, address, world.folder()];
   const server = new Program(world, version.rust, args, {});
-  await until('it accepts clients', async () => !/^version [123],/.test(await server.ask('state')));
+  await until('it accepts clients', async () => (await server.ask('count')) === '0');
   return port;
 }
 
@@ -87,7 +84,7 @@ async function serveInNode(world: World, version: Version): Promise<string> {
     .work(jobs, quota)
     .lock(hamok.createLock({ lockId: 'lock', codec: cbor.string }), quota);
 
-  await until('it accepts clients', () => hamok.status.ready && hamok.status.formatVersion >= 4);
+  await until('it accepts clients', () => hamok.status.ready);
   return listen;
 }
 

@@ -10,42 +10,35 @@ import {
   until,
   type World,
 } from '../servers/support.js';
-import { isTested, releasedPackage } from '../support/needs.js';
+import { RELEASE, RELEASED_FORMAT, releasedPackage } from '../support/needs.js';
 import { LONG, openAll, PLACES, VALUES } from './contents.js';
 
-for (const release of ['0.1.1', '0.1.2', '0.1.3', '0.1.4', '0.1.5']) {
+for (const release of ['0.1.1', '0.1.2', '0.1.3', '0.1.4', '0.1.5', '0.1.6']) {
   scenario(`the data folder of release ${release} opens whole`, [], (world) =>
     open(world, release),
   );
 }
 
-for (const [release, formatVersion] of [
-  ['0.1.3', 5],
-  ['0.1.4', 6],
-  ['0.1.5', 7],
-] as const) {
-  if (!isTested(release)) continue;
-  scenario(
-    `an upgrade from release ${release} is undone while the group has its format version`,
-    ['HAMOK_RELEASED_NODEJS'],
-    async (world) => {
-      const [[address], dataDir] = [await world.addresses(), world.folder()];
-      const script = [join(releasedPackage(release), 'server.mjs'), address, dataDir];
-      const released = new Program(world, process.execPath, script, {});
-      await insist(released, 'set ada 1');
-      await released.kill();
+scenario(
+  `an upgrade from release ${RELEASE} is undone while the group has its format version`,
+  ['HAMOK_RELEASED_NODEJS'],
+  async (world) => {
+    const [[address], dataDir] = [await world.addresses(), world.folder()];
+    const script = [join(releasedPackage(RELEASE), 'server.mjs'), address, dataDir];
+    const released = new Program(world, process.execPath, script, {});
+    await insist(released, 'set ada 1');
+    await released.kill();
 
-      const upgraded = await world.local({ address, dataDir, formatVersion });
-      assert.equal(await insist(upgraded, 'get ada'), '1');
-      await insist(upgraded, 'set ada 2');
-      await insist(upgraded, 'set ada 3');
-      await upgraded.hamok.close();
+    const upgraded = await world.local({ address, dataDir, formatVersion: RELEASED_FORMAT });
+    assert.equal(await insist(upgraded, 'get ada'), '1');
+    await insist(upgraded, 'set ada 2');
+    await insist(upgraded, 'set ada 3');
+    await upgraded.hamok.close();
 
-      released.start();
-      assert.equal(await insist(released, 'get ada'), '3');
-    },
-  );
-}
+    released.start();
+    assert.equal(await insist(released, 'get ada'), '3');
+  },
+);
 
 async function open(world: World, release: string): Promise<void> {
   const [[address], dataDir] = [await world.addresses(), world.folder()];

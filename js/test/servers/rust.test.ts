@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe } from 'node:test';
 import { inspect, promisify } from 'node:util';
 import { createRelay } from 'hamok/node';
-import { isTested, releasedPackage } from '../support/needs.js';
+import { RELEASE, RELEASED_FORMAT, releasedPackage } from '../support/needs.js';
 import { assertShared, insist, Program, scenario, until, type World } from './support.js';
 
 /** Creates an authority and a certificate, and returns their folder and their content. */
@@ -116,79 +116,66 @@ describe('with servers in Rust', { concurrency: 3 }, () => {
     await assertShared(founder, node, world.rust([c, world.folder(), b]));
   });
 
-  for (const release of ['0.1.1', '0.1.2', '0.1.3', '0.1.4', '0.1.5'].filter(isTested)) {
-    scenario(
-      `Node.js of release ${release} founds a group, and is upgraded on its folder`,
-      ['with_typescript', 'HAMOK_RELEASED_NODEJS'],
-      async (world) => {
-        const [a, b, c] = await world.addresses();
-        const [seeds, dataDir] = [[a, b, c], world.folder()];
-        const script = [join(releasedPackage(release), 'server.mjs'), a, dataDir, ...seeds];
-        const released = new Program(world, process.execPath, script, {});
-        const rust = world.rust([b, world.folder(), ...seeds]);
-        const node = await world.local({ address: c, seeds });
-        for (const leader of [released, rust, node]) {
-          const id = await insist(leader, 'id');
-          await until('it leads', async () => {
-            return (await leader.ask('lead')) && node.hamok.status.leaderId === id;
-          });
-          await assertShared(released, rust, node);
-        }
-
-        const id = await insist(released, 'id');
-        await released.kill();
-        const upgraded = await world.local({ address: a, seeds, dataDir });
-        assert.equal(upgraded.hamok.localPeerId, id);
-        await assertShared(upgraded, rust, node);
-        await upgraded.hamok.close();
-      },
-    );
-  }
-
-  for (const [release, format] of [
-    ['0.1.0', 1],
-    ['0.1.1', 3],
-    ['0.1.2', 4],
-    ['0.1.3', 5],
-    ['0.1.4', 6],
-    ['0.1.5', 7],
-  ] as const) {
-    if (!isTested(release)) continue;
-    scenario(
-      `release ${release} founds a group with Node.js`,
-      ['HAMOK_RELEASED_SERVER'],
-      async (world) => {
-        const [a, b, c] = await world.addresses();
-        const [seeds, dataDir, folder] = [[a, b, c], world.folder(), world.folder()];
-        const released = world.released(release, [a, folder, ...seeds]);
-        const one = await world.local({ address: b, seeds });
-        let other = await world.local({ address: c, seeds, dataDir });
-        await assertShared(one, other);
-        await released.ask('lead');
-
-        // A leader of the first release only replaces a member by one with the same id.
-        await other.hamok.close();
-        rmSync(dataDir, { recursive: true });
-        other = await world.local({ address: c, seeds, dataDir });
-        await assertShared(one, other);
-        await until('three members remain', async () => (await one.ask('members')) === '3');
-
-        await insist(one, 'lead');
-        await released.ask('ada');
-        const players = other.hamok.createMap<number, { name: string }>({ mapId: 'mixed cbor' });
-        await until('Node.js has the value', () => players.get(1)?.name === 'ada');
-        if (format >= 3) {
-          await until('the group has that format', () => one.hamok.status.formatVersion === format);
-          await released.ask('format 3 mixed');
-        }
-        await until('all have the same state', async () => {
-          const [state, { digest, appliedIndex }] = [await released.ask('state'), one.hamok.status];
-          return state === `version ${format}, ${BigInt(digest).toString(16)} at ${appliedIndex}`;
+  scenario(
+    `Node.js of release ${RELEASE} founds a group, and is upgraded on its folder`,
+    ['with_typescript', 'HAMOK_RELEASED_NODEJS'],
+    async (world) => {
+      const [a, b, c] = await world.addresses();
+      const [seeds, dataDir] = [[a, b, c], world.folder()];
+      const script = [join(releasedPackage(RELEASE), 'server.mjs'), a, dataDir, ...seeds];
+      const released = new Program(world, process.execPath, script, {});
+      const rust = world.rust([b, world.folder(), ...seeds]);
+      const node = await world.local({ address: c, seeds });
+      for (const leader of [released, rust, node]) {
+        const id = await insist(leader, 'id');
+        await until('it leads', async () => {
+          return (await leader.ask('lead')) && node.hamok.status.leaderId === id;
         });
+        await assertShared(released, rust, node);
+      }
 
-        await released.kill();
-        await assertShared(one, await world.local({ address: a, seeds, dataDir: folder }));
-      },
-    );
-  }
+      const id = await insist(released, 'id');
+      await released.kill();
+      const upgraded = await world.local({ address: a, seeds, dataDir });
+      assert.equal(upgraded.hamok.localPeerId, id);
+      await assertShared(upgraded, rust, node);
+      await upgraded.hamok.close();
+    },
+  );
+
+  scenario(
+    `release ${RELEASE} founds a group with Node.js`,
+    ['HAMOK_RELEASED_SERVER'],
+    async (world) => {
+      const [a, b, c] = await world.addresses();
+      const [seeds, dataDir, folder] = [[a, b, c], world.folder(), world.folder()];
+      const released = world.released([a, folder, ...seeds]);
+      const one = await world.local({ address: b, seeds });
+      let other = await world.local({ address: c, seeds, dataDir });
+      await assertShared(one, other);
+      await released.ask('lead');
+
+      // The released leader replaces a member that has lost its folder.
+      await other.hamok.close();
+      rmSync(dataDir, { recursive: true });
+      other = await world.local({ address: c, seeds, dataDir });
+      await assertShared(one, other);
+      await until('three members remain', async () => (await one.ask('members')) === '3');
+
+      await insist(one, 'lead');
+      await released.ask('ada');
+      const players = other.hamok.createMap<number, { name: string }>({ mapId: 'mixed cbor' });
+      await until('Node.js has the value', () => players.get(1)?.name === 'ada');
+      await released.ask('format 3 mixed');
+      await until('all have the same state', async () => {
+        const [state, { digest, appliedIndex }] = [await released.ask('state'), one.hamok.status];
+        return (
+          state === `version ${RELEASED_FORMAT}, ${BigInt(digest).toString(16)} at ${appliedIndex}`
+        );
+      });
+
+      await released.kill();
+      await assertShared(one, await world.local({ address: a, seeds, dataDir: folder }));
+    },
+  );
 });

@@ -19,7 +19,7 @@ import {
   type SharedPortConfig,
 } from 'hamok/node';
 import { openOrders } from '../../examples/orders.js';
-import { needs, program, releasedServer } from '../support/needs.js';
+import { needs, program } from '../support/needs.js';
 
 export const PACKAGE = fileURLToPath(new URL('../..', import.meta.url));
 /** Only a failing test waits this long. */
@@ -152,8 +152,8 @@ export class World {
     return new Program(this, program('with_typescript'), args, env);
   }
 
-  released(release: string, args: string[]): Program {
-    return new Program(this, releasedServer(release), ['serve', ...args], {});
+  released(args: string[]): Program {
+    return new Program(this, program('HAMOK_RELEASED_SERVER'), ['serve', ...args], {});
   }
 
   node(script: string, args: string[], env: NodeJS.ProcessEnv = {}): Program {

@@ -18,22 +18,15 @@ const ELSEWHERE: Record<string, string> = {
 /** What `cli/examples/hamok_client.py` needs. */
 const PYTHON_IMPORTS = 'import cbor2, websockets.asyncio.client; from typing import Self';
 
+/** The previous release, which `tests/released/run` builds, and its latest format version. */
+export const RELEASE = '0.1.6';
+export const RELEASED_FORMAT = 8;
+
 /** Returns the path of a program, or throws. */
 export function program(name: string): string {
   const path = find(name);
   if (!path) throw new Error(`needs ${name}`);
   return path;
-}
-
-/** Whether tests use the servers and the package of a release. The first four are only built on demand. */
-export function isTested(release: string): boolean {
-  const isEarly = ['0.1.0', '0.1.1', '0.1.2', '0.1.3'].includes(release);
-  return !isEarly || Boolean(process.env.HAMOK_ALL_RELEASES);
-}
-
-/** Returns the path of `tokio/tests/released/server.rs`, as built with a release. */
-export function releasedServer(release: string): string {
-  return join(program('HAMOK_RELEASED_SERVER'), `../server-${release}`);
 }
 
 /** Returns the folder with the sources of a release, and the bundles of its npm package. */
