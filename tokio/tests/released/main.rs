@@ -18,6 +18,7 @@ mod format_7;
 #[cfg(feature = "clients")]
 #[expect(dead_code, reason = "only `server.rs` has commands")]
 mod load;
+mod lobbies;
 mod mixed_group;
 mod nodejs;
 #[expect(dead_code, reason = "only `server.rs` has commands")]

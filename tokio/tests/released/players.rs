@@ -3,20 +3,45 @@
 //! - `record-players FOLDER` writes the data folders of three players. It uses the ports 7401 to 7403.
 //! - `record-kept FOLDER` writes the data folders of two players, and the second one has a kept match.
 //!   It uses the ports 7401 and 7402.
+//! - `host ADDRESS`, `host-encrypted ADDRESS` and `join ADDRESS INVITATION` are `serve` in a lobby, with the further
+//!   orders `invitation` and `phase`.
 
 use std::path::Path;
 use std::time::Duration;
-use std::{fs, process};
+use std::{fs, io, process};
 
 use hamok::{Collection, Map, Queue};
 use hamok_tokio::lobbies::LobbyPhase;
 use hamok_tokio::{Builder, Node};
 
-use crate::contents::{Collections, PLACES, Result, fill};
+use crate::contents::{Collections, PLACES, Result, execute, fill};
 use crate::format_3;
 
 /// The moves after which the matches differ.
 pub(crate) const MOVES: Queue<String> = Queue::new("moves");
+
+pub(crate) async fn play(builder: Builder) -> Result {
+    let node = builder.in_memory().start().await?;
+    for order in io::stdin().lines() {
+        match order?.as_str() {
+            "invitation" => println!("{}", node.invitation().ok_or("no lobby")?),
+            "phase" => println!("{:?}", phase_after_joining(&node).await?),
+            order => println!("{}", execute(&node, order).await?),
+        }
+    }
+    Ok(node.shutdown().await?)
+}
+
+/// Waits until the lobby has admitted or refused the player.
+pub(crate) async fn phase_after_joining(node: &Node) -> Result<LobbyPhase> {
+    loop {
+        let phase = node.lobby_status().ok_or("no lobby")?.phase;
+        if phase != LobbyPhase::Joining {
+            return Ok(phase);
+        }
+        pause().await;
+    }
+}
 
 pub(crate) async fn record_players(folder: &Path) -> Result {
     let players = start_match(folder, 3).await?;

@@ -41,6 +41,15 @@ async fn main() -> Result {
         [_, command, folder] if command == "record-kept" => {
             players::record_kept(Path::new(folder)).await
         }
+        [_, command, address] if command == "host" => {
+            players::play(Node::builder(address).host()).await
+        }
+        [_, command, address] if command == "host-encrypted" => {
+            players::play(Node::builder(address).host_encrypted()).await
+        }
+        [_, command, address, invitation] if command == "join" => {
+            players::play(Node::builder(address).join(invitation.parse()?)).await
+        }
         [_, command, address, folder, seeds @ ..] if command == "serve" => {
             let node = start(address, folder, seeds).await?;
             for order in io::stdin().lines() {
