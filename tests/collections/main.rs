@@ -24,6 +24,7 @@ mod ranges;
 mod readable;
 mod record_fields;
 mod removed_values;
+mod replays;
 mod restored_ids;
 mod schedules;
 mod state_limit;
