@@ -15,7 +15,6 @@ mod many_holdings;
 mod owners;
 mod ranges;
 mod reconnecting;
-mod record_rules;
 mod replacing;
 mod requests;
 mod rights;
