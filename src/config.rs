@@ -9,8 +9,8 @@ pub use self::error::ConfigError;
 use self::error::MAX_TICKS;
 pub use self::limits::{RemoteQueueLimits, SessionLimits};
 use crate::types::{
-    Bytes, Incarnation, MAX_ENTRY_BYTES, MAX_MEMBERS, MAX_METADATA_BYTES, NodeId, OLDEST_VERSION,
-    Ticks, Versions,
+    Bytes, Incarnation, MAX_ENTRY_BYTES, MAX_MEMBERS, MAX_METADATA_BYTES, NodeId,
+    OLDEST_RUNNING_VERSION, Ticks, Versions,
 };
 
 /// The configuration of a node.
@@ -190,16 +190,18 @@ pub struct Config {
     /// The minimum number of voters that remain after a demotion by `demote_after` or a removal by
     /// `remove_after`. Default 3.
     pub min_voters: u64,
-    /// The latest format version that this node accepts. The group switches to a version once all
-    /// members accept it, and never switches back. A [lobby](crate::manual::lobbies#format-versions)
-    /// only switches when it needs the version.
+    /// The latest format version that this node accepts. At least 8; default [`Config::LATEST_VERSION`].
     ///
-    /// [`Config::latest`] sets [`Config::LATEST_VERSION`], as `hamok-tokio` and
-    /// [`Cluster`](crate::Cluster) do. [`Config::new`] sets 1.
+    /// The group switches to a version once all members respond and accept it, and never switches back. Only the
+    /// switch of an [older group](crate::manual::upgrades#older-data) to version 8 ignores silent members.
     ///
     /// Numbers above the latest are only for tests of rolling upgrades. Do not keep their data: a later
     /// release gives them another meaning.
     pub newest_version: u8,
+    /// The format version of a group that this node founds, and the lower limit of `newest_version`. Only for
+    /// simulations, in which a lower one stands for a server of release 0.1.6.
+    #[doc(hidden)]
+    pub founding_version: u8,
     /// The version of the types that your program stores in collections. Default 0.
     ///
     /// Increase it if an earlier version of the program could not read the new values. Once all members
@@ -235,7 +237,7 @@ pub struct Config {
     /// Whether the external store of this node executes [batches](crate::RemoteBatch). Default false; `hamok-tokio`
     /// asks its store instead.
     ///
-    /// A leader makes batches only while all members have this setting, in a group with format version 6. A batch has
+    /// A leader makes batches only while all members have this setting. A batch has
     /// at most about `step_budget_bytes`. With this setting, reads of one step also share their calls.
     pub store_executes_batches: bool,
     /// The maximum number of keys in a command. A bulk call with more keys is split into several
@@ -310,7 +312,7 @@ impl Config {
         self.max_remote_retry.get().max(3 * self.election_timeout.get())
     }
 
-    /// The latest format version of this library, for [`newest_version`](Config::newest_version).
+    /// The latest format version of this library, for [`newest_version`](Config::latestest_version).
     ///
     /// [The manual](crate::manual::upgrades#format-versions) lists what each version adds.
     pub const LATEST_VERSION: u8 = 8;
@@ -326,13 +328,6 @@ impl Config {
     /// ```
     #[must_use]
     pub fn latest(id: NodeId, incarnation: Incarnation, bootstrap: Bootstrap) -> Self {
-        Self { newest_version: Self::LATEST_VERSION, ..Self::new(id, incarnation, bootstrap) }
-    }
-
-    /// Use [`Config::latest`] instead. This creates a configuration with default values and format version 1, in which some
-    /// calls fail.
-    #[must_use]
-    pub fn new(id: NodeId, incarnation: Incarnation, bootstrap: Bootstrap) -> Self {
         Self {
             id,
             incarnation,
@@ -365,7 +360,8 @@ impl Config {
             demote_after: None,
             remove_after: None,
             min_voters: 3,
-            newest_version: OLDEST_VERSION,
+            newest_version: Self::LATEST_VERSION,
+            founding_version: OLDEST_RUNNING_VERSION,
             schema_version: 0,
             lock_timeout: DEFAULT_LOCK_TIMEOUT,
             sessions: SessionLimits::default(),
@@ -418,7 +414,7 @@ impl Config {
             ("snapshot_chunk_bytes", self.snapshot_chunk_bytes),
             ("max_snapshot_bytes", self.max_snapshot_bytes),
             ("min_voters", self.min_voters),
-            ("newest_version", u64::from(self.newest_version)),
+            ("founding_version", u64::from(self.founding_version)),
             ("demote_after", self.demote_after.map_or(1, Ticks::get)),
             ("remote_queue.operations", self.remote_queue.operations),
             ("remote_queue.bytes", self.remote_queue.bytes),
@@ -430,6 +426,9 @@ impl Config {
         ];
         if let Some((field, _)) = at_least_one.into_iter().find(|(_, value)| *value == 0) {
             return Err(ConfigError::Zero { field });
+        }
+        if self.newest_version < self.founding_version {
+            return Err(ConfigError::VersionTooOld { oldest: self.founding_version });
         }
         self.validate_times()?;
         self.validate_sizes()?;
@@ -520,7 +519,7 @@ mod tests {
     use super::*;
 
     fn config() -> Config {
-        Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found)
+        Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found)
     }
 
     fn ids(count: u64) -> Vec<NodeId> {

@@ -652,7 +652,7 @@ impl AppNode {
     /// |---|---|
     /// | a job, as a failed attempt | its worker is not polled, for example because the job computes |
     /// | a lock | [`fence`](LockGuard::fence) is not called, and no task that can run awaits [`lost`](LockGuard::lost) |
-    /// | its owned entries, from format version 3 on | none of this happens, nor a call, a read or `keep_alive` |
+    /// | its owned entries | none of this happens, nor a call, a read or `keep_alive` |
     ///
     /// A job that awaits something forever is not detected; limit it with [`timeout`](AppNode::timeout).
     /// An application that continues later can take jobs and locks again, and must write its entries again.
@@ -679,7 +679,7 @@ impl AppNode {
     /// continues if the returned value is dropped first. In a task with a job or a guard, it fails at once.
     ///
     /// Step 3 waits up to two seconds for the group. Locks and claims without a guard or a worker are left
-    /// to their timeout, and so are owned entries before format version 3. A job that calls this method
+    /// to their timeout. A job that calls this method
     /// waits for itself, until `patience` has passed.
     pub async fn wind_down(&self, patience: Duration) -> WoundDown {
         shutdown::wind_down(self.shared(), patience).await

@@ -111,16 +111,12 @@ fn a_task_that_waits_for_its_own_lock_is_warned_after_three_seconds() {
 
 #[test]
 fn a_stuck_application_is_reported_once() {
-    for (version, advice) in [(2, "restart this process"), (3, "giving up what this process owns")]
-    {
-        let mut settings = settings();
-        settings.config.newest_version = version;
-        settings.stuck_after = Some(Duration::from_secs(4));
+    let mut settings = settings();
+    settings.stuck_after = Some(Duration::from_secs(4));
 
-        let (second, text) = warning_of(settings, async |node| node.sleep(Duration::MAX).await);
-        assert_eq!(second, 4);
-        assert!(text.contains(advice), "{text}");
-    }
+    let (second, text) = warning_of(settings, async |node| node.sleep(Duration::MAX).await);
+    assert_eq!(second, 4);
+    assert!(text.contains("giving up what this process owns"), "{text}");
 }
 
 #[test]

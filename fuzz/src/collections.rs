@@ -30,8 +30,6 @@ struct Limits {
     step_budget_bytes: u64,
     max_keys: u64,
     max_values: u64,
-    /// The format version of the group: mostly the latest one.
-    version: u8,
 }
 
 #[derive(Debug)]
@@ -93,10 +91,6 @@ impl<'a> Arbitrary<'a> for Script {
             step_budget_bytes: *u.choose(&[50, 1_000, 100_000])?,
             max_keys: u.int_in_range(0..=3)?,
             max_values: u.int_in_range(0..=3)?,
-            version: match u.int_in_range(0..=3_u8)? {
-                3 => u.int_in_range(1..=Config::LATEST_VERSION)?,
-                _ => Config::LATEST_VERSION,
-            },
         };
         let mut commands = Vec::new();
         while !u.is_empty() && commands.len() < MAX_COMMANDS {
@@ -327,7 +321,6 @@ impl Limits {
         config.step_budget_bytes = self.step_budget_bytes;
         config.max_keys = self.max_keys;
         config.max_values = self.max_values;
-        config.newest_version = self.version;
     }
 }
 

@@ -11,8 +11,7 @@ use crate::log::{
     ChunkSum, HardState, Record, RestoreError, Snapshot, SnapshotHead, Stored, frame,
 };
 use crate::replica::{
-    Applied, ReplicatedState, SKIPPED_ENTRIES, SKIPS_IDS_FROM_VERSION, SavedState, SnapshotError,
-    StateMachine,
+    Applied, ReplicatedState, SKIPPED_ENTRIES, SavedState, SnapshotError, StateMachine,
 };
 use crate::types::{Configuration, EntryId, GroupId, GroupVersion, Index, Peer};
 
@@ -162,9 +161,6 @@ fn replay(stored: Stored) -> Result<(Image, StateMachine), ImageError> {
 /// Replaces the log of a [recovered](crate::Node::recover) group by a snapshot at a much later index. So
 /// the group repeats no id that the former one has used after this log.
 pub(crate) fn continue_later(mut stored: Stored) -> Stored {
-    if stored.latest_configuration().version() < SKIPS_IDS_FROM_VERSION {
-        return stored;
-    }
     // A node that cannot apply its log reports that when it starts.
     let Ok((image, machine)) = replay(stored.clone()) else { return stored };
     let (group, configuration) = (image.group, image.configuration.clone());

@@ -6,8 +6,7 @@ use super::pending::{PendingCommand, PendingKind, RequestKey};
 use super::table::{OwnSession, PendingCalls};
 use crate::commands::Refusal;
 use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
-use crate::raft::Raft;
-use crate::replica::{Effect, ORDERED_FROM_VERSION, ReplicatedState};
+use crate::replica::{Effect, ReplicatedState};
 use crate::types::{EntryId, Index, SessionId, SortedSet};
 
 impl PendingCalls {
@@ -53,25 +52,23 @@ impl PendingCalls {
 
     /// Answers the reads that waited for an index up to `applied`, and for earlier commands.
     #[inline]
-    pub(crate) fn serve_reads(&mut self, applied: Index, state: &ReplicatedState, raft: &Raft) {
+    pub(crate) fn serve_reads(&mut self, applied: Index, state: &ReplicatedState) {
         if !self.reads.is_empty() || !self.order.reads.is_empty() {
-            self.serve_due_reads(applied, state, raft);
+            self.serve_due_reads(applied, state);
         }
     }
 
-    fn serve_due_reads(&mut self, applied: Index, state: &ReplicatedState, raft: &Raft) {
+    fn serve_due_reads(&mut self, applied: Index, state: &ReplicatedState) {
         while let Some(&key) = self.order.reads.first().filter(|it| !self.follows_command(**it)) {
             self.order.reads.pop_first();
             self.serve_read(key, applied, state);
         }
-        // A new group is ready before the change to this version is committed.
-        let is_ordered = raft.configuration().version() >= ORDERED_FROM_VERSION;
         while let Some((_, key)) = self.reads.pop_first_if(|(index, _)| *index <= applied) {
             let is_renewal = || {
                 let kind = self.pending.get(&key).map(|pending| &pending.kind);
                 matches!(kind, Some(PendingKind::Read(read)) if read.query.renews().is_some())
             };
-            if is_ordered && self.follows_command(key) && !is_renewal() {
+            if self.follows_command(key) && !is_renewal() {
                 self.order.reads.insert(key);
             } else {
                 self.serve_read(key, applied, state);

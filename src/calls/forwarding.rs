@@ -16,6 +16,9 @@ impl PendingCalls {
     /// Forwards the requests that are due.
     #[inline]
     pub(crate) fn forward(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {
+        if self.awaits_switch {
+            self.check_switch(raft, state, now);
+        }
         if !self.due.is_empty()
             || self.order.holds_commands()
             || self.order.behind_gap.is_some()
@@ -79,6 +82,9 @@ impl PendingCalls {
                 }
                 self.finish(key, Outcome::NotExecuted(NotExecuted::DiskStalled));
             }
+            Some(PendingKind::Admin(_)) => self.forward_admin_request(key, raft, now),
+            // `check_switch` forwards it again.
+            Some(_) if self.awaits_switch => {}
             // It was applied, and waits for an external store.
             Some(PendingKind::Command(command)) if command.remote_operation.is_some() => {}
             Some(PendingKind::Command(command))
@@ -98,7 +104,6 @@ impl PendingCalls {
                 if read.needs_membership && raft.membership_index().is_none() => {}
             Some(PendingKind::Read(_)) => self.forward_read(key, raft, now),
             Some(PendingKind::RemoteRead(_)) => self.forward_remote_read(key, raft, now),
-            Some(PendingKind::Admin(_)) => self.forward_admin_request(key, raft, now),
             Some(PendingKind::Publish(_)) => self.forward_publish(key, raft, state, now),
             None if key == RequestKey::SESSION => self.forward_session_opening(raft, now),
             None => {}

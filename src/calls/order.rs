@@ -1,7 +1,7 @@
 //! Keeps the calls of this node in their order.
 //!
-//! The commands in the session of this node get their numbers in the order of the calls. From format
-//! version 4 on, the group skips a number until each lower one has run or never will
+//! The commands in the session of this node get their numbers in the order of the calls. The
+//! group skips a number until each lower one has run or never will
 //! (`replica/duplicates.rs`). So the order does not depend on anything else in this file, which only
 //! keeps useless proposals out of the log:
 //!

@@ -60,6 +60,8 @@ pub(crate) struct PendingCalls {
     pub(super) applied: Index,
     /// When the leader or the members last changed.
     pub(super) group_changed_at: u64,
+    /// Whether calls wait until this node has applied a format version in which its group accepts them.
+    pub(super) awaits_switch: bool,
     /// No request ends or is forwarded again before this time.
     next_timer: u64,
     pub(super) next_key: u64,
@@ -188,6 +190,7 @@ impl PendingCalls {
             for_clients: Vec::new(),
             applied: Index::ZERO,
             group_changed_at: 0,
+            awaits_switch: true,
             next_timer: u64::MAX,
             next_key: RequestKey::SESSION.0 + 1,
             next_message: 1,

@@ -1,39 +1,59 @@
-//! Keeps commands out of the log until the group has their format version.
+//! Holds calls back until the group has their format version.
 //!
-//! A node proposes such a command only after it has applied the change to that version. So the command
+//! A node proposes a command only after it has applied the change to that version. So the command
 //! follows the change in every log, and no member that lacks the version applies it.
+//!
+//! Below [`OLDEST_RUNNING_VERSION`], all calls wait as they do without a leader. Only those that change the members or
+//! the leader proceed, so that an administrator can remove the member that prevents the switch.
 
 use super::pending::RequestKey;
 use super::table::PendingCalls;
-use crate::interface::{NotExecuted, Outcome};
+use crate::interface::{NotExecuted, Outcome, Problem};
 use crate::raft::Raft;
+use crate::replica::ReplicatedState;
+use crate::types::OLDEST_RUNNING_VERSION;
 
 impl PendingCalls {
+    /// Forwards the waiting calls if the group has begun to accept them.
+    #[cold]
+    pub(super) fn check_switch(&mut self, raft: &Raft, state: &ReplicatedState, now: u64) {
+        if state.accepts_calls() {
+            self.awaits_switch = false;
+            self.forward_again(raft, now);
+        }
+    }
+
+    /// Returns a problem if the group has had a leader for a while, and still accepts no calls.
+    pub(crate) fn switch_problem(&self, raft: &Raft, now: u64) -> Option<Problem> {
+        let version = raft.configuration().version();
+        let is_overdue = self.has_had_leader_for(SWITCH_PATIENCE, raft, now);
+        (version < OLDEST_RUNNING_VERSION && is_overdue).then(|| Problem::old_group(version))
+    }
+
     /// Handles a command that needs a later version than this node has applied. It fails, unless the
     /// group may have that version soon.
-    pub(super) fn wait_for_version(
-        &mut self,
-        key: RequestKey,
-        needed: u8,
-        raft: &mut Raft,
-        now: u64,
-    ) {
-        if self.limits.newest_version >= needed && self.may_get_version(needed, raft, now) {
+    pub(super) fn wait_for_version(&mut self, key: RequestKey, needed: u8, raft: &Raft, now: u64) {
+        let may_follow = raft.configuration().version() >= needed
+            || !self.has_had_leader_for(RAISE_PATIENCE, raft, now);
+        if self.limits.newest_version >= needed && may_follow {
             return self.postpone(key, now);
         }
         let reason = NotExecuted::GroupTooOld { version: raft.version(), needed };
         self.finish(key, Outcome::NotExecuted(reason));
     }
 
-    /// Returns false once a leader has had the time to raise the version, and this node to apply that. Every
-    /// group begins with version 1. In a lobby, it demands the version.
-    fn may_get_version(&self, needed: u8, raft: &mut Raft, now: u64) -> bool {
+    /// Returns whether this node has caught up, and the leader and the members are the same as so many election
+    /// timeouts ago.
+    fn has_had_leader_for(&self, timeouts: u64, raft: &Raft, now: u64) -> bool {
         let has_caught_up = raft.catch_up_index().is_some_and(|index| self.applied >= index);
-        if !has_caught_up || raft.leader().is_none() || raft.configuration().version() >= needed {
-            return true;
-        }
-
         let unchanged_for = now.saturating_sub(self.group_changed_at);
-        raft.demand_version(needed) || unchanged_for < self.limits.retry.saturating_mul(2)
+        has_caught_up
+            && raft.leader().is_some()
+            && unchanged_for >= self.limits.retry.saturating_mul(timeouts)
     }
 }
+
+/// The election timeouts in which a leader raises the version, and this node receives that entry.
+const RAISE_PATIENCE: u64 = 2;
+/// The same if the leader must first notice that a member is silent.
+const SWITCH_PATIENCE: u64 = RAISE_PATIENCE + 1;

@@ -122,8 +122,6 @@ pub trait Collection: sealed::Sealed {
     ///
     /// The effect is that of [`drop_collection`](Collection::drop_collection): the next command creates a
     /// new collection, which may have other types. A new job queue uses the same ids again.
-    ///
-    /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
     fn drop_if_empty(&self) -> Call<bool> {
         Call::new(self.handle().command(CollectionCommand::DropIfEmpty(Self::KIND)), flag)
     }

@@ -168,8 +168,6 @@ pub fn submit(payload: Vec<u8>) -> Call<Index> {
 ///
 /// The process may own new things afterwards. If it owned very much, the removal continues after the call.
 /// Until it is complete, the group refuses them with [`Refusal::ProcessEnded`](crate::Refusal).
-///
-/// Needs [format version 3](crate::NotExecuted::GroupTooOld).
 pub fn end_process() -> Call<()> {
     Call::new(on_process(ProcessCommand::End), nothing)
 }
@@ -179,8 +177,6 @@ pub fn end_process() -> Call<()> {
 ///
 /// The events are the same as at the [end of the process](end_process). Its locks, claims and scheduled
 /// transactions remain.
-///
-/// Needs [format version 3](crate::NotExecuted::GroupTooOld).
 pub fn remove_owned_entries() -> Call<bool> {
     Call::new(on_process(ProcessCommand::RemoveEntries), flag)
 }
@@ -189,7 +185,7 @@ pub fn remove_owned_entries() -> Call<bool> {
 /// [keeps no result](crate::Load::client_result_bytes) for it. A later command opens a new session.
 ///
 /// Make this call before you drop a bare [`Client`](crate::clients::Client). `hamok-app` and `hamok-tokio` make it for
-/// you. It has no effect on a member, without a session, or before format version 5.
+/// you. It has no effect on a member, or without a session.
 pub fn close_session() -> Call<()> {
     Call::new(Request::command(Operation::CloseClientSession), nothing)
 }

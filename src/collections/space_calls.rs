@@ -28,15 +28,9 @@ use crate::types::{Index, NameTooLong};
 ///
 /// The [results of jobs](crate::Service#results) have their own budget beside the limit.
 ///
-/// A new group starts with the [limit of its founder](crate::Config::state_limit). A group that was upgraded
-/// has none. Keep it at most three quarters of the [`max_snapshot_bytes`](crate::Config::max_snapshot_bytes) of
+/// A new group starts with the [limit of its founder](crate::Config::state_limit). A group from before
+/// release 0.1.2 has none. Keep it at most three quarters of the [`max_snapshot_bytes`](crate::Config::max_snapshot_bytes) of
 /// every member, so that new members can catch up.
-///
-/// If some founders supported only format version 1 and others supported limits, the group counts as either new or
-/// upgraded. Any founder that has not restarted can then set its limit when it becomes the leader. Make this call to
-/// settle the limit of such a group.
-///
-/// Needs [format version 4](crate::NotExecuted::GroupTooOld).
 ///
 /// ```
 /// use hamok::operating::set_state_limit;
@@ -62,8 +56,7 @@ pub fn set_state_limit(bytes: Option<u64>) -> Call<()> {
 /// Empties a collection, for a program that does not have its types. Returns the number of removed items.
 ///
 /// There is no such call for locks, leases, emitters and remote maps. A job queue continues its ids, and
-/// loses its claims. For it and for a schedule, the event is that of a drop, and the call needs
-/// [format version 4](crate::NotExecuted::GroupTooOld).
+/// loses its claims. For it and for a schedule, the event is that of a drop.
 ///
 /// # Errors
 /// If the name is too long.

@@ -60,11 +60,6 @@ pub(crate) use self::schedule::{ScheduleChange, ScheduleCommand};
 pub(crate) use self::transaction::{
     ConditionKind, MAX_STEPS, NamedCondition, ScheduledTransaction, TransactionCommand,
 };
-pub(crate) use self::versions::{
-    BATCHES_FROM_VERSION, CLIENTS_FROM_VERSION, LIMIT_FROM_VERSION, ONE_SHARE_FROM_VERSION,
-    ORIGINS_FROM_VERSION, RANGE_FOLLOWS_FROM_VERSION, REQUESTS_FROM_VERSION,
-    RESULT_LIMITS_FROM_VERSION, STALLS_FROM_VERSION, WAITING_RESULTS_FROM_VERSION,
-};
 
 pub use self::answer::Answer;
 pub use self::change::Change;

@@ -57,14 +57,11 @@ mod tests {
     use alloc::boxed::Box;
 
     use super::*;
-    use crate::commands::{
-        CollectionCommand, JobClaim, JobId, JobOptions, JobReceipt, JobTicket, JobsCommand,
-        Operation,
-    };
-    use crate::types::{Bytes, Name};
+    use crate::commands::{JobClaim, JobId, JobOptions, JobReceipt, JobTicket, JobsCommand};
+    use crate::types::Bytes;
 
     #[test]
-    fn the_commands_keep_their_bytes_and_need_version_5() {
+    fn the_commands_keep_their_bytes() {
         let value = || Bytes::copy_from(b"v");
         let options =
             || Box::new(JobOptions { delay: 1, priority: 2, max_attempts: 3, ordering_key: None });
@@ -85,13 +82,11 @@ mod tests {
         ];
         for (command, bytes) in all {
             assert_eq!(postcard::to_vec(&command).expect("it is small"), bytes);
-            let command = CollectionCommand::Jobs(command);
-            assert_eq!(Operation::Collection { name: Name::default(), command }.first_version(), 5);
         }
     }
 
     #[test]
-    fn the_commands_of_requests_keep_their_bytes_and_need_version_6() {
+    fn the_commands_of_requests_keep_their_bytes() {
         let options =
             Box::new(JobOptions { delay: 1, priority: 2, max_attempts: 3, ordering_key: None });
         let value = Bytes::copy_from(b"v");
@@ -106,8 +101,6 @@ mod tests {
         ];
         for (command, bytes) in all {
             assert_eq!(postcard::to_vec(&command).expect("it is small"), bytes);
-            let command = CollectionCommand::Jobs(command);
-            assert_eq!(Operation::Collection { name: Name::default(), command }.first_version(), 6);
         }
     }
 }

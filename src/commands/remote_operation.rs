@@ -120,7 +120,7 @@ pub enum RemoteAnswer {
     /// A [plain store](crate::PlainStore) has failed with this error, and may still execute the operation. Valid for
     /// every operation.
     ///
-    /// The operation is not repeated, and ends as after `TooLarge`. Before format version 7, the error is dropped.
+    /// The operation is not repeated, and ends as after `TooLarge`.
     Uncertain(StoreError),
 }
 
@@ -145,7 +145,7 @@ pub(crate) enum RemoteCommand {
     },
     /// The calls up to this one [adopt](crate::RemoteFence::adopt) the row of the external store.
     Adopt,
-    /// Gives up the stalled operation. It is answered at once, and not queued. From format version 7 on.
+    /// Gives up the stalled operation. It is answered at once, and not queued.
     GiveUp,
 }
 

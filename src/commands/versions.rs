@@ -16,49 +16,20 @@ use super::record::RecordCommand;
 use super::remote_operation::{RemoteCommand, RemoteOperation};
 use super::schedule::ScheduleCommand;
 use super::transaction::{ConditionKind, TransactionCommand};
-use crate::types::OLDEST_VERSION;
-
-/// The first format version in which the state can have a limit.
-pub(crate) const LIMIT_FROM_VERSION: u8 = 4;
-
-/// The first format version with sessions and leases of clients.
-pub(crate) const CLIENTS_FROM_VERSION: u8 = 4;
-
-/// The first format version that bounds the pops of clients, limits their kept results, and closes their sessions.
-pub(crate) const RESULT_LIMITS_FROM_VERSION: u8 = 5;
-
-/// The first format version in which jobs record their pushers, and can have results.
-pub(crate) const ORIGINS_FROM_VERSION: u8 = 5;
-
-/// From this format version on, every gateway supports the follow of a range. An older one would ignore its bounds.
-pub(crate) const RANGE_FOLLOWS_FROM_VERSION: u8 = 5;
-
-/// The first format version in which members announce their stores, and the row of a remote map can hold a batch.
-pub(crate) const BATCHES_FROM_VERSION: u8 = 6;
-
-/// The first format version in which job queues have requests, and results have their own budget.
-pub(crate) const REQUESTS_FROM_VERSION: u8 = 6;
-
-/// The first format version that records the results which wait for room, and sets the jobs of their users aside.
-pub(crate) const WAITING_RESULTS_FROM_VERSION: u8 = 7;
-
-/// The first format version that records stalled operations of remote maps, gives them up, and has uncertain outcomes.
-pub(crate) const STALLS_FROM_VERSION: u8 = 7;
-
-/// The first format version in which a limited user has one share of the budget of results for all queues.
-pub(crate) const ONE_SHARE_FROM_VERSION: u8 = 8;
+use crate::types::OLDEST_RUNNING_VERSION;
 
 impl Operation {
-    /// Returns the first format version that has this operation and all of its parts.
+    /// Returns the first format version in which a group accepts this operation and all of its parts.
     pub(crate) fn first_version(&self) -> u8 {
         match self {
-            Self::OpenSession | Self::Submit(_) => OLDEST_VERSION,
+            Self::OpenSession | Self::Submit(_) => OLDEST_RUNNING_VERSION,
             Self::Collection { command, .. } => command.first_version(),
             Self::Transaction(transaction) => transaction.first_version(),
             Self::Process { command, .. } => command.first_version(),
-            Self::SetLimit(_) => LIMIT_FROM_VERSION,
-            Self::OpenClientSession(_) | Self::OpenClientLease(..) => CLIENTS_FROM_VERSION,
-            Self::CloseClientSession => RESULT_LIMITS_FROM_VERSION,
+            Self::SetLimit(_)
+            | Self::OpenClientSession(_)
+            | Self::OpenClientLease(..)
+            | Self::CloseClientSession => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -67,7 +38,7 @@ impl TransactionCommand {
     fn first_version(&self) -> u8 {
         let conditions = self.conditions.iter().map(|it| it.condition.first_version());
         let commands = self.commands.iter().map(|(_, command)| command.first_version());
-        conditions.chain(commands).fold(OLDEST_VERSION, u8::max)
+        conditions.chain(commands).fold(OLDEST_RUNNING_VERSION, u8::max)
     }
 }
 
@@ -85,9 +56,7 @@ impl CollectionCommand {
             Self::Lock { command, .. } => command.first_version(),
             Self::Emitter { change, .. } => change.first_version(),
             Self::Create(contents) | Self::Import { contents, .. } => contents.first_version(),
-            Self::Drop(_) => OLDEST_VERSION,
-            Self::DropIfEmpty(_) => 3,
-            Self::Clear(_) => 4,
+            Self::Drop(_) | Self::DropIfEmpty(_) | Self::Clear(_) => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -104,8 +73,8 @@ impl MapCommand {
             | Self::Delete(_)
             | Self::Clear
             | Self::Renew(_)
-            | Self::Add { .. } => OLDEST_VERSION,
-            Self::AddCbor { .. } => 4,
+            | Self::Add { .. }
+            | Self::AddCbor { .. } => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -113,7 +82,7 @@ impl MapCommand {
 impl PrefixCommand {
     fn first_version(&self) -> u8 {
         match self {
-            Self::BuildIndex | Self::Delete { .. } => 3,
+            Self::BuildIndex | Self::Delete { .. } => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -121,7 +90,7 @@ impl PrefixCommand {
 impl QueueCommand {
     fn first_version(&self) -> u8 {
         match self {
-            Self::Push(_) | Self::Pop(_) | Self::Clear => OLDEST_VERSION,
+            Self::Push(_) | Self::Pop(_) | Self::Clear => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -133,7 +102,7 @@ impl RecordCommand {
             | Self::Insert(_)
             | Self::UpdateIf { .. }
             | Self::Delete { .. }
-            | Self::Clear => OLDEST_VERSION,
+            | Self::Clear => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -144,7 +113,7 @@ impl SubscriptionChange {
             Self::Subscribe { .. }
             | Self::Unsubscribe { .. }
             | Self::UpdateMetadata { .. }
-            | Self::Clear => OLDEST_VERSION,
+            | Self::Clear => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -153,8 +122,7 @@ impl RemoteCommand {
     fn first_version(&self) -> u8 {
         match self {
             Self::Run { operation, .. } => operation.first_version(),
-            Self::Adopt => OLDEST_VERSION,
-            Self::GiveUp => STALLS_FROM_VERSION,
+            Self::Adopt | Self::GiveUp => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -169,7 +137,7 @@ impl RemoteOperation {
             | Self::RemoveIf { .. }
             | Self::Delete(_)
             | Self::Clear
-            | Self::Adopt => OLDEST_VERSION,
+            | Self::Adopt => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -184,9 +152,12 @@ impl JobsCommand {
             | Self::Retry { .. }
             | Self::Extend { .. }
             | Self::Remove(_)
-            | Self::RetryFailed(_) => OLDEST_VERSION,
-            Self::PushAs { .. } | Self::Ask { .. } | Self::Answer { .. } => ORIGINS_FROM_VERSION,
-            Self::Request { .. } | Self::Forget { .. } => REQUESTS_FROM_VERSION,
+            | Self::RetryFailed(_)
+            | Self::PushAs { .. }
+            | Self::Ask { .. }
+            | Self::Answer { .. }
+            | Self::Request { .. }
+            | Self::Forget { .. } => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -195,8 +166,8 @@ impl ScheduleCommand {
     fn first_version(&self) -> u8 {
         match self {
             Self::Set { transaction, .. } => TransactionCommand::decode(transaction)
-                .map_or(OLDEST_VERSION, |it| it.first_version()),
-            Self::Cancel(_) => OLDEST_VERSION,
+                .map_or(OLDEST_RUNNING_VERSION, |it| it.first_version()),
+            Self::Cancel(_) => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -204,7 +175,7 @@ impl ScheduleCommand {
 impl LockCommand {
     fn first_version(&self) -> u8 {
         match self {
-            Self::Acquire { .. } | Self::Release { .. } => OLDEST_VERSION,
+            Self::Acquire { .. } | Self::Release { .. } => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -212,7 +183,7 @@ impl LockCommand {
 impl LeaseCommand {
     fn first_version(&self) -> u8 {
         match self {
-            Self::Open { .. } | Self::End(_) => OLDEST_VERSION,
+            Self::Open { .. } | Self::End(_) => OLDEST_RUNNING_VERSION,
         }
     }
 }
@@ -221,7 +192,7 @@ impl Contents {
     fn first_version(&self) -> u8 {
         match self {
             Self::Map(_) | Self::Queue(_) | Self::Record(_) | Self::ExpiringMap(_) => {
-                OLDEST_VERSION
+                OLDEST_RUNNING_VERSION
             }
         }
     }
@@ -230,22 +201,23 @@ impl Contents {
 impl ProcessCommand {
     fn first_version(&self) -> u8 {
         match self {
-            Self::End | Self::RemoveEntries => 3,
+            Self::End | Self::RemoveEntries => OLDEST_RUNNING_VERSION,
         }
     }
 }
 
 impl ConditionKind {
-    pub(crate) fn first_version(&self) -> u8 {
+    fn first_version(&self) -> u8 {
         match self {
             Self::Contains(_)
             | Self::Lacks(_)
             | Self::Within { .. }
             | Self::Held(_)
-            | Self::Claimed(_) => OLDEST_VERSION,
-            Self::HasKey(_) | Self::ContainsEither { .. } | Self::Exists(_) | Self::HasContents => {
-                3
-            }
+            | Self::Claimed(_)
+            | Self::HasKey(_)
+            | Self::ContainsEither { .. }
+            | Self::Exists(_)
+            | Self::HasContents => OLDEST_RUNNING_VERSION,
         }
     }
 }

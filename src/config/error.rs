@@ -79,6 +79,11 @@ pub enum ConfigError {
         /// The limit.
         limit: u64,
     },
+    /// [`Config::newest_version`](crate::Config::newest_version) is a format version in which no group can run.
+    VersionTooOld {
+        /// The oldest valid version.
+        oldest: u8,
+    },
 }
 
 impl fmt::Display for ConfigError {
@@ -100,6 +105,10 @@ impl fmt::Display for ConfigError {
             Self::EntryTooLarge { limit } => {
                 write!(f, "max_entry_bytes must be at most {limit}")
             }
+            Self::VersionTooOld { oldest } => write!(
+                f,
+                "newest_version must be at least {oldest}; remove the setting, and older data switches to that version"
+            ),
             Self::TooFewSessions => f.write_str("sessions.max_sessions must be at least 2"),
             Self::MessageTooLarge { limit } => {
                 write!(f, "max_message_bytes and snapshot_chunk_bytes must be at most {limit}")

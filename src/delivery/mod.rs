@@ -49,7 +49,7 @@ mod send_windows;
 
 pub(crate) use self::event::PublishedEvent;
 pub(crate) use self::receive_windows::{ReceiveWindows, Received};
-pub(crate) use self::relayed::{RELAYS, RELAYS_FROM_VERSION, unwrapped};
+pub(crate) use self::relayed::{RELAYS, unwrapped};
 pub(crate) use self::send_windows::SendWindows;
 
 /// Tests both sides together.

@@ -12,9 +12,6 @@ use crate::types::Name;
 /// The reserved emitter that lists which members relay which emitters to their clients.
 pub(crate) const RELAYS: Name = Name::constant("\0relays");
 
-/// The first format version in which all members send and recognize wrapped events.
-pub(crate) const RELAYS_FROM_VERSION: u8 = 5;
-
 impl PublishedEvent {
     /// Returns this event as one of [`RELAYS`]. Its name has the length of the emitter's name, and then both names.
     pub(crate) fn wrapped(&self) -> Self {

@@ -73,7 +73,7 @@ pub enum Goodbye {
     TokenTooLong,
 }
 
-/// The longest token of a client. Servers of release 0.1.2 accept 4,000 bytes.
+/// The longest token of a client.
 pub const MAX_TOKEN_BYTES: usize = 12_000;
 
 impl Goodbye {

@@ -116,14 +116,6 @@ pub enum NotExecuted {
     ///
     /// The call fails at once, unless the group may be about to change its version. It waits while this
     /// node catches up, and until two election timeouts after a change of the leader or the members.
-    /// In a [lobby](crate::manual::lobbies#format-versions), the call itself causes the change, and waits as long.
-    /// That is usually at most 2 seconds. A lobby does not change its version in these cases:
-    ///
-    /// - Its host has set `keeps_format_version`. The lobby then does not switch for clients, either. Host a lobby
-    ///   without that setting.
-    /// - A player with a seat lacks the version. Update its game, or remove it.
-    /// - A player is missing that the leader has not met since its start, or that runs a release up to 0.1.4. Wait for it, or remove it.
-    /// - The caller or the leader runs [a release that cannot switch](crate::manual::upgrades#lobbies). Update its game.
     GroupTooOld {
         /// The format version of the group.
         version: u8,
@@ -264,8 +256,7 @@ impl fmt::Display for NotExecuted {
             Self::GroupTooOld { version, needed } => write!(
                 f,
                 "the call needs format version {needed}, but the group uses {version}; \
-                 upgrade all members, and start or remove those that are down; a lobby stays at its \
-                 version if its host has set `keeps_format_version`"
+                 upgrade all members, and start or remove those that are down"
             ),
             Self::CodecPanicked => {
                 f.write_str("the codec panicked while types or values were compared")

@@ -9,7 +9,7 @@ use core::fmt;
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::commands::{StallStage, StoreError};
-use crate::types::{GroupId, Index, Name, NodeId};
+use crate::types::{GroupId, Index, Name, NodeId, OLDEST_RUNNING_VERSION};
 
 /// What is wrong with a node or its deployment. See [`Status::problem`](crate::Status::problem).
 ///
@@ -99,8 +99,9 @@ kinds! {
     /// The node cannot receive the state of the group, which exceeds its
     /// [`Config::max_snapshot_bytes`](crate::Config::max_snapshot_bytes).
     SnapshotTooLarge: "snapshot_too_large", Error;
-    /// The node waits for other nodes, to found a group, to join one or to elect a leader. Or a client waits
-    /// for a server that responds and accepts its token.
+    /// The node waits for other nodes, to found a group, to join one, to elect a leader, or to switch an
+    /// [older group](crate::manual::upgrades#older-data) to format version 8. Or a client waits for
+    /// a server that responds and accepts its token.
     Waiting: "waiting", Error;
     /// A seed may lead to any node, so founding a group requires the number of nodes.
     UnknownSize: "unknown_size", Error;
@@ -185,8 +186,7 @@ kinds! {
     /// The store of a [remote map](crate::RemoteMap) fails or does not respond. The text has its last error, and the remedy for it.
     ///
     /// - A change is *stalled* if it has had no outcome for [`max_remote_retry`](crate::Config::max_remote_retry), and
-    ///   at least three election timeouts. All members report the oldest one until it ends. Before format version 7,
-    ///   only the leader does.
+    ///   at least three election timeouts. All members report the oldest one until it ends.
     /// - A member also reports a read that has failed for a quarter of that time, and stops twice that time later.
     ///
     /// It is a warning, so that it does not hold up the rolling restart that corrects a password.
@@ -268,6 +268,14 @@ impl Problem {
             "waiting for a majority of the voters: no reply from {silent}; start them or repair the \
              network, or if their data is lost, continue with `Node::recover`; `remove_after` removes \
              members that crash one by one"
+        );
+        Self::new(ProblemKind::Waiting, text)
+    }
+
+    pub(crate) fn old_group(version: u8) -> Self {
+        let text = format!(
+            "waiting for the group to switch from format version {version} to {OLDEST_RUNNING_VERSION}, before which \
+             this node accepts no calls; upgrade all running members, and remove their setting `newest_version`"
         );
         Self::new(ProblemKind::Waiting, text)
     }

@@ -183,8 +183,8 @@ pub struct Load {
     pub incoming_snapshot_bytes: u64,
     /// Open client sessions. Limit: [`SessionLimits::max_sessions`](crate::SessionLimits).
     pub sessions: u64,
-    /// Bytes of the results that the group [keeps for clients](crate::manual::clients#results-after-a-lost-connection). Limit, from format
-    /// version 5 on: 32 MiB for trusted clients, and as much for limited ones.
+    /// Bytes of the results that the group [keeps for clients](crate::manual::clients#results-after-a-lost-connection). Limit:
+    /// 32 MiB for trusted clients, and as much for limited ones.
     ///
     /// A session keeps a result until a later command of its client acknowledges it, or the client closes the
     /// session when it ends. Dropping the last clone of a Rust client closes the session, too, if the process

@@ -15,7 +15,7 @@
 //!
 //! | kind | meaning |
 //! |---|---|
-//! | 1 | *Unmarked.* Images have only this kind, and so have the files of groups before format version 6. |
+//! | 1 | *Unmarked.* Images have only this kind, and so have the appends of releases up to 0.1.3, and of their groups. |
 //! | 6 | *Marked.* All bytes before the frame were durable when it was appended. |
 //! | 7 | *Marked.* The frame shares its sync with the frame before it. |
 //! | 14, 15 | Like 6 and 7, but the body is *padded*: the byte 255 follows each 128 bytes, and the rest. |
@@ -378,9 +378,6 @@ fn without_padding(body: &[u8]) -> Vec<u8> {
 fn is_zero(bytes: &[u8]) -> bool {
     bytes.iter().all(|&byte| byte == 0)
 }
-
-/// The first format version in which appended frames can be marked. Earlier releases refuse such a file.
-pub(crate) const MARKS_FROM_VERSION: u8 = 6;
 
 /// The size of a frame's header.
 pub(super) const HEADER: usize = 13;

@@ -23,7 +23,7 @@ mod write;
 
 pub(crate) use self::entries::{Founding, LogSlice, Payload};
 pub(crate) use self::entry_list::EntryList;
-pub(crate) use self::file_format::{AutomaticReturn, HardState, MARKS_FROM_VERSION, Record, frame};
+pub(crate) use self::file_format::{AutomaticReturn, HardState, Record, frame};
 pub(crate) use self::memory::{Added, Log};
 pub(crate) use self::snapshot::{ChunkSum, Snapshot, SnapshotId};
 pub(crate) use self::snapshot_assembly::{ChunkOutcome, IncomingSnapshot, OutgoingSnapshot};

@@ -375,7 +375,7 @@ mod tests {
     fn write(number: u64, starts_file: bool, records: Vec<Record>) -> Write {
         let records = records.into();
         let id = WriteId { life: Life::FIRST, number };
-        Write { id, starts_file, has_marks: false, records, appended: None }
+        Write { id, starts_file, records, appended: None }
     }
 
     fn hard(term: u64) -> HardState {
@@ -642,9 +642,13 @@ mod tests {
         let (mut before, _, third) = file();
         before.truncate(third);
         let with_gap = |has_marks| {
-            let append = Write { has_marks, ..write(3, false, vec![command(1, &[0xee; 20_000])]) };
+            let append = write(3, false, vec![command(1, &[0xee; 20_000])]);
             let mut bytes = before.clone();
-            append.encode_append(crate::Preceding::Synced, &mut bytes);
+            if has_marks {
+                append.encode_append(crate::Preceding::Synced, &mut bytes);
+            } else {
+                bytes.extend(append.into_frames().flatten());
+            }
             bytes[4096..8192].fill(0);
             Stored::decode(&bytes)
         };

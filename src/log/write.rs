@@ -39,8 +39,6 @@ use crate::types::{List, WriteId};
 pub struct Write {
     pub(crate) id: WriteId,
     pub(crate) starts_file: bool,
-    /// Whether the group's format version permits marked frames.
-    pub(crate) has_marks: bool,
     pub(crate) records: List<Record>,
     /// The new records of an image that otherwise only makes the file smaller.
     pub(crate) appended: Option<Vec<Record>>,
@@ -110,10 +108,9 @@ impl Write {
     /// Pass [`Preceding::Synced`] for the first append after each sync, and [`Preceding::Unsynced`] for the others.
     /// A disk that zeroes a sector of the last confirmed appends looks like a power cut, and loses them.
     ///
-    /// Images have no marks. Appends get them once the log has the entry that switches the group to
-    /// [format version](crate::Config::newest_version) 6, since earlier releases cannot read them.
+    /// Images have no marks.
     pub fn encode_append(&self, mut preceding: Preceding, buffer: &mut Vec<u8>) {
-        if self.starts_file || !self.has_marks {
+        if self.starts_file {
             return self.encode_to(buffer);
         }
 

@@ -24,7 +24,9 @@ impl Engine {
             self.load_snapshot(&mut budget);
         }
         self.apply_committed(&mut budget);
-        self.raft.review_first_command(self.machine.state().has_chosen_limit());
+        if self.machine.state().has_chosen_limit() {
+            self.raft.settle_first_command();
+        }
         self.machine.begin_early_snapshot();
         if self.machine.is_taking_snapshot()
             && let Some(taken) = self.machine.write_snapshot(budget)
@@ -73,7 +75,7 @@ impl Engine {
         self.history.iter_mut().for_each(|history| history.restart(index));
         self.emit(Event::SnapshotLoaded { last });
         self.pending.on_restored(index, self.machine.state());
-        self.pending.serve_reads(index, self.machine.state(), &self.raft);
+        self.pending.serve_reads(index, self.machine.state());
         self.report_differences();
     }
 
@@ -179,7 +181,7 @@ impl Engine {
         if let Some(proposed_at) = pending.on_applied(id, &mut applied.effect) {
             raft.on_own_command(proposed_at);
         }
-        pending.serve_reads(index, machine.state(), raft);
+        pending.serve_reads(index, machine.state());
         cost
     }
 

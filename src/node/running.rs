@@ -86,7 +86,7 @@ impl Node {
     /// - Operations on a [`RemoteMap`](crate::RemoteMap) whose results are not on the disk are executed again when
     ///   the new group [adopts](crate::RemoteMap::adopt) the map.
     ///
-    /// From format version 4 on, the log and the ids of jobs continue 10¹² later, so that the new group repeats no
+    /// The log and the ids of jobs continue 10¹² later, so that the new group repeats no
     /// id of a lost change. For this, the call applies the whole log, and replaces it by a snapshot.
     ///
     /// To recover a group:

@@ -52,11 +52,15 @@ impl Engine {
             time: Ticks::new(self.machine.state().time()),
             digest: self.machine.digest(),
             ready: raft.leader().is_some()
+                && self.machine.state().accepts_calls()
                 && raft.catch_up_index().is_some_and(|index| self.machine.applied() >= index),
             idle_ticks: self.idle_ticks(),
             load: self.load(),
             counters: self.counters(),
-            problem: raft.problem().or_else(|| self.store_problem()),
+            problem: raft
+                .problem()
+                .or_else(|| self.pending.switch_problem(raft, self.now))
+                .or_else(|| self.store_problem()),
         }
     }
 

@@ -111,11 +111,13 @@ impl Engine {
         }
 
         let state = self.machine.state();
-        let (applied, may_call) = (self.machine.applied(), !self.machine.is_halted());
+        let applied = self.machine.applied();
+        let accepts_calls = state.accepts_calls();
+        let may_call = accepts_calls && !self.machine.is_halted();
         self.execution.advance(&mut self.raft, state, applied, &mut self.calls, self.now, may_call);
         self.pending.forward(&mut self.raft, state, self.now);
         self.raft.commit_time(state.time_to_deadline());
-        if self.raft.is_owner_check_due() {
+        if accepts_calls && self.raft.is_owner_check_due() {
             self.end_silent_owners();
         }
         if let Some(write) = self.raft.flush() {
@@ -126,7 +128,7 @@ impl Engine {
             self.handle_notices();
         }
         let (state, applied) = (self.machine.state(), self.machine.applied());
-        self.pending.serve_reads(applied, state, &self.raft);
+        self.pending.serve_reads(applied, state);
         if self.pending.has_remote_reads() {
             self.pending.read_stores(applied, state, &mut self.calls, self.now);
         }

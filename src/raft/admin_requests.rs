@@ -7,8 +7,7 @@
 //!
 //! **A deposed leader gives no final answer.** An answer follows the commit of an entry that was
 //! appended after the request arrived. If the request appends nothing, the answer waits for a quorum to
-//! reply to a later round of heartbeats, as a linearizable read does (Raft thesis §6.4). Only a node of
-//! release 0.1.0 or 0.1.1 gets such an answer at once, since it would ignore a late one.
+//! reply to a later round of heartbeats, as a linearizable read does (Raft thesis §6.4).
 
 use super::parts::Notice;
 use super::proposals::{Forwarding, LeaderLocation};
@@ -113,7 +112,7 @@ impl Leader {
                 Task::Transfer(to) => self.begin_requested_transfer(core, requester, to),
             };
             if let Some(outcome) = outcome {
-                self.answer_when_confirmed(core, requester, outcome);
+                self.answer_when_confirmed(requester, outcome);
             } else {
                 self.admin.has_delayed_handover = self.admin.own_removal.is_some();
             }
@@ -128,13 +127,9 @@ impl Leader {
     /// Sends an answer once a quorum has replied to the next round of heartbeats.
     pub(super) fn answer_when_confirmed(
         &mut self,
-        core: &mut Core,
         requester: AdminRequester,
         outcome: AdminOutcome,
     ) {
-        if requester.node.is_some() && requester.number & Message::PATIENT == 0 {
-            return core.answer_admin(requester, outcome);
-        }
         self.admin.unconfirmed.push((self.round + 1, requester, outcome));
     }
 }

@@ -13,18 +13,18 @@
 //! have passed since, of which the first may have been in progress. This holds because the leader
 //! appends the time before each command that depends on it. Losing an entry only loses time.
 //!
-//! **Commands on jobs share the time of their tick**, from format version 7 on. Such a command itself restarts the count
+//! **Commands on jobs share the time of their tick.** Such a command itself restarts the count
 //! of each node whose log it enters, like an entry with no ticks. So the leader omits that entry.
 //!
 //! **No tick is carried past a command.** The entry before a command covers all ticks that have passed,
 //! processed or not. The count then restarts, also if the entry has left out some of them. So a command
 //! after a long quiet time gets its deadline after that time was added, and never expires early.
 //!
-//! **An outage adds little time.** Without a majority the time stands still. From format version 4 on, an
+//! **An outage adds little time.** Without a majority the time stands still. An
 //! entry contains all ticks *in contact*: those between two signs of a leader or a majority that are at
 //! most an election timeout apart. The signs are a heartbeat, a won election, and a passed check of the
-//! quorum. An entry contains at most four election timeouts of other ticks, and before version 4 at most
-//! that many in all. A leader appends the next entry only after it has applied the last. Ticks in contact
+//! quorum. An entry contains at most four election timeouts of other ticks.
+//! A leader appends the next entry only after it has applied the last. Ticks in contact
 //! are among the counted ones, so the proof above still holds.
 //!
 //! **A stable leader loses no time.** It checks its quorum once per election timeout. So at most one
@@ -88,10 +88,8 @@ impl Leader {
 
     /// Appends the ticks that have passed until then.
     pub(super) fn append_time(&mut self, core: &mut Core, until: u64) {
-        let mut limit = WITHOUT_CONTACT.saturating_mul(core.config.election_timeout.get());
-        if core.version() >= LONG_ENTRIES_FROM_VERSION {
-            limit = limit.saturating_add(core.clock.in_contact);
-        }
+        let without_contact = WITHOUT_CONTACT.saturating_mul(core.config.election_timeout.get());
+        let limit = without_contact.saturating_add(core.clock.in_contact);
         let passed = until.saturating_sub(core.clock.counted_from).min(limit);
         (core.clock.counted_from, core.clock.in_contact) = (core.clock.counted_from.max(until), 0);
         let id = self.append_entry(core, Payload::Time(passed));
@@ -122,16 +120,11 @@ impl Core {
     /// distant deadline would never come. So a long interval is at most the age of the process at its start.
     fn time_interval(&self, remaining: u64) -> u64 {
         let timeout = self.config.election_timeout.get();
-        if self.version() < LONG_ENTRIES_FROM_VERSION {
-            return timeout;
-        }
         let longest = self.clock.counted_from.max(FIRST_INTERVAL.saturating_mul(timeout));
         (remaining / INTERVALS_TO_DEADLINE).clamp(timeout, longest)
     }
 }
 
-/// The first format version in which an entry contains all ticks in contact.
-const LONG_ENTRIES_FROM_VERSION: u8 = 4;
 /// The most other ticks in one entry, in election timeouts.
 const WITHOUT_CONTACT: u64 = 4;
 const INTERVALS_TO_DEADLINE: u64 = 60;

@@ -182,8 +182,7 @@ impl Core {
         // the leader would answer a read without that commit.
         let durable = self.durably_matched().max(self.own_commits.committed);
         self.observe_disk(commit);
-        let mut capabilities = self.capabilities();
-        capabilities.versions.format = self.reported_version();
+        let capabilities = self.capabilities();
         // Not deferred until a write is durable: a slow disk must not cause an election.
         self.send_in_group(
             from,

@@ -179,14 +179,7 @@ impl Leader {
         };
         let mut ended: Vec<Identity> = owners.clone().filter(has_ended).collect();
         departed.retain(|departed, _| owners.clone().any(|owner| owner.peer == *departed));
-        if core.version() >= ENDS_WORKERS_TOGETHER_FROM_VERSION
-            && self.waits_for_workers(
-                core,
-                owners.filter(|owner| is_worker(*owner)),
-                &ended,
-                timeout,
-            )
-        {
+        if self.waits_for_workers(core, owners.filter(|owner| is_worker(*owner)), &ended, timeout) {
             ended.retain(|owner| !is_worker(*owner));
         }
         ended
@@ -282,7 +275,6 @@ fn last_contact(progress: &Progress) -> u64 {
     progress.last_reply_at.max(progress.last_proposal_at)
 }
 
-const ENDS_WORKERS_TOGETHER_FROM_VERSION: u8 = 3;
 /// How long the end of a worker waits for other workers, in election timeouts.
 const LONGEST_POSTPONEMENT: u64 = 3;
 /// The most bytes that an owner needs in a command.

@@ -19,7 +19,7 @@
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 
-use crate::log::{HardState, Log, MARKS_FROM_VERSION, Record, Snapshot, Write};
+use crate::log::{HardState, Log, Record, Snapshot, Write};
 use crate::types::{Identity, Index, Life, List, Peer, WriteId};
 
 #[derive(Debug)]
@@ -41,8 +41,6 @@ pub(super) struct Outbox {
     pub(super) deferred_acknowledgement: Option<DeferredAcknowledgement>,
     /// Whether a write has failed. No more writes are requested then.
     failed: bool,
-    /// Whether the last write could have marked frames.
-    had_marks: bool,
 }
 
 /// An acknowledgement to the leader that waits for the disk.
@@ -83,8 +81,6 @@ pub(super) struct PersistentState<'a> {
     pub(super) hard: HardState,
     pub(super) snapshot: Option<&'a Snapshot>,
     pub(super) log: &'a Log,
-    /// The format version of the last configuration in the log.
-    pub(super) version: u8,
 }
 
 impl Outbox {
@@ -100,7 +96,6 @@ impl Outbox {
             deferred_vote: None,
             deferred_acknowledgement: None,
             failed: false,
-            had_marks: false,
         }
     }
 
@@ -176,14 +171,7 @@ impl Outbox {
         if !self.has_unwritten_changes() {
             return None;
         }
-        let mut draft = core::mem::take(&mut self.draft);
-
-        // If a leader has truncated the entry with the new version, an earlier release must be able to read the
-        // file again. An image has no marks.
-        let has_marks = state.version >= MARKS_FROM_VERSION;
-        draft.compacts |= self.had_marks && !has_marks;
-        self.had_marks = has_marks;
-
+        let draft = core::mem::take(&mut self.draft);
         let starts_file = draft.image || draft.compacts;
         // The snapshot may cover entries that no earlier write contains.
         let holds_new_entries =
@@ -193,7 +181,7 @@ impl Outbox {
         let records = if starts_file { state.records() } else { draft.records(state) };
         self.issued += 1;
         let id = WriteId { life: self.life, number: self.issued };
-        Some(Write { id, starts_file, has_marks, records, appended })
+        Some(Write { id, starts_file, records, appended })
     }
 
     /// Records that a write and all writes before it are durable. Returns false if no such write
@@ -325,33 +313,17 @@ mod tests {
     }
 
     fn take(outbox: &mut Outbox) -> Option<Write> {
-        take_at(outbox, 1)
-    }
-
-    fn take_at(outbox: &mut Outbox, version: u8) -> Option<Write> {
         let peer = Peer { id: NodeId::new(1), incarnation: Incarnation::new(1) };
         let mut log = Log::default();
         for _ in 0..4 {
             log.append(Term::new(1), Payload::Noop);
         }
         let hard = HardState::default();
-        outbox.take_write(&PersistentState { peer, hard, snapshot: None, log: &log, version })
+        outbox.take_write(&PersistentState { peer, hard, snapshot: None, log: &log })
     }
 
     fn write(outbox: &mut Outbox) -> WriteId {
         take(outbox).expect("a write").id()
-    }
-
-    #[test]
-    fn a_file_has_marks_only_while_its_log_has_format_version_6() {
-        let mut outbox = Outbox::new(Life::FIRST);
-        for (version, has_marks, starts_file) in
-            [(5, false, false), (6, true, false), (5, false, true), (5, false, false)]
-        {
-            outbox.save_hard_state();
-            let write = take_at(&mut outbox, version).expect("a write");
-            assert_eq!((write.has_marks, write.starts_file), (has_marks, starts_file));
-        }
     }
 
     #[test]

@@ -31,7 +31,6 @@ impl Raft {
             hard: self.core.hard,
             snapshot: self.core.snapshots.latest.as_deref(),
             log: &self.core.log,
-            version: self.core.configurations.configuration().version(),
         })
     }
 

@@ -11,8 +11,8 @@ use crate::types::{Bytes, Sequence, SessionId};
 
 /// The decisions that depend on the meaning of commands. `node/policy.rs` makes them.
 pub(crate) trait Policy: Debug + Sync + RefUnwindSafe {
-    /// Returns the format version that the [first command](super::first_command) of a new group needs, if there is one.
-    fn first_command_version(&self, config: &Config) -> Option<u8>;
+    /// Returns whether a new group begins with a [first command](super::first_command).
+    fn has_first_command(&self, config: &Config) -> bool;
 
     /// Returns that command, encoded for this version.
     fn first_command(&self, config: &Config, version: u8) -> Bytes;
@@ -20,7 +20,4 @@ pub(crate) trait Policy: Debug + Sync + RefUnwindSafe {
     /// Returns what [orders](super::proposal_order) a command: its session, its number, and the number below which
     /// its node has all results.
     fn order_of(&self, command: &[u8]) -> Option<(SessionId, Sequence, Sequence)>;
-
-    /// Returns the best format version for a lobby in which a call needs `demanded`, and all players support `supported`.
-    fn preferred_version(&self, demanded: u8, supported: u8) -> u8;
 }

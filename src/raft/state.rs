@@ -57,8 +57,8 @@ pub(super) struct Core {
     pub(super) discovery: Option<Discovery>,
     /// A candidate whose log is behind has requested this node's vote since there was a leader.
     pub(super) has_refused_candidate: bool,
-    /// The format version that the [first command](super::first_command) needs, while the group may still lack it.
-    pub(super) first_command_version: Option<u8>,
+    /// Whether the group may still lack its [first command](super::first_command).
+    pub(super) may_lack_first_command: bool,
     /// The highest number of a `Hello`, to an applicant or in a search. The next applicant gets a higher one, since
     /// a reply shows neither its term nor why it was asked for.
     pub(super) last_hello: u64,
@@ -120,7 +120,7 @@ impl Raft {
         let follower = Follower::new(None, 0, min_timeout, draw_timeout(&mut rng, min_timeout));
         let is_new = log.last().index.get() <= 1;
         let core = Core {
-            first_command_version: policy.first_command_version(&config).filter(|_| is_new),
+            may_lack_first_command: is_new && policy.has_first_command(&config),
             last_hello: 0,
             me,
             config,

@@ -83,11 +83,15 @@ impl Leader {
     }
 
     /// Starts a transfer if this node should not lead: it has low priority, a committed change has
-    /// removed its vote, it has stopped applying, or its disk hangs.
+    /// removed its vote, it has stopped applying, its disk hangs, or an [older voter](Self::older_voter) exists.
     pub(super) fn begin_automatic_transfer(&mut self, core: &mut Core) {
         let is_stuck = self.has_stuck_disk(core);
-        let is_unsuited =
-            core.halted || core.yields || core.config.priority == Priority::Low || is_stuck;
+        let older_voter = self.older_voter(core);
+        let is_unsuited = core.halted
+            || core.yields
+            || core.config.priority == Priority::Low
+            || is_stuck
+            || older_voter.is_some();
         let is_voter = core.configurations.configuration().is_voter(core.me.peer);
         let is_due = match is_voter {
             true => is_unsuited && self.next_automatic_transfer <= core.clock.now,
@@ -102,7 +106,8 @@ impl Leader {
                     && progress.has_caught_up()
             })
         };
-        let Some(successor) = self.best_successor(core).filter(is_suited) else { return };
+        let successor = older_voter.or_else(|| self.best_successor(core).filter(is_suited));
+        let Some(successor) = successor else { return };
         self.begin_transfer(core, successor, None);
         let pause = AUTOMATIC_TRANSFER_PAUSE * core.config.election_timeout.get();
         self.next_automatic_transfer = core.clock.now.saturating_add(pause);
@@ -171,7 +176,7 @@ impl Leader {
                 core.answer_admin(requester, AdminOutcome::Unknown);
             } else {
                 let refusal = AdminOutcome::Refused(AdminRefusal::TransferTimedOut);
-                self.answer_when_confirmed(core, requester, refusal);
+                self.answer_when_confirmed(requester, refusal);
             }
         }
         // Commands that were refused during the transfer can be proposed again.

@@ -7,7 +7,7 @@
 //! Safety does not depend on the list. A store without batches can refuse the row of one, but never executes an
 //! operation twice: the row names the last operation of the batch.
 
-use crate::commands::{BATCHES_FROM_VERSION, Command};
+use crate::commands::Command;
 use crate::config::Config;
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
@@ -43,7 +43,7 @@ impl StoreAnnouncer {
         if is_listed_rightly || now < self.next_at {
             return None;
         }
-        if raft.version() < BATCHES_FROM_VERSION || !raft.is_member() {
+        if !state.accepts_calls() || !raft.is_member() {
             return None;
         }
 

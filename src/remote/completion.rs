@@ -1,9 +1,9 @@
 //! The log entry that completes an operation with its outcome.
 
-use crate::commands::{Command, RemoteAnswer, RemoteOutcome, STALLS_FROM_VERSION};
+use crate::commands::{Command, RemoteAnswer, RemoteOutcome};
 use crate::types::{Bytes, Index, Name};
 
-/// Returns the command that completes an operation. It omits what exceeds `entry_bytes` or the format version.
+/// Returns the command that completes an operation. It omits what exceeds `entry_bytes`.
 pub(super) fn completion(
     map: &Name,
     operation: Index,
@@ -24,9 +24,6 @@ pub(super) fn completion(
 
     // Checked before encoding, because the store determines the size of an answer.
     let bytes = match &outcome {
-        RemoteOutcome::Done(RemoteAnswer::Uncertain(_)) if version < STALLS_FROM_VERSION => {
-            return encode(&RemoteOutcome::UNKNOWN);
-        }
         RemoteOutcome::Done(answer) => answer.size(),
         RemoteOutcome::Failed(_) => 0,
     };

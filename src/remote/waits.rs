@@ -3,7 +3,7 @@
 //! Only the leader sees the errors of a change, but calls wait on any member. So the cause becomes a part of the
 //! replicated state (`replica/stalls.rs`). A map has at most one such report, however many calls wait.
 
-use crate::commands::{Command, STALLS_FROM_VERSION, StallStage, StoreError};
+use crate::commands::{Command, StallStage, StoreError};
 use crate::config::Config;
 use crate::interface::Problem;
 use crate::raft::Raft;
@@ -129,7 +129,7 @@ impl Waits {
         Some(operation)
     }
 
-    /// Returns the problem of the oldest stalled operation. It needs no format version.
+    /// Returns the problem of the oldest stalled operation.
     pub(super) fn problem(&self, state: &ReplicatedState, now: u64) -> Option<Problem> {
         let operation = *self.stalled.first()?;
         let wait = self.waits.get(&operation).expect("a stalled operation waits");
@@ -162,10 +162,6 @@ fn report(
     raft: &mut Raft,
 ) -> bool {
     let version = raft.version();
-    if version < STALLS_FROM_VERSION {
-        return false;
-    }
-
     let encode = |error| Command::ReportStall { operation, error, stage }.encode(version);
     let excess = encode(error.clone()).len_u64().saturating_sub(entry_bytes);
     raft.propose_as_leader(Proposal { needs_time: false, command: encode(error.shortened(excess)) })

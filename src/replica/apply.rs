@@ -93,9 +93,9 @@ impl ReplicatedState {
     pub(crate) fn set_members(&mut self, index: Index, members: Configuration) -> Vec<Change> {
         let mut changes = Vec::new();
         let transitions = transitions(&self.members, &members);
-        self.sessions.set_version(members.version());
         self.batch_members.retain(|member| members.contains(*member));
         self.members = members.into();
+        self.sessions.set_rules(self.rules());
         if transitions.is_empty() {
             return changes;
         }
@@ -118,7 +118,8 @@ impl ReplicatedState {
 impl Executor<'_> {
     /// Executes a session command, unless it was executed before.
     fn execute_once(&mut self, id: CommandId, operation: &Operation, bound: Option<&PopBound>) {
-        let check = self.state.sessions.begin_command(self.index, id, &self.state.members);
+        let rules = self.state.rules();
+        let check = self.state.sessions.begin_command(self.index, id, rules);
         self.applied.effect = Some(match check {
             CommandCheck::Execute => {
                 match bound.and_then(|bound| self.enforce_bound(id, operation, *bound)) {

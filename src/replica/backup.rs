@@ -109,7 +109,7 @@ impl ReplicatedState {
 
     /// Returns the lowest id of a new job, also in a queue that was created after entries were skipped.
     pub(super) fn first_job_id(&self, index: Index) -> u64 {
-        if self.members.version() >= SKIPS_IDS_FROM_VERSION { first_id(index) } else { 0 }
+        if self.rules().skips_job_ids { first_id(index) } else { 0 }
     }
 
     fn names_of(&self, kind: CollectionKind) -> Vec<Name> {
@@ -123,5 +123,4 @@ fn first_id(index: Index) -> u64 {
 
 /// By how many entries a restore or a recovery advances the log. No group appends as many.
 pub(crate) const SKIPPED_ENTRIES: u64 = crate::log::Stored::SKIPPED_ENTRIES;
-pub(crate) const SKIPS_IDS_FROM_VERSION: u8 = 4;
 const CHUNK_BYTES: usize = 32 << 10;

@@ -3,18 +3,16 @@
 //! A client that gets no reply sends its command again, with the same session and sequence number.
 //! If the number was executed, the session still has the reply.
 //!
-//! From format version 4 on, the session of a node or a client is *ordered*: a number runs only if each lower one has
+//! The session of a node or a client is *ordered*: a number runs only if each lower one has
 //! run or is below `answered_below`. Those below never run. So the commands that run do so in the order of
 //! their numbers, whatever the network and the leaders do.
 
+use super::rules::Rules;
 use super::session::{Executed, Session, StoredReply, StoredResult};
 use super::sessions::Sessions;
 use crate::commands::Refusal;
 use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
-use crate::types::{Configuration, Index, Sequence, SessionId};
-
-/// The first format version in which the calls of a node keep their order.
-pub(crate) const ORDERED_FROM_VERSION: u8 = 4;
+use crate::types::{Index, Sequence, SessionId};
 
 /// Whether to execute a command.
 #[derive(Debug, PartialEq)]
@@ -39,7 +37,7 @@ impl Sessions {
         &mut self,
         index: Index,
         command: CommandId,
-        members: &Configuration,
+        rules: Rules,
     ) -> CommandCheck {
         let CommandId { session, sequence, answered_below } = command;
         let window = self.limits.window;
@@ -62,8 +60,7 @@ impl Sessions {
             return CommandCheck::Execute;
         }
         if sequence > session.end() {
-            let is_ordered = session.is_of_client
-                || session.owner.is_some() && members.version() >= ORDERED_FROM_VERSION;
+            let is_ordered = session.is_of_client || session.owner.is_some() && rules.orders_calls;
             return if is_ordered { CommandCheck::Skip } else { CommandCheck::Execute };
         }
         match session.queued_operation(sequence) {

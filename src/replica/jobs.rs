@@ -4,8 +4,8 @@ use super::apply::Executor;
 use super::state::ReplicatedState;
 use crate::collections::jobs::{ready, results, state as jobs};
 use crate::commands::{
-    Answer, CollectionCommand, CollectionKind, JobsCommand, ORIGINS_FROM_VERSION, Pusher, Refusal,
-    RoomFor, TransactionCommand, WAITING_RESULTS_FROM_VERSION,
+    Answer, CollectionCommand, CollectionKind, JobsCommand, Pusher, Refusal, RoomFor,
+    TransactionCommand,
 };
 use crate::types::Name;
 
@@ -17,15 +17,7 @@ impl ReplicatedState {
         subject: RoomFor,
         pusher: Option<&Pusher>,
     ) -> Result<(), Refusal> {
-        let Some(budget) = self.result_budget() else {
-            let is_result = matches!(subject, RoomFor::Result { .. } | RoomFor::LongWait(_));
-            return if is_result { self.check_reserve() } else { Ok(()) };
-        };
-        // Without pauses, the results of one user would take the memory of the worker for good.
-        if matches!(subject, RoomFor::LongWait(_)) && !self.records_waiting_results() {
-            return Err(Refusal::ResultsFull { limit: budget.limit });
-        }
-
+        let Some(budget) = self.result_budget() else { return Ok(()) };
         let caller = pusher.cloned().unwrap_or(Pusher::Trusted { user: None });
         results::check_room(self.collection(name.as_str()), subject, caller, budget)
     }
@@ -33,10 +25,6 @@ impl ReplicatedState {
     /// Returns a job queue with a result that waits for room.
     pub(crate) fn queue_without_room(&self) -> Option<&Name> {
         self.collections.queue_without_room()
-    }
-
-    fn records_waiting_results(&self) -> bool {
-        self.members.version() >= WAITING_RESULTS_FROM_VERSION
     }
 }
 
@@ -50,7 +38,7 @@ impl Executor<'_> {
         for (name, command) in &transaction.commands {
             let checked = self.check_room_for_result(name, command);
             first = first.and(checked);
-            if first.is_err() && !self.state.records_waiting_results() {
+            if first.is_err() && !self.state.rules().records_waiting_results {
                 break;
             }
         }
@@ -79,7 +67,7 @@ impl Executor<'_> {
             results::check_room(jobs, subject, pusher.cloned().unwrap_or(unnamed), budget);
 
         if let (Err(_), RoomFor::Result { receipt, .. }) = (checked, subject) {
-            if self.state.records_waiting_results() {
+            if self.state.rules().records_waiting_results {
                 let changes = &mut self.applied.changes;
                 self.state.edit(self.index, name, changes, |jobs| {
                     ready::on_result_refused(jobs, receipt)
@@ -101,7 +89,7 @@ impl Executor<'_> {
             JobsCommand::Retry { receipt, .. } if self.state.has_refused_since(*receipt)
         );
         let is_trusted = self.is_trusted();
-        let has_worker_claims = self.state.records_waiting_results();
+        let has_worker_claims = self.state.rules().records_waiting_results;
         let first_id = self.state.first_job_id(self.index);
         self.edit(name, CollectionKind::Jobs, |jobs| {
             jobs.skip_to(first_id);
@@ -111,8 +99,8 @@ impl Executor<'_> {
 
     /// Returns whether a job whose command names no pusher records a trusted one.
     fn is_trusted(&self) -> bool {
-        // A gateway that has not applied the new version yet adds no pusher, even for a limited client.
-        self.state.members.version() >= ORIGINS_FROM_VERSION
+        // A gateway adds no pusher if the command would become too large, even for a limited client.
+        self.state.rules().records_pushers
             && !self.session.is_some_and(|session| self.state.is_client_session(session))
     }
 }

@@ -1,4 +1,4 @@
-//! Limits the results that the sessions of clients keep, from format version 5 on.
+//! Limits the results that the sessions of clients keep.
 //!
 //! A client that is killed never acknowledges its last results. So each of the two tables of clients has a limit, and
 //! a table that exceeds it drops results by their [`Rank`]. A session still records that the command has run, so a
@@ -13,10 +13,10 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use super::client_sessions::MAX_CLIENT_SESSIONS;
+use super::rules::Rules;
 use super::session::{Executed, Session, StoredReply, StoredResult};
 use super::sessions::{ClientSessions, Sessions};
 use super::state::ReplicatedState;
-use crate::commands::RESULT_LIMITS_FROM_VERSION;
 use crate::interface::CommandId;
 use crate::types::{Index, Sequence, SessionId};
 
@@ -45,9 +45,9 @@ impl ReplicatedState {
 }
 
 impl Sessions {
-    /// Applies the format version of the group. The limit also covers the results from before the switch.
-    pub(super) fn set_version(&mut self, version: u8) {
-        self.limits_results = version >= RESULT_LIMITS_FROM_VERSION;
+    /// Applies the rules of the group. A new limit also covers the earlier results.
+    pub(super) fn set_rules(&mut self, rules: Rules) {
+        self.limits_results = rules.limits_kept_results;
         if self.limits_results {
             self.limit_client_results();
         }
@@ -168,7 +168,7 @@ mod tests {
     use crate::interface::Outcome;
     use crate::tables::Next;
     use crate::tables::testing::Draws;
-    use crate::types::{Bytes, Configuration};
+    use crate::types::Bytes;
 
     struct Replica {
         state: ReplicatedState,
@@ -178,7 +178,7 @@ mod tests {
     impl Replica {
         fn new(version: u8) -> Self {
             let mut state = ReplicatedState::new(0);
-            state.sessions.set_version(version);
+            state.sessions.set_rules(Rules::of(version));
             Self { state, index: Index::ZERO }
         }
 
@@ -205,8 +205,8 @@ mod tests {
 
         /// Repeats a command, which must not run again. Returns whether it gets its result.
         fn keeps(&mut self, command: CommandId) -> bool {
-            let check =
-                self.state.sessions.begin_command(self.index, command, &Configuration::default());
+            let rules = self.state.rules();
+            let check = self.state.sessions.begin_command(self.index, command, rules);
             let CommandCheck::Reply { outcome, duplicate: true } = check else {
                 panic!("{check:?}")
             };
@@ -303,7 +303,7 @@ mod tests {
             loader.load(&chunk).expect("it is valid");
         }
         let mut second = Replica { state: loader.finish().expect("it is complete"), index };
-        second.state.sessions.set_version(5);
+        second.state.sessions.set_rules(Rules::of(5));
         run(&mut second, 2);
 
         assert_eq!(second.state.digest(), first.state.digest());

@@ -2,8 +2,6 @@
 //!
 //! An entry is checked once: after the lookup of duplicates, and before any effect. So the state can exceed
 //! its limit by what one entry adds, and no transaction is refused halfway.
-//!
-//! Only commands of format version 4 set a limit, so earlier versions have none of these rules.
 
 use alloc::vec::Vec;
 
@@ -11,10 +9,9 @@ use super::snapshot_items::StateLimit;
 use super::state::ReplicatedState;
 use crate::collections::jobs::results::Budget;
 use crate::commands::{
-    CollectionCommand, ConditionKind, JobReceipt, JobsCommand, LeaseCommand, MapCommand,
-    ONE_SHARE_FROM_VERSION, Operation, PrefixCommand, QueueCommand, REQUESTS_FROM_VERSION,
-    RecordCommand, Refusal, ScheduleCommand, ScheduledTransaction, SubscriptionChange,
-    TransactionCommand,
+    CollectionCommand, ConditionKind, JobReceipt, JobsCommand, LeaseCommand, MapCommand, Operation,
+    PrefixCommand, QueueCommand, RecordCommand, Refusal, ScheduleCommand, ScheduledTransaction,
+    SubscriptionChange, TransactionCommand,
 };
 use crate::interface::Event;
 use crate::types::{Index, KeyValue, Name};
@@ -41,13 +38,13 @@ impl ReplicatedState {
 
     /// Returns the room for the results of jobs, unless they count as part of the state.
     pub(crate) fn result_budget(&self) -> Option<Budget<'_>> {
-        let version = self.members.version();
+        let rules = self.rules();
         let budget = Budget {
             limit: self.limit().map_or(u64::MAX, |limit| limit / PARTS_PER_RESULT_BUDGET),
             used: self.collections.job_queues().result_bytes,
-            all_queues: (version >= ONE_SHARE_FROM_VERSION).then_some(&self.collections),
+            all_queues: rules.has_one_share.then_some(&self.collections),
         };
-        (version >= REQUESTS_FROM_VERSION).then_some(budget)
+        rules.has_result_budget.then_some(budget)
     }
 
     /// Records a refusal that may cause an attempt at a job to fail.
@@ -102,14 +99,6 @@ impl ReplicatedState {
         let Some(limit) = self.limit().filter(|_| self.exceeds(allowance)) else { return Ok(()) };
         self.on_refused(index);
         Err(Refusal::StateFull { limit })
-    }
-
-    /// Refuses a call that may use the reserve, if that is used up.
-    pub(super) fn check_reserve(&self) -> Result<(), Refusal> {
-        match self.limit() {
-            Some(limit) if self.exceeds(Allowance::Reserve) => Err(Refusal::StateFull { limit }),
-            Some(_) | None => Ok(()),
-        }
     }
 
     /// Returns the collections that an operation may create. Even a removal creates an empty one.

@@ -11,6 +11,7 @@
 //!   owner, and `pops.rs` the size of its result. `older_forms.rs` lets an older form of a value match.
 //! - `removal.rs` removes what has expired, or has lost its owner. `renewal.rs` and `marks.rs` record changes without
 //!   an event.
+//! - `rules.rs` has what differs in the logs of older format versions.
 //! - Snapshots: `snapshot_chunks.rs` writes the `snapshot_items.rs` with `chunk_builder.rs`, and `snapshot_loader.rs`
 //!   reads them. `difference.rs` compares the states before and after, and `backup.rs` has what ends with a restore.
 
@@ -32,6 +33,7 @@ mod pops;
 mod prefetch;
 mod removal;
 mod renewal;
+mod rules;
 mod session;
 mod sessions;
 mod shapes;
@@ -43,9 +45,8 @@ mod state;
 mod state_machine;
 mod transactions;
 
-pub(crate) use self::backup::{SKIPPED_ENTRIES, SKIPS_IDS_FROM_VERSION, SavedState};
+pub(crate) use self::backup::{SKIPPED_ENTRIES, SavedState};
 pub(crate) use self::difference::Difference;
-pub(crate) use self::duplicates::ORDERED_FROM_VERSION;
 pub(crate) use self::effects::{Applied, Effect};
 pub(crate) use self::marks::Mark;
 pub(crate) use self::older_forms::{Expected, accept_older_form, accept_older_forms};

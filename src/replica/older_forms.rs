@@ -28,8 +28,6 @@ pub(crate) struct Expected<'a> {
 struct OlderForms<'a> {
     /// By collection and encoding of the expected entry.
     stored: SortedMap<(&'a Name, &'a [u8]), &'a KeyValue>,
-    /// The format version of the group.
-    version: u8,
 }
 
 impl Expected<'_> {
@@ -66,15 +64,13 @@ pub(crate) fn accept_older_form<'s>(
     });
 }
 
-/// Lets the conditions and commands of an operation accept the other forms that `find` returns. `version` is the
-/// format version of the group.
+/// Lets the conditions and commands of an operation accept the other forms that `find` returns.
 pub(crate) fn accept_older_forms<'s>(
     operation: &mut Operation,
     types: &UsedTypes,
-    version: u8,
     find: &mut dyn FnMut(Expected<'_>) -> Option<&'s KeyValue>,
 ) {
-    let mut forms = OlderForms { stored: SortedMap::new(), version };
+    let mut forms = OlderForms { stored: SortedMap::new() };
     for ComparedValue { name, kind, expected: entry, types } in &types.compared {
         let expected =
             Expected { name, kind: *kind, key: entry.key(), value: entry.value(), types: *types };
@@ -90,7 +86,7 @@ pub(crate) fn accept_older_forms<'s>(
         return;
     };
     for condition in conditions.iter_mut() {
-        forms.add_to_condition(condition, false);
+        forms.add_to_condition(condition);
     }
 
     for position in 0..commands.len() {
@@ -130,26 +126,20 @@ impl OlderForms<'_> {
             && !self.stored.is_empty()
             && let Some(mut decoded) = TransactionCommand::decode(transaction)
         {
-            decoded.conditions.iter_mut().for_each(|it| self.add_to_condition(it, true));
+            decoded.conditions.iter_mut().for_each(|it| self.add_to_condition(it));
             decoded.commands.iter_mut().for_each(|(_, command)| self.add_to_scheduled(command));
             *transaction = decoded.encode();
         }
     }
 
-    fn add_to_condition(&self, required: &mut NamedCondition, is_scheduled: bool) {
+    fn add_to_condition(&self, required: &mut NamedCondition) {
         let ConditionKind::Contains(entry) = &required.condition else { return };
         let Some(stored) = self.get(&required.name, entry) else { return };
-        let either = ConditionKind::ContainsEither {
+        // When a scheduled transaction is due, the program may have written the value again.
+        required.condition = ConditionKind::ContainsEither {
             entry: entry.clone(),
             other_form: stored.value_bytes(),
         };
-        // An older group compares one form. When a scheduled transaction is due, the program may have
-        // written the value again.
-        if either.first_version() <= self.version {
-            required.condition = either;
-        } else if !is_scheduled {
-            required.condition = ConditionKind::Contains(stored);
-        }
     }
 
     fn get(&self, name: &Name, expected: &KeyValue) -> Option<KeyValue> {

@@ -4,8 +4,7 @@ use super::apply::Executor;
 use super::state::ReplicatedState;
 use crate::collections::lease::state::value_of;
 use crate::commands::{
-    Answer, AnswerData, CLIENT_LEASES, CLIENTS_FROM_VERSION, CollectionCommand, LeaseCommand,
-    LockCommand, Refusal,
+    Answer, AnswerData, CLIENT_LEASES, CollectionCommand, LeaseCommand, LockCommand, Refusal,
 };
 use crate::types::{Bytes, Index, Lease, Name, Owner, SessionId};
 
@@ -39,7 +38,7 @@ impl Executor<'_> {
             }
             None if matches!(command, CollectionCommand::Lease(_))
                 && *name == CLIENT_LEASES
-                && self.state.members.version() >= CLIENTS_FROM_VERSION =>
+                && self.state.rules().reserves_client_leases =>
             {
                 Err(Refusal::ReservedName)
             }

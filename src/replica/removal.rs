@@ -3,9 +3,8 @@
 //! Each log entry removes a limited number of entries. The rest remains until the next one, which the
 //! leader appends at once.
 //!
-//! From format version 3 on, an owner with very many entries delays nothing but the transactions for its own
-//! end. Deadlines have a separate budget, ended owners share theirs, and each loses its locks and jobs first.
-//! In earlier versions there is one budget, and one owner follows the other.
+//! An owner with very many entries delays nothing but the transactions for its own end. Deadlines have a separate
+//! budget, ended owners share theirs, and each loses its locks and jobs first.
 
 use alloc::vec::Vec;
 
@@ -27,7 +26,8 @@ impl ReplicatedState {
         let mut changes = Vec::new();
         let mut left = self.remove_ended(index, &mut changes);
         while left > 0
-            && let Some((deadline, name)) = self.next_deadline(!self.shares_budget()).cloned()
+            && let Some((deadline, name)) =
+                self.next_deadline(!self.rules().shares_removals).cloned()
             && deadline < self.time
         {
             let steps = match self.collection(name.as_str()).expect("it is listed").kind() {
@@ -65,10 +65,6 @@ impl ReplicatedState {
         let deadlines = self.collections.deadlines();
         let lease = deadlines.first_of_leases().filter(|_| with_leases);
         [deadlines.first_of_others(), self.next_schedule(), lease].into_iter().flatten().min()
-    }
-
-    fn shares_budget(&self) -> bool {
-        self.members.version() >= SHARES_BUDGET_FROM_VERSION
     }
 
     /// Ends these owners, and removes what the processes among them have owned. Leases end with the next
@@ -114,7 +110,7 @@ impl ReplicatedState {
 
     /// Removes what ended owners have owned. Returns how many steps are left for deadlines.
     fn remove_ended(&mut self, index: Index, changes: &mut Vec<Change>) -> u64 {
-        if self.shares_budget() {
+        if self.rules().shares_removals {
             self.remove_in_turns(index, changes);
             return MAX_REMOVED;
         }
@@ -231,7 +227,7 @@ impl ReplicatedState {
 
         let first = |kind| Some((self.collections.owners().first_collection(owner, kind)?, kind));
         let mut others = [Lock, Jobs, Map, Leases].into_iter().filter_map(first);
-        let other = if self.shares_budget() { others.next() } else { others.min() };
+        let other = if self.rules().shares_removals { others.next() } else { others.min() };
         other.or_else(|| first(Schedule))
     }
 
@@ -277,7 +273,6 @@ impl ReplicatedState {
     }
 }
 
-const SHARES_BUDGET_FROM_VERSION: u8 = 3;
 /// The most ended leases that share the budget at a time. Changing it requires a new format version.
 const MAX_SHARING_LEASES: usize = 64;
 /// The most entries that a log entry removes within one budget. Each command of a scheduled transaction

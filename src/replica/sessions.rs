@@ -481,11 +481,8 @@ mod tests {
 
     /// Executes a command that returns its own index.
     fn run(sessions: &mut Sessions, index: u64, command: CommandId) -> CommandCheck {
-        let check = sessions.begin_command(
-            Index::new(index),
-            command,
-            &crate::types::Configuration::default(),
-        );
+        let check =
+            sessions.begin_command(Index::new(index), command, crate::replica::rules::Rules::of(1));
         if check == CommandCheck::Execute {
             let answer = Answer(AnswerData::Count(index));
             sessions.store_reply(command, Index::new(index), StoredResult::Answer(answer));

@@ -40,7 +40,7 @@ impl ReplicatedState {
             }
             ExpectedTypes::OfCollections(types) => {
                 let find = &mut |expected: Expected<'_>| self.older_form(expected);
-                accept_older_forms(operation, &types, self.members.version(), find);
+                accept_older_forms(operation, &types, find);
                 types.handles
             }
         };

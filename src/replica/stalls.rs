@@ -1,4 +1,4 @@
-//! The operations of remote maps that the leader has reported as stalled. From format version 7 on.
+//! The operations of remote maps that the leader has reported as stalled.
 //!
 //! Only an operation that has stalled alone can be given up. So `give_up` harms no healthy map, and if all members call it for one
 //! problem, only one operation ends.

@@ -86,7 +86,7 @@ impl Executor<'_> {
         let scheduled =
             ScheduledTransaction { period, shapes: self.shapes_of(&transaction), transaction };
         let entry = KeyValue::new(key, &scheduled.encode());
-        let keeps_rhythm = self.state.members.version() >= KEEPS_RHYTHM_FROM_VERSION;
+        let keeps_rhythm = self.state.rules().keeps_rhythm;
         self.edit(name, CollectionKind::Schedule, |schedule| {
             let regular = schedule.as_ref().entry(key).filter(|_| period > 0);
             if regular == Some(&entry) {
@@ -186,8 +186,6 @@ impl Executor<'_> {
     }
 }
 
-/// In earlier format versions, a regular transaction that replaces another one starts the period again.
-const KEEPS_RHYTHM_FROM_VERSION: u8 = 2;
 /// The most transactions of one schedule. It is part of the meaning of a command, so changing it
 /// requires a new format version.
 const MAX_SCHEDULED: u64 = 65_536;

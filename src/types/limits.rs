@@ -8,5 +8,7 @@ pub(crate) const MAX_MEMBERS: usize = 63;
 pub(crate) const MAX_METADATA_BYTES: u64 = 1 << 10;
 /// The format version of the file that a node writes.
 pub(crate) const FILE_VERSION: u8 = 1;
-/// The format version of a new group.
+/// The oldest format version that a log can have.
 pub(crate) const OLDEST_VERSION: u8 = 1;
+/// The oldest format version in which a group accepts calls. A new group begins with it, and an older one switches to it.
+pub(crate) const OLDEST_RUNNING_VERSION: u8 = 8;

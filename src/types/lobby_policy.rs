@@ -18,12 +18,4 @@ pub struct LobbyPolicy {
     pub replaced: Option<Peer>,
     /// A voter that becomes a learner, and still wants a vote. If it is the only one, that is part of a promotion.
     pub demoted: Option<Peer>,
-    /// The leader switches to no later format version, unless a call needs it.
-    pub default_version: u8,
-    /// The latest format version that a call can demand.
-    pub max_version: u8,
-    /// The members that have announced that they support both versions. A switch does not wait for their replies.
-    pub announced: Vec<Peer>,
-    /// Whether this player reports to its leader that it supports nothing later than `default_version`.
-    pub hides_later_versions: bool,
 }

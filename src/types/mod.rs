@@ -43,7 +43,8 @@ pub(crate) use self::key_value::KeyValue;
 pub use self::lifetime::Lease;
 pub(crate) use self::lifetime::{Lifetime, Owner};
 pub(crate) use self::limits::{
-    FILE_VERSION, MAX_ENTRY_BYTES, MAX_MEMBERS, MAX_METADATA_BYTES, OLDEST_VERSION,
+    FILE_VERSION, MAX_ENTRY_BYTES, MAX_MEMBERS, MAX_METADATA_BYTES, OLDEST_RUNNING_VERSION,
+    OLDEST_VERSION,
 };
 pub(crate) use self::list::List;
 pub(crate) use self::name::Name;

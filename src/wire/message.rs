@@ -178,7 +178,7 @@ pub(crate) enum Message {
         life: Life,
     },
     /// Names the leader to a node whose `Join` a follower has forwarded, so that the node can also
-    /// ask the leader itself. Only for nodes that support format version 4.
+    /// ask the leader itself.
     Redirect {
         leader: Box<Identity>,
         metadata: Bytes,
@@ -277,11 +277,11 @@ pub(crate) enum ProposeRefusal {
 impl Message {
     /// Set in the `attempt` of a `Hello` that measures the round trip. The other bits are the time.
     pub(crate) const PROBE: u64 = 1 << 63;
-    /// Set in the `number` of an `Admin` whose sender waits two round trips for the reply. Releases
-    /// 0.1.0 and 0.1.1 do not: they ignore a reply after one election timeout.
+    /// Set in the `number` of an `Admin` whose sender waits two round trips for the reply. All
+    /// senders do. Without this bit, a leader of release 0.1.6 would reply before it has confirmed its leadership.
     pub(crate) const PATIENT: u64 = 1 << 62;
     /// The `attempt` of a `HelloReply` with which a follower requests [`Stored`](Message::Stored). No
-    /// `Hello` has this number, so the releases up to 0.1.5 ignore it.
+    /// `Hello` has this number.
     pub(crate) const WANTS_ANNOUNCEMENTS: u64 = u64::MAX;
 
     /// The one list of who may send each message, and how it depends on the term.

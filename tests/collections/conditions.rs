@@ -60,16 +60,14 @@ fn collections_can_be_required_to_exist() -> Result {
 }
 
 #[test]
-fn values_are_compared_as_the_program_reads_them_in_every_format_version() -> Result {
-    for version in 1..=hamok::Config::LATEST_VERSION {
-        let cluster = &mut Cluster::with_config(3, |config| config.newest_version = version)?;
-        cluster.call(OLD.set(1, STORED))?;
-        cluster.call(MATCH.set(&OLD_HOST, STORED))?;
-        let all =
-            [NEW.has(1, SAME), NEW.has(1, OTHER), MATCH.has(&HOST, SAME), MATCH.has(&HOST, OTHER)];
-        assert_eq!(all.map(|it| holds(cluster, it)), [true, false, true, false]);
-        assert!(cluster.call(MATCH.update_if(&HOST, OTHER, SAME))?);
-    }
+fn values_are_compared_as_the_program_reads_them() -> Result {
+    let cluster = &mut Cluster::new(3)?;
+    cluster.call(OLD.set(1, STORED))?;
+    cluster.call(MATCH.set(&OLD_HOST, STORED))?;
+    let all =
+        [NEW.has(1, SAME), NEW.has(1, OTHER), MATCH.has(&HOST, SAME), MATCH.has(&HOST, OTHER)];
+    assert_eq!(all.map(|it| holds(cluster, it)), [true, false, true, false]);
+    assert!(cluster.call(MATCH.update_if(&HOST, OTHER, SAME))?);
     Ok(())
 }
 

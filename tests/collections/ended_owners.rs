@@ -1,8 +1,8 @@
 //! What happens when processes and leases end, and in which order.
 
 use hamok::{
-    Cluster, Collection, Config, Event, Jobs, Leases, Lock, Map, MemberChange, Schedule, Sequence,
-    Ticks, Transaction, change_members, end_process, open_session, remove_owned_entries,
+    Cluster, Collection, Event, Jobs, Leases, Lock, Map, MemberChange, Schedule, Sequence, Ticks,
+    Transaction, change_members, end_process, open_session, remove_owned_entries,
     transfer_leadership,
 };
 
@@ -20,8 +20,8 @@ const LONG: Ticks = Ticks::new(10_000);
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 /// Returns a group that node 1 leads.
-fn group(nodes: u64, version: u8) -> Result<Cluster> {
-    let mut cluster = Cluster::with_config(nodes, |config| config.newest_version = version)?;
+fn group(nodes: u64) -> Result<Cluster> {
+    let mut cluster = Cluster::new(nodes)?;
     cluster.call(transfer_leadership(Some(1.into())))?;
     Ok(cluster)
 }
@@ -42,7 +42,7 @@ fn removed_before<const N: usize>(cluster: &mut Cluster, names: [&str; N]) -> [u
 
 #[test]
 fn a_process_ends_itself_once_and_can_own_new_things() -> Result {
-    let mut cluster = group(3, Config::LATEST_VERSION)?;
+    let mut cluster = group(3)?;
     let lease = cluster.call(PLAYERS.open(1, LONG))?;
     cluster.call(LOCK.acquire(1))?;
     cluster.call(FEW.owned().set(1, 1))?;
@@ -60,7 +60,7 @@ fn a_process_ends_itself_once_and_can_own_new_things() -> Result {
 
 #[test]
 fn a_process_removes_its_entries_and_keeps_its_locks() -> Result {
-    let mut cluster = group(3, Config::LATEST_VERSION)?;
+    let mut cluster = group(3)?;
     cluster.call(LOCK.acquire(1))?;
     cluster.call(CROWD.owned().set_all((0..300).map(|key| (key, 0))))?;
     cluster.call(FEW.owned().set(1, 1))?;
@@ -74,44 +74,40 @@ fn a_process_removes_its_entries_and_keeps_its_locks() -> Result {
 
 #[test]
 fn many_entries_of_a_process_only_delay_its_transactions() -> Result {
-    for (version, expected) in [(2, MANY..=MANY), (3, 0..=256), (Config::LATEST_VERSION, 0..=256)] {
-        let mut cluster = group(5, version)?;
-        cluster.call(JOBS.push(1))?;
-        cluster.call_on(4, CROWD.owned().set_all((0..MANY).map(|key| (key, 0))))?;
-        cluster.call_on(4, JOBS.claim(1, LONG))?;
-        cluster.call_on(4, LATER.when_process_ends(1, Transaction::new()))?;
-        cluster.call_on(5, LOCK.acquire(1))?;
-        cluster.call_on(5, FEW.owned().set(1, 1))?;
-        cluster.crash(4);
-        cluster.crash(5);
-        cluster.take_events(1);
-        cluster.advance(Ticks::new(150));
-        let [later, others @ ..] = removed_before(&mut cluster, ["later", "jobs", "lock", "few"]);
-        assert!(others.iter().all(|it| expected.contains(it)), "version {version}: {others:?}");
-        assert_eq!(later, MANY);
-    }
+    let mut cluster = group(5)?;
+    cluster.call(JOBS.push(1))?;
+    cluster.call_on(4, CROWD.owned().set_all((0..MANY).map(|key| (key, 0))))?;
+    cluster.call_on(4, JOBS.claim(1, LONG))?;
+    cluster.call_on(4, LATER.when_process_ends(1, Transaction::new()))?;
+    cluster.call_on(5, LOCK.acquire(1))?;
+    cluster.call_on(5, FEW.owned().set(1, 1))?;
+    cluster.crash(4);
+    cluster.crash(5);
+    cluster.take_events(1);
+    cluster.advance(Ticks::new(150));
+    let [later, others @ ..] = removed_before(&mut cluster, ["later", "jobs", "lock", "few"]);
+    assert!(others.iter().all(|it| *it <= 256), "{others:?}");
+    assert_eq!(later, MANY);
     Ok(())
 }
 
 #[test]
 fn many_entries_of_a_lease_delay_no_deadline_and_no_other_lease() -> Result {
-    for (version, expected) in [(2, MANY..=MANY), (3, 0..=256), (Config::LATEST_VERSION, 0..=256)] {
-        let mut cluster = group(3, version)?;
-        let (large, small) =
-            (cluster.call(PLAYERS.open(1, LONG))?, cluster.call(PLAYERS.open(2, LONG))?);
-        cluster.call(CROWD.owned_by(large).set_all((0..MANY).map(|key| (key, 0))))?;
-        cluster.call(FEW.owned_by(small).set(1, 1))?;
-        let mut end = Transaction::new();
-        end.add(PLAYERS.end(large));
-        end.add(PLAYERS.end(small));
-        end.add(TIMED.expires_after(Ticks::ZERO).set(1, 1));
-        cluster.call(end.commit())??;
-        cluster.take_events(1);
-        cluster.advance(Ticks::new(20));
-        let others = removed_before(&mut cluster, ["few", "players", "timed"]);
-        assert!(others.iter().all(|it| expected.contains(it)), "version {version}: {others:?}");
-        assert!(cluster.call(PLAYERS.drop_collection())?, "both leases are removed");
-    }
+    let mut cluster = group(3)?;
+    let (large, small) =
+        (cluster.call(PLAYERS.open(1, LONG))?, cluster.call(PLAYERS.open(2, LONG))?);
+    cluster.call(CROWD.owned_by(large).set_all((0..MANY).map(|key| (key, 0))))?;
+    cluster.call(FEW.owned_by(small).set(1, 1))?;
+    let mut end = Transaction::new();
+    end.add(PLAYERS.end(large));
+    end.add(PLAYERS.end(small));
+    end.add(TIMED.expires_after(Ticks::ZERO).set(1, 1));
+    cluster.call(end.commit())??;
+    cluster.take_events(1);
+    cluster.advance(Ticks::new(20));
+    let others = removed_before(&mut cluster, ["few", "players", "timed"]);
+    assert!(others.iter().all(|it| *it <= 256), "{others:?}");
+    assert!(cluster.call(PLAYERS.drop_collection())?, "both leases are removed");
     Ok(())
 }
 
@@ -128,23 +124,21 @@ fn start_workers(cluster: &mut Cluster) -> Result<impl Fn(&Cluster) -> Option<u3
 
 #[test]
 fn a_job_skips_a_worker_that_died_shortly_after_its_own() -> Result {
-    for (version, expected) in [(2, 3), (3, 2), (Config::LATEST_VERSION, 2)] {
-        let mut cluster = group(5, version)?;
-        let attempt = start_workers(&mut cluster)?;
-        cluster.crash(4);
-        cluster.advance(Ticks::new(20));
-        cluster.crash(5);
-        cluster.advance(Ticks::new(97));
-        assert_eq!(attempt(&cluster), None, "no process ends early");
-        cluster.advance(Ticks::new(10));
-        assert_eq!(attempt(&cluster), Some(expected), "version {version}");
-    }
+    let mut cluster = group(5)?;
+    let attempt = start_workers(&mut cluster)?;
+    cluster.crash(4);
+    cluster.advance(Ticks::new(20));
+    cluster.crash(5);
+    cluster.advance(Ticks::new(97));
+    assert_eq!(attempt(&cluster), None, "no process ends early");
+    cluster.advance(Ticks::new(10));
+    assert_eq!(attempt(&cluster), Some(2));
     Ok(())
 }
 
 #[test]
 fn a_job_skips_a_worker_that_restarts_shortly_after_its_own() -> Result {
-    let mut cluster = group(5, Config::LATEST_VERSION)?;
+    let mut cluster = group(5)?;
     let attempt = start_workers(&mut cluster)?;
     cluster.crash(4);
     cluster.crash(5);
@@ -159,7 +153,7 @@ fn a_job_skips_a_worker_that_restarts_shortly_after_its_own() -> Result {
 #[test]
 fn the_leader_waits_for_other_workers_only_briefly() -> Result {
     for (is_down, ticks) in [(false, 8), (true, 38)] {
-        let mut cluster = group(5, Config::LATEST_VERSION)?;
+        let mut cluster = group(5)?;
         let _ = start_workers(&mut cluster)?;
         cluster.call_on(4, FEW.owned().set(1, 1))?;
         if is_down {

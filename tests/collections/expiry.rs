@@ -89,17 +89,10 @@ fn time_passes_in_the_log_only_while_entries_can_expire() -> Result {
 }
 
 #[test]
-fn a_window_begins_with_the_first_call_in_every_format_version() -> Result {
-    for version in 1..=Config::LATEST_VERSION {
-        count_in_windows(version)?;
-    }
-    Ok(())
-}
-
-fn count_in_windows(version: u8) -> Result {
+fn a_window_begins_with_the_first_call() -> Result {
     const REQUESTS: Map<u64, i64> = Map::new("requests").expires_after(Ticks::new(1000));
     let count = || REQUESTS.add_in_window(1, 1, Ticks::new(100));
-    let mut cluster = Cluster::with_config(3, |config| config.newest_version = version)?;
+    let mut cluster = Cluster::new(3)?;
     for (server, expected) in [(1, 1), (2, 2), (3, 3), (2, 1), (3, 2), (1, 3)] {
         assert_eq!(cluster.call_on(server, count())?, Some(expected));
         cluster.advance(Ticks::new(40));
@@ -122,10 +115,8 @@ fn count_in_windows(version: u8) -> Result {
 const DISTANT: u64 = 200_000;
 
 /// Returns a group with an entry that expires after [`DISTANT`] ticks.
-fn with_distant_deadline(nodes: u64, version: u8) -> Cluster {
-    let configure = |config: &mut Config| {
-        (config.newest_version, config.heartbeat_interval) = (version, Ticks::new(9));
-    };
+fn with_distant_deadline(nodes: u64) -> Cluster {
+    let configure = |config: &mut Config| config.heartbeat_interval = Ticks::new(9);
     let mut cluster = Cluster::with_config(nodes, configure).expect("the settings are valid");
     // This time passes before the entry is written.
     cluster.advance(Ticks::new(5_000));
@@ -141,7 +132,7 @@ fn entries_within(cluster: &mut Cluster, ticks: u64) -> u64 {
 
 #[test]
 fn a_distant_deadline_costs_few_entries_and_is_punctual() {
-    let mut cluster = with_distant_deadline(3, Config::LATEST_VERSION);
+    let mut cluster = with_distant_deadline(3);
     assert_eq!(entries_within(&mut cluster, DISTANT / 60 - 1), 0);
     assert_eq!(time_left(&cluster, 1), Some(DISTANT));
     assert_eq!(entries_within(&mut cluster, 1), 1);
@@ -153,13 +144,8 @@ fn a_distant_deadline_costs_few_entries_and_is_punctual() {
 }
 
 #[test]
-fn an_older_group_appends_the_time_once_per_election_timeout() {
-    assert_eq!(entries_within(&mut with_distant_deadline(3, 3), 1_000), 100);
-}
-
-#[test]
 fn the_next_leader_counts_the_time_in_contact_but_no_outage() -> Result {
-    let mut cluster = with_distant_deadline(3, Config::LATEST_VERSION);
+    let mut cluster = with_distant_deadline(3);
     cluster.advance(Ticks::new(3_000));
     let leader = cluster.node(1).status().leader.ok_or("no leader")?.get();
     let [survivor, other] = [leader % 3 + 1, (leader + 1) % 3 + 1];
@@ -176,7 +162,7 @@ fn the_next_leader_counts_the_time_in_contact_but_no_outage() -> Result {
 
 #[test]
 fn a_distant_deadline_comes_nearer_although_the_node_restarts_often() {
-    let mut cluster = with_distant_deadline(1, Config::LATEST_VERSION);
+    let mut cluster = with_distant_deadline(1);
     for _ in 0..10 {
         cluster.restart(1);
         cluster.advance(Ticks::new(2_000));

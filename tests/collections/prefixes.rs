@@ -111,7 +111,7 @@ fn an_index_remains_until_its_map_is_dropped() -> Result {
 
 #[test]
 fn a_prefix_has_the_events_of_its_entries_and_of_the_whole_map() -> Result {
-    let mut cluster = Cluster::with_config(1, |config| config.newest_version = 1)?;
+    let mut cluster = Cluster::new(1)?;
     cluster.call(SCORES.expires_after(Ticks::new(1)).set_all([((1, 1), 7), ((2, 1), 8)]))?;
     cluster.advance(Ticks::new(5));
     cluster.call(Map::<(u64, u64), u64>::new("other").set((1, 1), 9))?;

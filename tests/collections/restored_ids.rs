@@ -44,9 +44,8 @@ fn restored(stored: Stored, without: &[&str]) -> Result<Stored> {
 
 #[test]
 fn new_ids_continue_far_later_after_a_restore_and_a_recovery() -> Result {
-    let latest = Config::LATEST_VERSION;
-    for (version, is_recovery) in [(3, false), (4, false), (latest, false), (latest, true)] {
-        let mut cluster = Cluster::with_config(3, move |it| it.newest_version = version)?;
+    for is_recovery in [false, true] {
+        let mut cluster = Cluster::new(3)?;
         let kept = cluster.call(OLD.push(1))?;
         let session = cluster.call(hamok::open_session())?;
         let stored = cluster.node(1).stored();

@@ -216,20 +216,3 @@ fn a_regular_transaction_keeps_the_rhythm_of_one_with_the_same_period() -> Resul
     ));
     Ok(())
 }
-
-#[test]
-fn the_rhythm_is_only_kept_once_all_members_have_that_rule() -> Result {
-    let cluster = &mut Cluster::with_config(3, |config| config.newest_version = 1)?;
-    let every = || LATER.every("report", Ticks::new(100), set(1, "new"));
-    for node in 1..=3 {
-        assert!(!runs_in_the_former_rhythm(cluster, every()));
-        cluster.restart_with_config(node, |config| config.newest_version = 2)?;
-    }
-    assert!(runs_in_the_former_rhythm(cluster, every()));
-
-    // A node that applies its log again uses the rule that was valid for each entry.
-    cluster.restart(1);
-    cluster.call(LATER.cancel("report"))?;
-    assert_eq!(cluster.node(1).status().digest, cluster.node(2).status().digest);
-    Ok(())
-}

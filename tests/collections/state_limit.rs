@@ -1,9 +1,9 @@
 //! The limit of the state, and the ways to make room.
 
 use hamok::{
-    Call, Cluster, Collection, CollectionKind, Config, Emitter, Failure, JobState, Jobs, Leases,
-    Lock, Map, Queue, Refusal, Schedule, Sequence, Ticks, Transaction, clear_collection,
-    drop_collection, set_state_limit, take_snapshot,
+    Call, Cluster, Collection, CollectionKind, Emitter, Failure, JobState, Jobs, Leases, Lock, Map,
+    Queue, Refusal, Schedule, Sequence, Ticks, Transaction, clear_collection, drop_collection,
+    set_state_limit, take_snapshot,
 };
 
 const FLOOD: Queue<Vec<u8>> = Queue::new("flood");
@@ -47,72 +47,6 @@ fn a_new_group_has_three_quarters_of_the_snapshot_limit_of_its_founder() -> Resu
     cluster.call(hamok::transfer_leadership(Some(3.into())))?;
     cluster.advance(LONG);
     assert_eq!(limits(&cluster), [None; 3]);
-    Ok(())
-}
-
-#[test]
-fn an_upgraded_group_has_no_limit_until_one_is_set() -> Result {
-    for (version, old_nodes) in [(1, 1..=3), (3, 1..=3), (3, 3..=3)] {
-        let old = old_nodes.clone();
-        let mut cluster = Cluster::with_config(3, move |it| {
-            it.newest_version =
-                if old.contains(&it.id.get()) { version } else { Config::LATEST_VERSION };
-        })?;
-        assert!(matches!(cluster.call(set_state_limit(Some(1))), Err(Failure::NotExecuted(_))));
-        for id in old_nodes {
-            cluster.restart_with_config(id, |it| it.newest_version = Config::LATEST_VERSION)?;
-            cluster.advance(LONG);
-        }
-        cluster.call(hamok::transfer_leadership(Some(2.into())))?;
-        cluster.advance(LONG);
-        assert_eq!(
-            (cluster.node(1).status().version, limits(&cluster)),
-            (Config::LATEST_VERSION, vec![None; 3])
-        );
-        cluster.call(set_state_limit(Some(LIMIT)))?;
-        assert_eq!(limits(&cluster), [Some(LIMIT); 3]);
-    }
-    Ok(())
-}
-
-/// Returns a group whose third founder supported only format version 1 at first.
-fn group_after_upgrade_of_a_founder() -> Result<Cluster> {
-    let mut cluster = Cluster::with_config(3, |it| {
-        if it.id.get() == 3 {
-            it.newest_version = 1;
-        }
-    })?;
-    cluster.advance(LONG);
-    assert_eq!(cluster.node(1).status().version, 1);
-
-    cluster.restart_with_config(3, |it| it.newest_version = Config::LATEST_VERSION)?;
-    cluster.advance(LONG);
-    assert_eq!(cluster.node(1).status().version, Config::LATEST_VERSION);
-    Ok(cluster)
-}
-
-/// The group never has the versions 2 or 3 here. So only the replies to its heartbeats tell the leader that it is not new.
-#[test]
-fn a_leader_sets_no_limit_after_a_founder_with_version_1_is_upgraded() -> Result {
-    assert_eq!(limits(&group_after_upgrade_of_a_founder()?), [None; 3]);
-    Ok(())
-}
-
-#[test]
-fn a_call_settles_the_limit_of_a_group_whose_founders_disagree() -> Result {
-    let limits_under_next_leader = |is_settled: bool| -> Result<Vec<Option<u64>>> {
-        let mut cluster = group_after_upgrade_of_a_founder()?;
-        if is_settled {
-            cluster.call(set_state_limit(None))?;
-        }
-
-        cluster.call(hamok::transfer_leadership(Some(2.into())))?;
-        cluster.advance(LONG);
-        Ok(limits(&cluster))
-    };
-
-    assert!(limits_under_next_leader(false)?.iter().all(Option::is_some));
-    assert_eq!(limits_under_next_leader(true)?, [None; 3]);
     Ok(())
 }
 

@@ -13,8 +13,6 @@ use hamok::{
 };
 use proptest::prelude::*;
 
-use crate::support::format_version;
-
 const NEWS: Emitter<u64> = Emitter::new("news");
 const NODES: usize = 3;
 
@@ -50,10 +48,9 @@ fn id(node: usize) -> NodeId {
     NodeId::new(node as u64 + 1)
 }
 
-fn config(node: usize, version: u8) -> Config {
+fn config(node: usize) -> Config {
     let bootstrap = Bootstrap::Discover { peers: (0..NODES).map(id).collect() };
     let mut config = Config::latest(id(node), Incarnation::new(node as u64 + 1), bootstrap);
-    config.newest_version = version;
     config.max_inflight_messages = 2;
     config
 }
@@ -69,7 +66,6 @@ struct Machine {
 type Published = (u64, Ticket<Delivered>);
 
 struct World {
-    version: u8,
     machines: Vec<Machine>,
     in_flight: Vec<Envelope>,
     /// Requests of the current lives without a reply. A publish also has its number.
@@ -86,14 +82,13 @@ struct World {
 }
 
 impl World {
-    fn new(version: u8, single_ticks: bool) -> Self {
+    fn new(single_ticks: bool) -> Self {
         let machines = (0..NODES).map(|at| Machine {
-            node: Node::new(config(at, version)).expect("a valid configuration"),
+            node: Node::new(config(at)).expect("a valid configuration"),
             disk: Stored::new(),
             last: BTreeMap::new(),
         });
         let mut world = Self {
-            version,
             machines: machines.collect(),
             in_flight: Vec::new(),
             pending: BTreeMap::new(),
@@ -108,9 +103,6 @@ impl World {
             world.subscribe(node, true);
         }
         world.settle(40);
-        for machine in &world.machines {
-            assert_eq!(machine.node.status().version, version);
-        }
         world
     }
 
@@ -186,7 +178,7 @@ impl World {
     fn restart(&mut self, node: usize) {
         let disk = self.machines[node].disk.clone();
         self.machines[node].node =
-            Node::restore(config(node, self.version), disk).expect("the disk can be restored");
+            Node::restore(config(node), disk).expect("the disk can be restored");
         self.machines[node].last.clear();
         self.pending.retain(|(at, _), _| *at != node);
         self.input(node, Input::Tick(Ticks::ZERO));
@@ -296,9 +288,8 @@ proptest! {
     #[test]
     fn events_are_delivered_once_in_order_and_acknowledged_correctly(
         actions in prop::collection::vec(action(), 0..200),
-        version in format_version(),
     ) {
-        let mut world = World::new(version, false);
+        let mut world = World::new(false);
         for action in &actions {
             world.apply(action);
         }
@@ -322,9 +313,8 @@ proptest! {
     #[test]
     fn one_long_tick_equals_many_short_ones_when_events_are_published(
         actions in prop::collection::vec(action(), 0..100),
-        version in format_version(),
     ) {
-        let [mut many, mut single] = [false, true].map(|single| World::new(version, single));
+        let [mut many, mut single] = [false, true].map(|single| World::new(single));
         for action in &actions {
             many.apply(action);
             single.apply(action);

@@ -11,13 +11,11 @@ use crate::support::group::{Addresses, Group, config, ends, join};
 
 #[test]
 fn a_node_joins_through_a_follower_and_each_envelope_has_an_address() {
-    for version in [1, Config::LATEST_VERSION] {
-        for delay in 0..=4 {
-            let mut group = three_voters(delay, version);
-            group.start(with_address(4, join(2), version));
-            group.run_until(|group| group.status(4).membership == Membership::Voter);
-            assert_all_had_an_address(group);
-        }
+    for delay in 0..=4 {
+        let mut group = three_voters(delay);
+        group.start(with_address(4, join(2)));
+        group.run_until(|group| group.status(4).membership == Membership::Voter);
+        assert_all_had_an_address(group);
     }
 }
 
@@ -71,33 +69,31 @@ fn a_removal_reports_its_own_index_although_a_node_is_admitted_in_the_step_of_it
 
 #[test]
 fn a_node_that_asks_a_follower_is_admitted_manually() {
-    for version in [1, Config::LATEST_VERSION] {
-        let mut group = three_voters(1, version);
-        for id in 1..=3 {
-            let mut config = with_address(id, join(id % 3 + 1), version);
-            config.admission = Admission::Manual;
-            group.start(config);
-        }
-        group.run_until(|group| (1..=3).all(|id| group.status(id).ready));
-        let leader = group.leader();
-        group.start(with_address(4, join(leader % 3 + 1), version));
-        group.run(20);
-
-        let is_refusal = |(at, event): &(u64, Event)| {
-            *at == 4 && matches!(event, Event::JoinRefused { reason: JoinRefusal::NotAdmitted, .. })
-        };
-        assert!(group.events.iter().any(is_refusal));
-        let add = group.events.iter().find_map(|(_, event)| {
-            let Event::JoinRequested { identity, voter, metadata } = event.clone() else {
-                return None;
-            };
-            Some(MemberChange::Add { peer: identity.peer, metadata, voter, replaces: None })
-        });
-        let add = add.expect("the leader reports the request");
-        group.call(leader, change_members([add])).expect("the group works");
-        group.run_until(|group| group.status(4).membership == Membership::Voter);
-        assert_all_had_an_address(group);
+    let mut group = three_voters(1);
+    for id in 1..=3 {
+        let mut config = with_address(id, join(id % 3 + 1));
+        config.admission = Admission::Manual;
+        group.start(config);
     }
+    group.run_until(|group| (1..=3).all(|id| group.status(id).ready));
+    let leader = group.leader();
+    group.start(with_address(4, join(leader % 3 + 1)));
+    group.run(20);
+
+    let is_refusal = |(at, event): &(u64, Event)| {
+        *at == 4 && matches!(event, Event::JoinRefused { reason: JoinRefusal::NotAdmitted, .. })
+    };
+    assert!(group.events.iter().any(is_refusal));
+    let add = group.events.iter().find_map(|(_, event)| {
+        let Event::JoinRequested { identity, voter, metadata } = event.clone() else {
+            return None;
+        };
+        Some(MemberChange::Add { peer: identity.peer, metadata, voter, replaces: None })
+    });
+    let add = add.expect("the leader reports the request");
+    group.call(leader, change_members([add])).expect("the group works");
+    group.run_until(|group| group.status(4).membership == Membership::Voter);
+    assert_all_had_an_address(group);
 }
 
 #[test]
@@ -110,19 +106,6 @@ fn a_node_joins_through_a_follower_if_the_leader_can_only_reply_to_it() {
         (to != 4 || used.contains(&(4, from))).then_some(1)
     });
     group.start(config(4, join(2)));
-    group.run_until(|group| group.status(4).membership == Membership::Voter);
-}
-
-#[test]
-fn a_node_of_an_earlier_release_gets_no_message_that_it_cannot_decode() {
-    let mut group = Group::of(3, 1, |config| config.newest_version = 3);
-    group.set_link(|envelope| {
-        assert_ne!(envelope.kind(), "Redirect");
-        Some(1)
-    });
-    let mut old = config(4, join(2));
-    old.newest_version = 3;
-    group.start(old);
     group.run_until(|group| group.status(4).membership == Membership::Voter);
 }
 
@@ -148,7 +131,7 @@ fn a_member_announces_its_address_to_a_leader_that_has_joined_later() {
         (!is_lost).then_some(1)
     });
     group.kill(2);
-    group.start(with_address(2, join(1), Config::LATEST_VERSION));
+    group.start(with_address(2, join(1)));
     group.start(config(3, join(1)));
     group.run(200);
     group.call(1, hamok::transfer_leadership(Some(NodeId::new(3)))).unwrap();
@@ -306,20 +289,20 @@ fn a_leader_that_is_added_again_announces_its_waiting_event() {
 }
 
 /// Returns a group that node 1 leads.
-fn three_voters(delay: u64, version: u8) -> Group {
+fn three_voters(delay: u64) -> Group {
     let mut group = Group::empty(delay);
     group.addresses = Some(Addresses::default());
     for (id, bootstrap) in [(1, Bootstrap::Found), (2, join(1)), (3, join(1))] {
-        group.start(with_address(id, bootstrap, version));
+        group.start(with_address(id, bootstrap));
         group.run(100);
     }
     assert_eq!(group.find_leader(), Some(1));
     group
 }
 
-fn with_address(id: u64, bootstrap: Bootstrap, version: u8) -> Config {
+fn with_address(id: u64, bootstrap: Bootstrap) -> Config {
     let mut config = config(id, bootstrap);
-    (config.metadata, config.newest_version) = (Addresses::of(id), version);
+    config.metadata = Addresses::of(id);
     config
 }
 

@@ -14,8 +14,6 @@ use hamok::{
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-use crate::support::format_version;
-
 const SCORES: Map<u8, u64> = Map::new("scores");
 /// The first nodes found the group, and the others join it.
 const FOUNDERS: usize = 3;
@@ -92,7 +90,7 @@ fn peer(node: usize) -> Peer {
 }
 
 /// `is_removed`: whether members that do not respond are removed.
-fn config(node: usize, version: u8, is_removed: bool) -> Config {
+fn config(node: usize, is_removed: bool) -> Config {
     let founders: Vec<NodeId> = (0..FOUNDERS).map(id).collect();
     let bootstrap = if node < FOUNDERS {
         Bootstrap::Discover { peers: founders }
@@ -100,7 +98,6 @@ fn config(node: usize, version: u8, is_removed: bool) -> Config {
         Bootstrap::Join { contacts: founders, voter: node.is_multiple_of(2) }
     };
     let mut config = Config::latest(id(node), peer(node).incarnation, bootstrap);
-    config.newest_version = version;
     config.max_log_entries = 5;
     config.trailing_log_bytes = 100 * node as u64;
     config.step_budget_bytes = 200;
@@ -116,7 +113,6 @@ struct Machine {
 }
 
 struct World {
-    version: u8,
     is_removed: bool,
     machines: Vec<Machine>,
     in_flight: Vec<Envelope>,
@@ -128,14 +124,13 @@ struct World {
 }
 
 impl World {
-    fn new(version: u8, is_removed: bool) -> Self {
+    fn new(is_removed: bool) -> Self {
         let machines = (0..NODES).map(|at| Machine {
-            node: Node::new(config(at, version, is_removed)).expect("a valid configuration"),
+            node: Node::new(config(at, is_removed)).expect("a valid configuration"),
             disk: Stored::new(),
             unconfirmed: VecDeque::new(),
         });
         let mut world = Self {
-            version,
             is_removed,
             machines: machines.collect(),
             in_flight: Vec::new(),
@@ -145,9 +140,6 @@ impl World {
             leaders: BTreeMap::new(),
         };
         world.settle(25);
-        for machine in &world.machines {
-            assert_eq!(machine.node.status().version, version);
-        }
         world
     }
 
@@ -240,7 +232,7 @@ impl World {
     }
 
     fn crash(&mut self, node: usize, kept: usize) {
-        let config = config(node, self.version, self.is_removed);
+        let config = config(node, self.is_removed);
         let machine = &mut self.machines[node];
         for _ in 0..kept {
             machine.store();
@@ -326,9 +318,8 @@ proptest! {
     fn members_agree_after_random_changes(
         actions in prop::collection::vec(action(), 50..400),
         is_removed in any::<bool>(),
-        version in format_version(),
     ) {
-        let mut world = World::new(version, is_removed);
+        let mut world = World::new(is_removed);
         for action in &actions {
             world.apply(action);
         }

@@ -28,21 +28,6 @@ fn a_lost_proposal_delays_the_later_calls_which_are_logged_twice() {
 }
 
 #[test]
-fn a_group_with_an_older_member_skips_nothing() {
-    // Calls keep their order from format version 4 on.
-    let mut group = three(|config| {
-        if config.id.get() == 1 {
-            config.newest_version = 3;
-        }
-    });
-    group.delay_proposal(None);
-    (1..=3).for_each(|step| drop(group.begin(MOVES.push(step))));
-    let read = group.begin(MOVES.read_len());
-    group.run(25);
-    assert_eq!((group.moves(), group.result(read)), (vec![2, 3, 1], Ok(2)));
-}
-
-#[test]
 fn a_steady_stream_of_calls_survives_a_network_that_reorders_and_loses_messages() {
     for (lost_percent, calls_per_tick) in [(0, 1), (0, 5), (1, 2), (5, 1)] {
         let mut group = three(|_| {});

@@ -47,10 +47,10 @@ const FIGURE_7: &str = "group 7
     tick all 20
     # f leads two terms, and no other node receives its entries
     win-election 7
-    request 7 set k 1 session=6/1/1
-    request 7 set k 1 session=6/2/1
-    crash 7
-    restart 7
+    request 7 set k 1 session=6/1/1 timeout=5
+    request 7 set k 1 session=6/2/1 timeout=5
+    tick 7 20
+    drop all all
     win-election 7
     request 7 set k 2 session=6/1/1
     request 7 set k 2 session=6/2/1

@@ -10,8 +10,6 @@ use hamok::{
 };
 use proptest::prelude::*;
 
-use crate::support::format_version;
-
 const SCORES: Map<u8, u64> = Map::new("scores");
 const NODES: usize = 3;
 
@@ -71,8 +69,7 @@ struct Machine {
 }
 
 struct Cluster {
-    config: fn(usize, u8) -> Config,
-    version: u8,
+    config: fn(usize) -> Config,
     machines: Vec<Machine>,
     in_flight: Vec<Envelope>,
     outcomes: Vec<Outcome>,
@@ -86,19 +83,18 @@ struct Cluster {
     requests: u64,
 }
 
-fn config(node: usize, version: u8) -> Config {
+fn config(node: usize) -> Config {
     let id = |node: usize| NodeId::new(node as u64 + 1);
     let peers = (0..NODES).map(id).collect();
     let incarnation = Incarnation::new(node as u64 + 1);
     let mut config = Config::latest(id(node), incarnation, Bootstrap::Discover { peers });
-    config.newest_version = version;
     config.seed = 3;
     config
 }
 
 /// Takes a snapshot every few entries and keeps few entries besides.
-fn compacting(node: usize, version: u8) -> Config {
-    let mut config = config(node, version);
+fn compacting(node: usize) -> Config {
+    let mut config = config(node);
     config.max_log_entries = 3;
     config.trailing_log_bytes = 100 * node as u64;
     config.step_budget_bytes = 100;
@@ -127,12 +123,11 @@ impl Machine {
 }
 
 impl Cluster {
-    fn new(config: fn(usize, u8) -> Config, version: u8) -> Self {
-        let node = |at| Node::new(config(at, version)).expect("a valid configuration");
+    fn new(config: fn(usize) -> Config) -> Self {
+        let node = |at| Node::new(config(at)).expect("a valid configuration");
         let machines = (0..NODES).map(|at| Machine::new(node(at))).collect();
         let mut cluster = Self {
             config,
-            version,
             machines,
             in_flight: Vec::new(),
             outcomes: Vec::new(),
@@ -143,9 +138,6 @@ impl Cluster {
             requests: 0,
         };
         cluster.settle(60);
-        for machine in &cluster.machines {
-            assert_eq!(machine.node.status().version, version);
-        }
         cluster.request(0, hamok::open_session().into_parts().expect("the request encodes").0);
         cluster.settle(10);
         let outcome = cluster.outcomes.pop().expect("the group replies");
@@ -238,7 +230,7 @@ impl Cluster {
         }
         machine.unconfirmed.clear();
         let stored = Stored::decode(&machine.disk).expect("the file can be decoded");
-        let restored = Node::restore((self.config)(node, self.version), stored);
+        let restored = Node::restore((self.config)(node), stored);
         let restored = restored.expect("a prefix of writes restores");
         machine.node = restored;
         machine.effects.fill(0);
@@ -292,9 +284,8 @@ proptest! {
     #[test]
     fn a_retry_takes_effect_once(
         actions in prop::collection::vec(action(), 50..300),
-        version in format_version(),
     ) {
-        let mut cluster = Cluster::new(config, version);
+        let mut cluster = Cluster::new(config);
         for action in &actions {
             cluster.apply(action);
             for machine in &cluster.machines {
@@ -326,9 +317,8 @@ proptest! {
         actions in prop::collection::vec(action(), 50..200),
         node in 0..NODES,
         position: prop::sample::Index,
-        version in format_version(),
     ) {
-        let mut cluster = Cluster::new(config, version);
+        let mut cluster = Cluster::new(config);
         actions.iter().for_each(|action| cluster.apply(action));
         let disk = &cluster.machines[node].disk;
         let whole = Stored::decode(disk).expect("the file can be decoded");
@@ -340,7 +330,7 @@ proptest! {
         prop_assume!(stored.peer().is_some());
         let (life, term, vote, last) =
             (stored.life(), stored.term(), stored.vote(), stored.last());
-        let mut restored = Node::restore(config(node, version), stored).expect("a file with an identity can be restored");
+        let mut restored = Node::restore(config(node), stored).expect("a file with an identity can be restored");
         let outputs = restored.step(Input::Tick(Ticks::ZERO));
         let Some(Output::Persist(write)) = outputs.first() else { panic!("{outputs:?}") };
         prop_assert!(write.starts_file());
@@ -359,9 +349,8 @@ proptest! {
     #[test]
     fn a_retry_takes_effect_once_with_snapshots(
         actions in prop::collection::vec(action(), 50..300),
-        version in format_version(),
     ) {
-        let mut cluster = Cluster::new(compacting, version);
+        let mut cluster = Cluster::new(compacting);
         for action in &actions {
             cluster.apply(action);
             for machine in &cluster.machines {
@@ -383,9 +372,8 @@ proptest! {
         actions in prop::collection::vec(action(), 50..200),
         node in 0..NODES,
         position: prop::sample::Index,
-        version in format_version(),
     ) {
-        let mut cluster = Cluster::new(compacting, version);
+        let mut cluster = Cluster::new(compacting);
         actions.iter().for_each(|action| cluster.apply(action));
         let Machine { disk, image, .. } = &cluster.machines[node];
         let whole = Stored::decode(disk).expect("the file can be decoded");
@@ -395,7 +383,7 @@ proptest! {
         prop_assert!(stored.term() <= whole.term());
         let (start, last) = (stored.start(), stored.last());
         let digest = stored.snapshot().map(|head| head.digest());
-        let mut restored = Node::restore(compacting(node, version), stored).expect("the file can be restored");
+        let mut restored = Node::restore(compacting(node), stored).expect("the file can be restored");
         let outputs = restored.step(Input::Tick(Ticks::ZERO));
         while restored.idle_ticks() == Ticks::ZERO {
             let _ = restored.step(Input::Tick(Ticks::ZERO));
@@ -419,10 +407,9 @@ proptest! {
         trailing in 0..500_u64,
         budget in 50..2000_u64,
         restart: prop::sample::Index,
-        version in format_version(),
     ) {
         let restart = restart.index(commands.len());
-        let mut config = single_node(version);
+        let mut config = single_node();
         let mut plain = SingleNode::new(config.clone());
         config.max_log_entries = limit;
         config.trailing_log_bytes = trailing;
@@ -433,13 +420,12 @@ proptest! {
             compacting.command(key, value);
             prop_assert_eq!(plain.state(), compacting.state());
             if at == restart {
-                plain = plain.restart(single_node(version));
+                plain = plain.restart(single_node());
                 compacting = compacting.restart(config.clone());
                 prop_assert_eq!(plain.state(), compacting.state());
             }
         }
         let status = compacting.node.status();
-        prop_assert_eq!(status.version, version);
         prop_assert!(status.applied.since(status.snapshot.index) < 2 * limit);
         prop_assert_eq!(plain.node.status().snapshot.index, Index::ZERO);
     }
@@ -452,10 +438,8 @@ struct SingleNode {
     requests: u64,
 }
 
-fn single_node(version: u8) -> Config {
-    let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
-    config.newest_version = version;
-    config
+fn single_node() -> Config {
+    Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found)
 }
 
 impl SingleNode {

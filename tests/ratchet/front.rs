@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use crate::versions::collect;
+use crate::files::collect;
 
 const CRATES: &[&str] = &["src", "app/src", "server/src", "tokio/src", "sim/src"];
 /// The modules of `hamok` that only sort names by their readers.
@@ -13,7 +13,7 @@ const BY_READER: &[&str] =
 const MAX_NAMES_AT_ROOT: usize = 42;
 /// Each has a twin that is better for every new program.
 const WEAKER_CALLS: &[&str] =
-    &["Config::new", "Write::encode", "Write::encode_to", "write.encode", "write.encode_to"];
+    &["Write::encode", "Write::encode_to", "write.encode", "write.encode_to"];
 
 #[test]
 fn the_root_has_few_names_and_each_name_has_one_visible_place() {
@@ -58,10 +58,8 @@ fn the_readme_the_examples_and_the_manual_teach_no_weaker_call() {
 
 #[test]
 fn a_weaker_call_is_found_but_not_its_twin() {
-    let text =
-        "`write.encode()`, write.encode_append(a), TlsConfig::new(b), Config::newest_version";
+    let text = "`write.encode()`, write.encode_append(a)";
     assert_eq!(weaker_calls(text), ["write.encode"]);
-    assert_eq!(weaker_calls("hamok::Config::new(a)"), ["Config::new"]);
 }
 
 fn weaker_calls(text: &str) -> Vec<&'static str> {

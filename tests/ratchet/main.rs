@@ -1,5 +1,6 @@
 //! The sources stay readable: short files and functions, and imports that only point downwards.
 
+mod files;
 mod front;
 mod imports;
 mod manual;

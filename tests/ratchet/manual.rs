@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::versions::collect;
+use crate::files::collect;
 
 /// The chapters that may name releases, their commits and format versions.
 const CHAPTERS_WITH_HISTORY: &[&str] = &["upgrades", "protocol", "client_protocol"];

@@ -1,105 +1,55 @@
-//! Tests, benchmarks, fuzz targets and documents use the latest format version.
-//!
-//! `Config::new` selects format version 1. Code that needs an older version calls `Config::latest`, and
-//! then names the version.
+//! Only the replay of a log depends on a format version below 8.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-/// A file that calls `Config::new` for a reason.
-struct Exception {
-    path: &'static str,
-    calls: usize,
-}
+use crate::files::collect;
 
-const EXCEPTIONS: &[Exception] = &[
-    // It tests the constructor.
-    Exception { path: "src/config.rs", calls: 1 },
-    // It looks for the constructor in the manual.
-    Exception { path: "tests/ratchet/front.rs", calls: 3 },
-    // They only need default settings or the id of a write, and run no group.
-    Exception { path: "app/src/hosting/client_runner.rs", calls: 1 },
-    Exception { path: "js/engine/src/questions.rs", calls: 1 },
-    Exception { path: "sim/src/coverage/usage.rs", calls: 2 },
-    Exception { path: "sim/src/setup/knobs.rs", calls: 1 },
-    // The plan of a run decides whether it begins with the latest version, or upgrades to it.
-    Exception { path: "sim/src/setup/plan.rs", calls: 1 },
-];
-
-/// Folders with generated files, and with the programs and data of releases.
-const SKIPPED: &[&str] = &["corpus", "dist", "node_modules", "released", "target"];
+const SOURCES: &[&str] = &["src", "app/src", "server/src", "tokio/src", "cli/src", "js/engine/src"];
+/// The rules of a replay, and the way in which old commands count time.
+const REPLAY: &[&str] = &["src/replica/rules.rs", "src/commands/command.rs"];
 
 #[test]
-fn no_harness_and_no_document_falls_behind_the_latest_format_version() {
+fn only_the_rules_of_a_replay_compare_old_format_versions() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files = Vec::new();
-    collect(root, &mut files);
-    for expected in ["README.md", "benches/src/nodes.rs", "fuzz/src/step/mod.rs"] {
-        assert!(files.contains(&root.join(expected)), "{expected} was not found");
+    for folder in SOURCES {
+        collect(&root.join(folder), &mut files);
     }
+    files.retain(|file| file.extension().is_some_and(|it| it == "rs"));
+    files.retain(|file| !file.ends_with("tests.rs"));
 
-    let mut behind = Vec::new();
-    for file in files.iter().filter(|file| !file.ends_with(file!())) {
-        let path = file.strip_prefix(root).expect("it lies below the root");
+    let mut found = Vec::new();
+    for file in &files {
         let text = fs::read_to_string(file).expect("the file can be read");
-        let exception = EXCEPTIONS.iter().find(|exception| path == Path::new(exception.path));
-        let lines = lines_with_version_1(&text);
-        if lines.len() > exception.map_or(0, |exception| exception.calls) {
-            behind.push(format!("{}, lines {lines:?}", path.display()));
+        let code = text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();
+        if code.lines().any(is_old_gate) {
+            found.push(file.strip_prefix(root).expect("it lies below the root"));
         }
     }
-    assert!(behind.is_empty(), "replace `Config::new` by `Config::latest`:\n{}", behind.join("\n"));
+    found.sort_by(|a, b| b.cmp(a));
+    assert_eq!(found, REPLAY.iter().map(Path::new).collect::<Vec<_>>());
 }
 
 #[test]
-fn calls_and_advice_are_found_but_no_warning() {
-    let text = "let config = hamok::Config::new(
-        /// let config = Config::new(id, incarnation, bootstrap);
-        Create it with [`Config::new`].
-
-        let config = TlsConfig::new(files);
-        Set `Config::newest_version`.
-
-        Use `Config::latest`, because
-        `Config::new` selects an old format.
-
-        let both = [Config::latest(a, b, c), Config::new(a, b, c)];";
-    assert_eq!(lines_with_version_1(text), [1, 2, 3, 11]);
+fn a_comparison_and_a_constant_are_found() {
+    assert!(is_old_gate("if raft.version() < 4 {"));
+    assert!(is_old_gate("let is_new = it.versions.format >= 7;"));
+    assert!(is_old_gate("const MARKS_FROM_VERSION: u8 = 6;"));
+    assert!(!is_old_gate("const CODECS_FROM_VERSION: u8 = 9;"));
+    assert!(!is_old_gate("if status.version >= 12 || config.schema_version > 0 {"));
 }
 
-/// The lines that call `Config::new`, or mention it in a paragraph that lacks `Config::latest`.
-fn lines_with_version_1(text: &str) -> Vec<usize> {
-    let is_in_name = |character: char| character.is_alphanumeric() || character == '_';
-    let mut lines = Vec::new();
-    for (position, name) in text.match_indices("Config::new") {
-        let before = &text[..position];
-        let after = &text[position + name.len()..];
-        if before.ends_with(is_in_name) || after.starts_with(is_in_name) {
-            continue;
-        }
+fn is_old_gate(line: &str) -> bool {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    words.windows(3).any(|words| {
+        let subject = words[0].trim_end_matches("()");
+        let is_version = subject.ends_with("version") && !subject.ends_with("schema_version");
+        let is_compared = (is_version || subject.ends_with(".format"))
+            && ["<", "<=", ">", ">="].contains(&words[1]);
+        let is_defined = line.contains("_FROM_VERSION: u8") && words[1] == "=";
 
-        let start = before.rfind("\n\n").unwrap_or(0);
-        let end = text[position..].find("\n\n").map_or(text.len(), |end| position + end);
-        if after.starts_with('(') || !text[start..end].contains("Config::latest") {
-            lines.push(before.matches('\n').count() + 1);
-        }
-    }
-    lines
-}
-
-/// Adds the sources in Rust and the documents below a folder.
-pub(crate) fn collect(folder: &Path, files: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).expect("the folder can be listed") {
-        let entry = entry.expect("the folder can be listed");
-        let name = entry.file_name().to_string_lossy().into_owned();
-        if name.starts_with('.') || SKIPPED.contains(&name.as_str()) {
-            continue;
-        }
-
-        if entry.file_type().expect("the entry exists").is_dir() {
-            collect(&entry.path(), files);
-        } else if name.ends_with(".rs") || name.ends_with(".md") {
-            files.push(entry.path());
-        }
-    }
+        let number = words[2].trim_end_matches(|it: char| !it.is_ascii_digit()).parse::<u8>();
+        (is_compared || is_defined) && number.is_ok_and(|number| number < 8)
+    })
 }

@@ -15,7 +15,5 @@ mod script;
 mod settings;
 pub(crate) mod store;
 mod transcript;
-mod versions;
 
 pub(crate) use cluster::{Cluster, Text};
-pub(crate) use versions::format_version;

@@ -178,6 +178,11 @@ impl Cluster {
 
     fn set_up(&mut self, verb: &str, words: &[&str]) {
         self.add(number(words[0]), |config| {
+            // Then the log of a group always has one entry that raises the version, whichever is the latest. So a
+            // new format version shifts no index in the transcripts.
+            if verb == "group" {
+                config.founding_version = 1;
+            }
             for word in &words[1..] {
                 configure(config, word);
             }

@@ -14,6 +14,7 @@ pub(super) fn configure(config: &mut Config, word: &str) {
         "metadata" => config.metadata = Bytes::copy_from(value.as_bytes()),
         "admission" => config.admission = admission(value),
         "version" if value == "latest" => config.newest_version = Config::LATEST_VERSION,
+        "version" if value == "next" => config.newest_version = Config::LATEST_VERSION + 1,
         "priority" => {
             config.priority = match value {
                 "last-resort" => Priority::Low,
@@ -49,7 +50,6 @@ fn set_number(config: &mut Config, key: &str, value: u64) {
         "demote-after" => config.demote_after = Some(Ticks::new(value)),
         "remove-after" => config.remove_after = Some(Ticks::new(value)),
         "min-voters" => config.min_voters = value,
-        "version" => config.newest_version = u8::try_from(value).expect("a version fits in a byte"),
         "schema" => config.schema_version = u32::try_from(value).expect("it fits into 32 bits"),
         "follower-commit" => config.follower_commit = value == 1,
         "verbose" => config.verbose = value == 1,

@@ -110,7 +110,7 @@ impl ClientRunner {
     fn start(&mut self) -> Duration {
         let (tick, timeout) = locked(&self.host.client).timing().expect("it is ready");
         // Only its timeout and its limits for pending calls are used.
-        let mut config = Config::new(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
+        let mut config = Config::latest(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
         config.request_timeout = timeout;
         let settings = Settings { stuck_after: self.stuck_after, ..Settings::new(config, tick) };
         let (mut backend, node) = Backend::new(self.host.clone(), settings);

@@ -15,7 +15,7 @@ struct Listed<'a> {
     id: u64,
 }
 
-/// Returns when there is room, or when the group cannot say so. A server of release 0.1.4 lacks this read.
+/// Returns when there is room, or when the group cannot say so.
 ///
 /// Returns whether it has waited.
 pub(crate) async fn await_room(shared: &Shared, queue: &Jobs<()>, subject: RoomFor) -> bool {

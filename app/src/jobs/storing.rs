@@ -55,9 +55,9 @@ impl Answering {
             let origin = Origin { is_result: true, ..Origin::default() };
             shared.request_with(request.clone(), persistence, origin)
         };
-        let lacks_room = |reply: &Result<Reply, Failure>| match reply.as_ref().map(Reply::outcome) {
-            Ok(Outcome::Refused { reason, .. }) => is_lack_of_room(*reason, result),
-            Ok(_) | Err(_) => false,
+        let lacks_room = |reply: &Result<Reply, Failure>| {
+            let outcome = reply.as_ref().map(Reply::outcome);
+            matches!(outcome, Ok(Outcome::Refused { reason: Refusal::ResultsFull { .. }, .. }))
         };
 
         let reply = send().await;
@@ -93,17 +93,11 @@ impl Answering {
                 return reply;
             }
 
-            // Another result has taken the room, or the server cannot check for it.
+            // Another result has taken the room.
             shared.sleep(delay_up_to(pauses, LONGEST_PAUSE)).await;
             pauses = pauses.saturating_add(1);
         }
     }
-}
-
-pub(crate) fn is_lack_of_room(reason: Refusal, result: SentResult) -> bool {
-    // Before format version 6, results count as part of the state. A transaction may be refused for its other calls.
-    matches!(reason, Refusal::ResultsFull { .. })
-        || (matches!(reason, Refusal::StateFull { .. }) && !result.is_in_transaction)
 }
 
 impl<'a> Registered<'a> {

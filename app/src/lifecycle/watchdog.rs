@@ -15,8 +15,6 @@ const LOG_TARGET: &str = "hamok_app::ending";
 /// The number of checks within the limit for a stuck application. Unlike its time, they do not pass
 /// while the whole process is paused.
 const ROUNDS: u32 = 8;
-/// The format version that has [`end_process`](hamok::end_process).
-const ENDS_FROM_VERSION: u8 = 3;
 
 /// Gives up each holding that the application has not used for `limit`, and everything if it has done
 /// nothing at all.
@@ -40,13 +38,8 @@ pub(crate) async fn watch_application(shared: Arc<Shared>, limit: Duration) {
         }
         let rounds = shared.liveness.silent_rounds.fetch_add(1, Ordering::Relaxed);
         if rounds == ROUNDS {
-            let action = if shared.host.status().version >= ENDS_FROM_VERSION {
-                "giving up what this process owns"
-            } else {
-                "restart this process, since the format of the group is too old to give up its entries"
-            };
             contain(
-                || tracing::warn!(target: LOG_TARGET, "no sign of life for {limit:?}; {action}"),
+                || tracing::warn!(target: LOG_TARGET, "no sign of life for {limit:?}; giving up what this process owns"),
             );
         }
         if rounds >= ROUNDS {

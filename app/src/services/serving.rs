@@ -98,8 +98,8 @@ impl AppNode {
     /// A value that cannot be decoded counts as an error, and `execute` does not get it.
     ///
     /// If the group has no [room](Service#results) for a result, the result waits, and the time limit does not pass. Requests of
-    /// other users continue. After ten minutes, the wait of a request counts as an exceeded time limit, and so does that of an
-    /// asked job before format version 7. If too many results wait, no further request begins; [`Service`] has that limit.
+    /// other users continue. After ten minutes, the wait of a request counts as an exceeded time limit.
+    /// If too many results wait, no further request begins; [`Service`] has that limit.
     ///
     /// In none of these cases does the request run again. The log gets at most ten such lines in ten seconds, through
     /// `tracing`. Return the refusal of a request as a result, with a type such as `Result<Receipt, Refused>`.

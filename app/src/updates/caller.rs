@@ -106,7 +106,6 @@ impl AppNode {
     /// | [`Failure::View`] | The stored value cannot be decoded. |
     /// | [`Failure::Encode`] | The new value cannot be encoded, or its type could not read it. |
     /// | [`TooLarge`](NotExecuted::TooLarge) | The new value takes more than about half of a command, so it could not be updated again. |
-    /// | [`GroupTooOld`](NotExecuted::GroupTooOld) | The group has a format version below 3. |
     /// | [`Busy`](NotExecuted::Busy) | 16,384 updates wait for this key, or 65,536 in the process. |
     ///
     /// # Panics

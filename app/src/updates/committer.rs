@@ -13,7 +13,8 @@ use futures_util::future::BoxFuture;
 use hamok::update_parts::line::{self, Facts, Guard, Input, Output, Settings, Span};
 use hamok::update_parts::{Batch, State, Subject, Verdict};
 use hamok::{
-    Call, ConditionFailed, Denial, EncodeError, Failure, NotExecuted, Outcome, Results, SentResult,
+    Call, ConditionFailed, Denial, EncodeError, Failure, NotExecuted, Outcome, Refusal, Results,
+    SentResult,
 };
 
 use super::lines::{Ending, Line, Proposal, Run};
@@ -21,7 +22,6 @@ use super::turns::Turns;
 use crate::calls::inbox::Origin;
 use crate::calls::retry::Persistence::Retry;
 use crate::calls::retry::delay;
-use crate::jobs::storing::is_lack_of_room;
 use crate::shared::Shared;
 use crate::support::panics::contain;
 use crate::support::tasks::Threads;
@@ -353,7 +353,7 @@ fn is_too_large(failure: &Failure) -> bool {
 
 fn rejection(failure: Failure, sent_result: Option<SentResult>) -> Ending {
     match (&failure, sent_result) {
-        (Failure::Refused(reason), Some(result)) if is_lack_of_room(*reason, result) => {
+        (Failure::Refused(Refusal::ResultsFull { .. }), Some(result)) => {
             Ending::NoRoom(failure, result)
         }
         _ => Ending::Failed(failure),

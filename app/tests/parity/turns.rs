@@ -1,4 +1,4 @@
-//! The turns of `update` on a member and on clients: at old format versions, at the limits, and beside the lock of release 0.1.5.
+//! The turns of `update` on a member and on clients: at the limits, and beside the lock of release 0.1.5.
 
 use std::pin::pin;
 
@@ -46,28 +46,26 @@ fn on_both(test: impl Fn(&mut Group, AppNode)) {
 }
 
 #[test]
-fn ten_clients_take_turns_with_a_member_from_format_version_4_on() {
-    for version in [4, hamok::Config::LATEST_VERSION] {
-        let mut group = Group::with_config(0, |config| config.newest_version = version);
-        let mut nodes = Vec::from_iter((0..10).map(|_| group.connect(trusted())));
-        nodes.push(group.member.clone());
+fn ten_clients_take_turns_with_a_member() {
+    let mut group = Group::with_config(0, |_| {});
+    let mut nodes = Vec::from_iter((0..10).map(|_| group.connect(trusted())));
+    nodes.push(group.member.clone());
 
-        let compete = async |node: &AppNode| {
-            let mut counts = Vec::new();
-            for _ in 0..20 {
-                counts.push(node.update(&COUNTS, 0, increment).await.unwrap().unwrap());
-            }
-            counts
-        };
-        for counts in group.wait(join_all(nodes.iter().map(compete))) {
-            assert!(counts.windows(2).all(|pair| pair[1] - pair[0] <= 30), "{counts:?}");
+    let compete = async |node: &AppNode| {
+        let mut counts = Vec::new();
+        for _ in 0..20 {
+            counts.push(node.update(&COUNTS, 0, increment).await.unwrap().unwrap());
         }
-
-        group.pass(2);
-        assert_eq!(group.on_member(COUNTS.read(0)), Some(220));
-        assert_eq!(collections(&group), [""; 0]);
-        assert!(nodes[0].status().counters.update_conflicts > 0);
+        counts
+    };
+    for counts in group.wait(join_all(nodes.iter().map(compete))) {
+        assert!(counts.windows(2).all(|pair| pair[1] - pair[0] <= 30), "{counts:?}");
     }
+
+    group.pass(2);
+    assert_eq!(group.on_member(COUNTS.read(0)), Some(220));
+    assert_eq!(collections(&group), [""; 0]);
+    assert!(nodes[0].status().counters.update_conflicts > 0);
 }
 
 #[test]

@@ -462,15 +462,6 @@ fn a_limited_client_needs_only_the_rights_to_read_and_write_and_never_takes_a_tu
 }
 
 #[test]
-fn it_works_at_the_format_version_of_a_lobby() {
-    let mut group = Group::with_config(0, |config| config.newest_version = 4);
-    let nodes = [group.connect(trusted()), group.member.clone()];
-    let results = group.wait(join_all(nodes.iter().map(|node| node.update(&COUNTS, 0, increment))));
-    assert!(results.contains(&Ok(Ok(1))) && results.contains(&Ok(Ok(2))), "{results:?}");
-    assert_eq!(group.member.status().version, 4);
-}
-
-#[test]
 fn a_stop_ends_the_batch_as_unknown_and_the_later_updates_as_not_executed() {
     let mut group = Group::new(0);
     let node = group.connect(trusted());

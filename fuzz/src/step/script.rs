@@ -74,7 +74,7 @@ impl<'a> Arbitrary<'a> for Script {
         let max_log_entries = u.int_in_range(1..=30)?;
         let kind = u.int_in_range(0..=7_u8)?;
         let is_genuine = kind & GENUINE != 0;
-        // Three of four groups have the latest format version. In the others, each node has any version.
+        // Three of four groups have the latest format version. In the others, some nodes accept later ones.
         let versions = if kind % 4 == 3 { versions(u)? } else { [Config::LATEST_VERSION; 3] };
 
         let mut actions = Vec::new();
@@ -110,7 +110,7 @@ impl Action {
 fn versions(u: &mut Unstructured<'_>) -> Result<[u8; 3]> {
     let mut versions = [0; 3];
     for version in &mut versions {
-        *version = u.int_in_range(1..=Config::LATEST_VERSION)?;
+        *version = u.int_in_range(Config::LATEST_VERSION..=Config::LATEST_VERSION + 2)?;
     }
     Ok(versions)
 }

@@ -84,7 +84,7 @@ impl Engine {
         if let Some(number) = from.optional(Arguments::number)? {
             return self.write_id(number);
         }
-        let config = Config::new(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
+        let config = Config::latest(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
         match Node::new(config)?.step(Input::Tick(Ticks::ZERO)).first() {
             Some(Output::Persist(write)) => Ok(write.id()),
             _ => unreachable!("the first step of a node returns a write"),

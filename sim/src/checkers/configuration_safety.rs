@@ -4,7 +4,7 @@
 //! - At most one configuration is not committed.
 //! - Consecutive configurations have overlapping quorums, through a joint one.
 //! - A leader only changes the configuration after it has committed an entry of its own term.
-//! - No command has a later format version than the configuration before it.
+//! - No command has a later format version than the configuration before it, and none precedes version 8.
 
 use std::sync::Arc;
 
@@ -61,7 +61,7 @@ impl LogConfigurations {
             }
             let version = self.found.last().map_or(0, |(_, configuration)| configuration.version());
             if let Some(&first) = entry.command().and_then(<[u8]>::first)
-                && first > version
+                && !(8..=version).contains(&first)
             {
                 return Err(format!(
                     "command {id} has version {first}, but the group has version {version}"

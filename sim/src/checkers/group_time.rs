@@ -60,7 +60,7 @@ impl Rule for GroupTime {
                     (count.until, count.outage) = ((now, now + 1), 0);
                 }
                 Some(Some(EntryContent::Time(ticks))) if stays_leader(step) => {
-                    let [least, most] = count.bounds(step, (earliest, now), 4 * timeout);
+                    let [least, most] = count.bounds((earliest, now), 4 * timeout);
                     if !(least..=most).contains(&ticks.get()) {
                         return Err(format!("it has appended {ticks}, and not {least} to {most}"));
                     }
@@ -91,12 +91,11 @@ impl Count {
     }
 
     /// Returns the fewest and the most ticks that an entry of a leader may contain.
-    fn bounds(&self, step: &Step<'_>, (earliest, now): (u64, u64), other: u64) -> [u64; 2] {
+    fn bounds(&self, (earliest, now): (u64, u64), other: u64) -> [u64; 2] {
         let passed = [earliest.saturating_sub(self.until.1), now - self.until.0];
         let led = earliest.saturating_sub(self.until.1.max(self.leads_since));
-        let least = if step.before.version < 4 { other } else { other.max(led) };
-        let in_contact =
-            if step.after.version < 4 { 0 } else { passed[1].saturating_sub(self.outage) };
+        let least = other.max(led);
+        let in_contact = passed[1].saturating_sub(self.outage);
         [passed[0].min(least), passed[1].min(other + in_contact)]
     }
 }

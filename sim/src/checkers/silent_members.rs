@@ -294,12 +294,9 @@ impl Decision<'_> {
             .map(|status| (status.configuration.version(), status.configuration.schema_version()));
         let suffices = |own: &(u8, u32)| own.0.max(old.0) >= new.0 && own.1.max(old.1) >= new.1;
         let permits = |peer| {
-            // The players of a lobby must not wait for one that is away, if its game has the version.
-            if self.is_lobby {
-                return versions
-                    .iter()
-                    .rfind(|(it, _)| it.peer == peer)
-                    .is_some_and(|(_, own)| suffices(own));
+            // Old data must open although a server is dead.
+            if old.0 < 8 && new == (8, old.1) && !self.responds(peer) {
+                return true;
             }
             let own =
                 self.leader.life(peer).and_then(|life| versions.get(&Identity { peer, life }));

@@ -39,7 +39,7 @@ pub use map::MapOperation;
 pub use queue::QueueOperation;
 pub(crate) use queue_order::QUEUE_ORDER;
 pub use record::RecordOperation;
-pub(crate) use remote_map::{GIVE_UP_VERSION, PLAIN, WITH_ROW, fence_of};
+pub(crate) use remote_map::{PLAIN, WITH_ROW, fence_of};
 pub use result::CallResult;
 pub(crate) use rule::CollectionRule;
 pub(crate) use state::{Change, Report, State};

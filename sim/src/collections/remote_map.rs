@@ -18,8 +18,6 @@ pub(super) const NAMES: map::Names =
 pub(crate) const PLAIN: &str = "plain";
 /// The name of the remote map with refused keys in a store with a row.
 pub(crate) const WITH_ROW: &str = "with-row";
-/// The first format version with `give_up`.
-pub(crate) const GIVE_UP_VERSION: u8 = 7;
 
 /// Returns the fence of a call, unless it is a read.
 pub(crate) fn fence_of(call: &RemoteCall) -> Option<&RemoteFence> {

@@ -63,7 +63,7 @@ impl Usage {
     }
 
     fn defaults() -> BTreeMap<String, String> {
-        Self::settings_of(&Config::new(NodeId::new(0), Incarnation::new(0), Bootstrap::Found))
+        Self::settings_of(&Config::latest(NodeId::new(0), Incarnation::new(0), Bootstrap::Found))
     }
 
     /// Counts the settings of the nodes of a single run.
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn only_changed_settings_count() {
-        let mut config = Config::new(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
+        let mut config = Config::latest(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
         config.sessions.window += 1;
         config.bootstrap = Bootstrap::Join { contacts: Vec::new(), voter: true };
         let mut usage = Usage::default();

@@ -150,8 +150,6 @@ faults! {
     RepeatConfirmation: "repeat-confirmation", "writes", (10_000, 50_000),
         "Confirm writes again, after later ones";
     /// A crash loses any sectors of the unfinished writes, and the node must restart from its file.
-    /// Before format version 6, it may return as a new incarnation instead. The fault then happens only if
-    /// the group can continue without it.
     LostSectors: "lost-sectors", "crashes", (50_000, 200_000),
         "Lose any sectors of unfinished writes in a crash";
     /// The file of a crashed node has a flipped bit or an erased sector. The node must detect this, and

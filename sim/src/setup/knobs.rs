@@ -42,7 +42,7 @@ pub struct Knobs {
 impl Knobs {
     /// Returns the defaults of [`Config`].
     pub(crate) fn new(nodes: u64) -> Self {
-        let defaults = Config::new(NodeId::new(nodes), Incarnation::new(0), Bootstrap::Found);
+        let defaults = Config::latest(NodeId::new(nodes), Incarnation::new(0), Bootstrap::Found);
         Self {
             election_timeout: defaults.election_timeout.get(),
             heartbeat_interval: defaults.heartbeat_interval.get(),

@@ -50,8 +50,6 @@ pub struct Options {
     pub reactions: bool,
     /// Tasks make calls without waiting for the replies, and check their order.
     pub order: bool,
-    /// The format version of the nodes that do not have the latest one, unless it is the first.
-    pub older_format: Option<u8>,
     /// [`Config::state_limit`] in a run with the model, whose tasks then also change the limit.
     pub state_limit: Option<u64>,
     /// Backups are taken and restored.
@@ -107,7 +105,6 @@ impl Options {
             hanging_disks: rng.chance(120_000),
             reactions: rng.chance(400_000),
             order: rng.chance(400_000),
-            older_format: *rng.pick(&[None, Some(3)]),
             state_limit: (tasks < 3).then(|| rng.magnitude(2_000, 20_000)),
             backups: rng.chance(if tasks < 6 { 800_000 } else { 300_000 }),
             bundles: rng.chance(100_000),
@@ -138,7 +135,6 @@ impl Options {
         nodes: impl Iterator<Item = NodeId>,
     ) {
         (config.max_keys, config.max_values) = (self.max_keys, self.max_values);
-        config.newest_version = self.older_format.unwrap_or(config.newest_version);
         config.state_limit = self.state_limit;
         config.follower_commit = self.follower_commit;
         config.store_executes_batches = self.has_batches(config.id, start);

@@ -31,10 +31,11 @@ pub struct Plan {
     pub diskless: bool,
     /// A node with the lowest priority for leadership.
     pub last_resort: Option<NodeId>,
-    /// Nodes start with old versions and are upgraded one after the other.
+    /// Nodes are upgraded one after the other, to the next schema version. In a run without backups, they also get the
+    /// next format version, which only tests have.
     pub upgrades: bool,
-    /// Nodes support the latest format version from their first start. An upgrade then only changes the schema
-    /// version.
+    /// The founder begins with the latest format version. Otherwise it begins with version 1, as release 0.1.6 does,
+    /// and the group must switch before its first call.
     #[serde(default)]
     pub latest_format: bool,
     /// The number of clients.
@@ -119,7 +120,7 @@ pub(crate) struct PastRuns {
     pub(crate) replaced: bool,
     /// Its disk belongs to a group. If the group removed it, it asks any member to join again.
     pub(crate) grouped: bool,
-    /// It was upgraded to the latest format version and the next schema version.
+    /// It was [upgraded](Plan::upgrades).
     pub(crate) upgraded: bool,
 }
 
@@ -255,7 +256,7 @@ impl Plan {
     ) -> Config {
         let incarnation = draws.raw(Stream::Incarnation, id.get(), start);
         let bootstrap = self.bootstrap(draws, (id, start), past);
-        let mut config = Config::new(id, Incarnation::new(incarnation), bootstrap);
+        let mut config = Config::latest(id, Incarnation::new(incarnation), bootstrap);
         config.seed = draws.raw(Stream::NodeSeed, id.get(), 0);
         config.verbose = true;
         self.knobs.apply_to(&mut config);
@@ -266,9 +267,11 @@ impl Plan {
         if self.last_resort == Some(id) {
             config.priority = Priority::Low;
         }
-        if past.upgraded || self.latest_format {
-            config.newest_version = Config::LATEST_VERSION;
+        if !self.latest_format {
+            config.founding_version = 1;
         }
+        // A backup of a version that does not exist cannot be restored.
+        config.newest_version += u8::from(past.upgraded && !self.options.backups);
         config.schema_version = u32::from(past.upgraded);
         config
     }
@@ -308,7 +311,7 @@ impl Plan {
             diskless: false,
             last_resort: None,
             upgrades: !calm,
-            latest_format: false,
+            latest_format: true,
             clients: 4,
             time: settings.time,
             operations: settings.operations,
@@ -414,7 +417,7 @@ const LOCKS: u32 = 400_000;
 /// The share of the remaining runs that have [jobs](Plan::jobs), in parts per million.
 const JOBS: u32 = 400_000;
 /// The share of runs that begin with the [latest format](Plan::latest_format), in parts per million.
-const LATEST_FORMAT: u32 = 500_000;
+const LATEST_FORMAT: u32 = 750_000;
 /// The share of runs with [transfers](Plan::transfers), in parts per million.
 const TRANSFERS: u32 = 400_000;
 /// The share of the remaining runs that have [leases](Plan::leases), in parts per million.

@@ -142,10 +142,7 @@ impl Mistakes {
         let mut wrong = Vec::from_iter(
             calls.into_iter().map(|it| (it.1, refused(Refusal::WrongKind { actual }))),
         );
-        if actual == Kind::Map
-            && context.status(node).is_some_and(|it| it.version >= 4)
-            && rng.chance(700_000)
-        {
+        if actual == Kind::Map && rng.chance(700_000) {
             wrong = on_map(name);
         }
         let (request, failure) = rng.pick(&wrong).clone();

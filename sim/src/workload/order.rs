@@ -65,8 +65,8 @@ impl rounds::Task for Order {
         let Some(round) = self.rounds.get_mut(&node) else { return };
         *round += 1;
         let round = *round;
-        let is_ordered = context.status(node).is_some_and(|it| it.version >= 4);
-        if is_ordered && !context.is_quiet() && context.happens(Stream::Order, node.get(), round) {
+        let is_up = context.status(node).is_some();
+        if is_up && !context.is_quiet() && context.happens(Stream::Order, node.get(), round) {
             let mut rng = context.rng(Stream::Order, node.get(), round | 1 << 41);
             self.call(context, node, round, &mut rng);
         }

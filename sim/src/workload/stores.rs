@@ -14,7 +14,7 @@ use hamok::{
 
 use super::context::Context;
 use super::rounds::{Rounds, Task};
-use crate::collections::{GIVE_UP_VERSION, PLAIN, WITH_ROW};
+use crate::collections::{PLAIN, WITH_ROW};
 use crate::history::Tally;
 use crate::setup::{Stream, request_of};
 use crate::world::{KeyFault, PLAIN_RUNS};
@@ -175,12 +175,10 @@ fn draw_map(context: &mut Context<'_>, node: NodeId, key: u64) -> Far {
     let mut rng = context.rng(Stream::PlainStore, 0, key);
     let map = rng.pick(&MAPS).clone();
     let fault = *rng.pick(&KeyFault::ALL);
-    let can_end = fault != KeyFault::Unwritable
-        || context.status(node).is_some_and(|status| status.version >= GIVE_UP_VERSION);
     // Each such key blocks the map for seconds, and the time for the recovery does not grow with their number.
     let is_idle = context.node(node).is_some_and(|node| node.remote_map(&map).queued() == 0);
 
-    if can_end && is_idle && !context.is_healed() && rng.chance(250_000) {
+    if is_idle && !context.is_healed() && rng.chance(250_000) {
         let encoded = <Postcard as Codec<u64>>::encode(&key).expect("a number can be encoded");
         context.refuse_key(map.name(), &encoded, fault);
     }

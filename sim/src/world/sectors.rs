@@ -12,21 +12,10 @@ pub(crate) enum Order {
 }
 
 impl Order {
-    /// Returns the order that a log must survive, whose first `synced` bytes are durable. A log survives gaps from
-    /// format version 6 on.
+    /// Returns the order that a file must survive, whose first `synced` bytes are durable. Only a log survives gaps.
     pub(crate) fn of_log(log: &[u8], synced: usize) -> Self {
-        if synced == log.len() {
-            return Self::Ascending;
-        }
-
-        // An unsynced append may truncate the entry with the version.
-        let mut reader = FileReader::without_data();
-        for part in [&log[..synced], &log[synced..]] {
-            if reader.push(part).is_err() || reader.outline().configuration.version() < 6 {
-                return Self::Ascending;
-            }
-        }
-        Self::Any
+        let is_log = || FileReader::without_data().push(log).is_ok();
+        if synced < log.len() && is_log() { Self::Any } else { Self::Ascending }
     }
 }
 

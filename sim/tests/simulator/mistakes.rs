@@ -111,18 +111,12 @@ fn wrong_numbers_in_a_session() -> Result<(), Failure> {
 
 #[test]
 fn calls_that_a_node_does_not_accept() -> Result<(), Failure> {
-    let cluster =
-        &mut cluster(1, |config| (config.newest_version, config.max_entry_bytes) = (1, 100));
+    let cluster = &mut cluster(1, |config| config.max_entry_bytes = 100);
     let too_large = Emitter::<String, ()>::new("events").publish("", "x".repeat(100));
     assert_fails(
         cluster,
         too_large,
         Failure::NotExecuted(NotExecuted::TooLarge { bytes: 101, limit: 100 }),
-    );
-    assert_fails(
-        cluster,
-        end_process(),
-        Failure::NotExecuted(NotExecuted::GroupTooOld { version: 1, needed: 3 }),
     );
     cluster.call(MAP.close())?;
     assert_fails(cluster, MAP.set(0, 1), Failure::NotExecuted(NotExecuted::Closed));
@@ -230,6 +224,7 @@ fn invalid_settings() {
             |it| it.bootstrap = Bootstrap::Discover { peers: vec![it.id; 63] },
             ConfigError::TooManyPeers { listed: 63, limit: 62 },
         ),
+        (|it| it.newest_version = 7, ConfigError::VersionTooOld { oldest: 8 }),
     ];
     for (change, expected) in cases {
         let mut config = config(1);

@@ -531,26 +531,6 @@ fn an_overloaded_group_works_off_its_ordered_commands() {
     });
 }
 
-/// Before the upgrade to format version 4, a command was overtaken. The leader took its repetitions for copies.
-#[test]
-fn a_command_that_was_overtaken_before_an_upgrade_completes() {
-    let change = |plan: &mut Plan| {
-        with_ordered_calls(plan);
-        (plan.latest_format, plan.upgrades, plan.options.older_format) = (false, true, Some(3));
-        plan.time = SimTime::from_secs(50);
-    };
-    let (mut highest, mut overtaken) = (BTreeMap::new(), Vec::new());
-    assert_reaches(&[(Fault::Drop, 50_000)], change, move |it| {
-        it.appended().any(|content| {
-            let EntryContent::Call { session, sequence, .. } = content else { return false };
-            let is_late = highest.insert(session, sequence) > Some(sequence);
-            let is_ordered = it.step.after.version >= 4;
-            overtaken.extend((is_late && !is_ordered).then_some(session));
-            is_ordered && overtaken.contains(&session)
-        })
-    });
-}
-
 /// Checker EN missed the message with which a leader learned of its successor.
 #[test]
 fn a_deposed_leader_refuses_a_vote_for_its_successor() {

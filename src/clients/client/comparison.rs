@@ -18,8 +18,6 @@ pub(super) struct Comparison {
     keys: Vec<ComparedKey>,
     /// By collection and key.
     stored: SortedMap<(Name, Bytes), KeyValue>,
-    /// The format version of the group.
-    version: u8,
     /// How many of its reads have not ended.
     pub(super) lookups: usize,
 }
@@ -38,7 +36,7 @@ impl Comparison {
         let RequestKind::Command { operation, .. } = &mut *request.kind else { return None };
 
         let mut keys = Vec::new();
-        replace_expected(operation, &request.types, 0, &mut |expected| {
+        replace_expected(operation, &request.types, &mut |expected| {
             keys.push(ComparedKey {
                 name: expected.name.clone(),
                 kind: expected.kind,
@@ -56,13 +54,12 @@ impl Comparison {
             types: request.types.clone(),
             keys,
             stored: SortedMap::new(),
-            version: 0,
             lookups: 0,
         }))
     }
 
     /// Takes the values that the client follows. Returns the reads for the others, one for each collection.
-    pub(super) fn look_up(&mut self, mirror: &Mirror, version: u8) -> Vec<Query> {
+    pub(super) fn look_up(&mut self, mirror: &Mirror) -> Vec<Query> {
         let mut missing: SortedMap<Name, (CollectionKind, SortedSet<Bytes>)> = SortedMap::new();
         for ComparedKey { name, kind, key, has_one_form } in take(&mut self.keys) {
             if let Some(entry) = mirror.entry(&name, &key) {
@@ -83,7 +80,6 @@ impl Comparison {
             });
         }
 
-        self.version = version;
         self.lookups = queries.len();
         queries
     }
@@ -95,7 +91,7 @@ impl Comparison {
     /// Returns the operation with the stored forms, except for the values that will be written before it runs.
     pub(super) fn resolve(&self, will_be_written: impl Fn(Expected<'_>) -> bool) -> Operation {
         let mut operation = self.operation.clone();
-        replace_expected(&mut operation, &self.types, self.version, &mut |expected| {
+        replace_expected(&mut operation, &self.types, &mut |expected| {
             let stored = self.stored.get(&(expected.name.clone(), expected.key.into()))?;
             (expected.has_other_form_in(stored) && !will_be_written(expected)).then_some(stored)
         });
@@ -106,7 +102,6 @@ impl Comparison {
 fn replace_expected<'s>(
     operation: &mut Operation,
     types: &ExpectedTypes,
-    version: u8,
     find: &mut dyn FnMut(Expected<'_>) -> Option<&'s KeyValue>,
 ) {
     match types {
@@ -115,7 +110,7 @@ fn replace_expected<'s>(
                 accept_older_form(name, command, *types, find);
             }
         }
-        ExpectedTypes::OfCollections(types) => accept_older_forms(operation, types, version, find),
+        ExpectedTypes::OfCollections(types) => accept_older_forms(operation, types, find),
         ExpectedTypes::OfHandle(None) | ExpectedTypes::Stated(_) => {}
     }
 }

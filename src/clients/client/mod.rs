@@ -210,7 +210,7 @@ impl Client {
         }
         if self.link.stage == Stage::Open {
             let terms = self.terms.as_ref().expect("an open connection has terms");
-            self.calls.look_up(&self.mirror, terms, &self.moment, &mut self.outbox);
+            self.calls.look_up(&self.mirror, terms, &mut self.outbox);
             self.calls.send(now, terms, &self.moment, &mut self.outbox);
         }
 

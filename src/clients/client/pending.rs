@@ -6,11 +6,8 @@ use core::time::Duration;
 use super::comparison::Comparison;
 use super::request::Class;
 use crate::clients::ids::CallId;
-use crate::commands::{
-    CollectionCommand, JobsCommand, ProcessCommand, RANGE_FOLLOWS_FROM_VERSION,
-    REQUESTS_FROM_VERSION,
-};
-use crate::interface::{Follow, NotExecuted};
+use crate::commands::{CollectionCommand, ProcessCommand};
+use crate::interface::Follow;
 use crate::protocol::{Call, Lenient, Method};
 use crate::replica::Expected;
 use crate::types::{List, Name, RequestId, Sequence};
@@ -85,22 +82,6 @@ impl Pending {
 
     pub(super) fn unfollows(&self, ended: &Follow) -> bool {
         matches!(&self.call.method.0, Some(Method::Follow { follow, is_wanted: false, .. }) if follow == ended)
-    }
-
-    /// Returns why it must not be sent to a group with this format version.
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "older gateways refuse the other calls themselves"
-    )]
-    pub(super) fn too_new_for(&self, version: u8) -> Option<NotExecuted> {
-        let needed = match self.call.method.0.as_ref()? {
-            Method::Follow { follow, .. } if follow.bounds.is_some() => RANGE_FOLLOWS_FROM_VERSION,
-            Method::Command(_, CollectionCommand::Jobs(JobsCommand::Request { .. })) => {
-                REQUESTS_FROM_VERSION
-            }
-            _ => return None,
-        };
-        (version < needed).then_some(NotExecuted::GroupTooOld { version, needed })
     }
 
     pub(super) fn closes_session(&self) -> bool {

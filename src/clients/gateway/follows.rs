@@ -73,7 +73,7 @@ impl Gateway {
         if kind == CollectionKind::Emitter
             && !follow.prefix.is_empty()
             && !node.state.subscribers(&follow.name, &follow.prefix).any(|peer| peer == node.me)
-            && let Some(failure) = self.relays.failure(&follow.name, self.version)
+            && let Some(failure) = self.relays.failure(&follow.name)
         {
             return failure;
         }

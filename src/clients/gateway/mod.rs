@@ -141,8 +141,6 @@ pub struct Gateway {
     next_sweep: Duration,
     /// Whether the node has halted or was removed.
     is_unavailable: bool,
-    /// The format version of the group.
-    version: u8,
     outputs: Vec<GatewayOutput>,
     status: GatewayStatus,
     work: Work,
@@ -291,7 +289,6 @@ impl Gateway {
             batch: Batch::default(),
             next_sweep: Duration::ZERO,
             is_unavailable: false,
-            version: 0,
             outputs: Vec::new(),
             status: GatewayStatus::default(),
             work: Work::default(),
@@ -394,7 +391,6 @@ impl Gateway {
         self.answer_probes(node);
 
         let serving = node.serving();
-        self.version = serving.state.members().version();
         self.serve_reads(&serving);
         self.report_renewals(&serving);
         self.continue_search(&serving);
@@ -439,7 +435,7 @@ impl Gateway {
             || !self.arrivals.is_empty()
             || !self.searchers.is_empty()
             || !self.copiers.is_empty()
-            || self.relays.may_request(self.version);
+            || self.relays.may_request();
         if has_work {
             return self.now;
         }

@@ -11,7 +11,7 @@ use super::connection::Connection;
 use super::room::{MODEST_RESULT, Reserved};
 use crate::clients::ids::ConnectionId;
 use crate::clients::limits::{USER_WINDOW, duration};
-use crate::commands::{Operation, PopBound, RESULT_LIMITS_FROM_VERSION};
+use crate::commands::{Operation, PopBound};
 use crate::interface::{Outcome, RequestKind, Unknown};
 use crate::node::Serving;
 
@@ -66,10 +66,8 @@ impl Gateway {
         }
 
         room.reserve(bytes, pool);
-        if node.state.members().version() >= RESULT_LIMITS_FROM_VERSION {
-            let narrow = |bytes: u64| u32::try_from(bytes).expect("a result fits into a frame");
-            *bound = Some(PopBound { room: narrow(bytes), limit: narrow(limit) });
-        }
+        let narrow = |bytes: u64| u32::try_from(bytes).expect("a result fits into a frame");
+        *bound = Some(PopBound { room: narrow(bytes), limit: narrow(limit) });
 
         let is_first = command.sequence == command.answered_below;
         Reservation::Made(Reserved { bytes, is_first })

@@ -6,19 +6,18 @@ use core::mem::take;
 
 use super::access::Access;
 use super::connection::Connection;
-use crate::commands::{CollectionCommand, JobsCommand, ORIGINS_FROM_VERSION, Pusher, Query};
+use crate::commands::{CollectionCommand, JobsCommand, Pusher, Query};
 use crate::protocol::Method;
 
 impl Connection {
-    /// Completes a call for a group with this format version.
+    /// Adds the user of this connection to a call.
     ///
-    /// A plain push must succeed wherever it did without a pusher. So it gets none in an older group, or if the
-    /// command could then exceed `max_entry_bytes`.
-    pub(super) fn add_user(&self, method: &mut Method, version: u8, max_entry_bytes: u64) {
+    /// A plain push must succeed wherever it did without a pusher. So it gets none if the command could then
+    /// exceed `max_entry_bytes`.
+    pub(super) fn add_user(&self, method: &mut Method, max_entry_bytes: u64) {
         let user = &self.admission.as_ref().expect("it makes calls").user;
         let has_room = |bytes: u64, parts: u64| {
-            version >= ORIGINS_FROM_VERSION
-                && bytes + parts * (user.len_u64() + PART_OVERHEAD) <= max_entry_bytes
+            bytes + parts * (user.len_u64() + PART_OVERHEAD) <= max_entry_bytes
         };
 
         if let Method::Read(Query::JobResult { query, .. }) = method {

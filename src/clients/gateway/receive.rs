@@ -11,7 +11,7 @@ use super::work::{DECODED_ITEM_BYTES, STEP_WORK};
 use crate::clients::ids::{CallId, ConnectionId, PingId};
 use crate::clients::limits::{MAX_HELLO_BYTES, MAX_PENDING_CALLS};
 use crate::collections::count_cbor_items;
-use crate::commands::{CLIENTS_FROM_VERSION, MAX_STEPS, Operation};
+use crate::commands::{MAX_STEPS, Operation};
 use crate::interface::{CommandId, ExpectedTypes, NotExecuted, Outcome, Request, RequestKind};
 use crate::protocol::{Call, Goodbye, Items, Method, ToGateway};
 use crate::types::{Bytes, Identity, Index, Name, Shape, Ticks};
@@ -229,10 +229,9 @@ impl Gateway {
         }
 
         if let Some(method) = &mut call.method.0 {
-            connection.add_user(method, self.version, self.max_entry_bytes);
+            connection.add_user(method, self.max_entry_bytes);
         }
 
-        let has_session = call.session.is_some();
         let caller = Caller {
             owner: Identity::of_client(connection.lease.unwrap_or(Index::ZERO)),
             limited_user: connection.access.limited().map(|rights| &rights.user),
@@ -242,15 +241,6 @@ impl Gateway {
             self.reply(id, call_id, Outcome::NotExecuted(NotExecuted::NotForClients));
             return Ok(());
         };
-
-        // In a session of the program, it would reach members that know no owners of this kind. The opening
-        // of the client's own session is left to the node, which waits if the version may follow soon.
-        if has_session && self.version < CLIENTS_FROM_VERSION {
-            let reason =
-                NotExecuted::GroupTooOld { version: self.version, needed: CLIENTS_FROM_VERSION };
-            self.reply(id, call_id, Outcome::NotExecuted(reason));
-            return Ok(());
-        }
 
         let call = WaitingCall { id: call_id, request, arrived_at };
         self.calls.enqueue(id, connection, call);

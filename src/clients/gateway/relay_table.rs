@@ -4,8 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::clients::ids::ConnectionId;
-use crate::delivery::RELAYS_FROM_VERSION;
-use crate::interface::{NotExecuted, Outcome};
+use crate::interface::Outcome;
 use crate::types::{Name, SortedMap, SortedSet};
 
 #[derive(Debug, Default)]
@@ -40,16 +39,12 @@ pub(super) enum RelayState {
 }
 
 impl RelayTable {
-    pub(super) fn may_request(&self, version: u8) -> bool {
-        !self.due.is_empty() && self.pending < MAX_PENDING && version >= RELAYS_FROM_VERSION
+    pub(super) fn may_request(&self) -> bool {
+        !self.due.is_empty() && self.pending < MAX_PENDING
     }
 
     /// Returns why the member does not relay an emitter.
-    pub(super) fn failure(&self, emitter: &Name, version: u8) -> Option<Outcome> {
-        if version < RELAYS_FROM_VERSION {
-            let reason = NotExecuted::GroupTooOld { version, needed: RELAYS_FROM_VERSION };
-            return Some(Outcome::NotExecuted(reason));
-        }
+    pub(super) fn failure(&self, emitter: &Name) -> Option<Outcome> {
         let RelayState::Refused(outcome) = &self.by_emitter.get(emitter)?.state else {
             return None;
         };

@@ -14,7 +14,7 @@ use super::relay_table::{Relay, RelayState};
 use crate::clients::ids::ConnectionId;
 use crate::collections::emitter::state::events_of;
 use crate::commands::{CollectionKind, SubscriptionChange};
-use crate::delivery::{RELAYS, RELAYS_FROM_VERSION};
+use crate::delivery::RELAYS;
 use crate::interface::{Follow, Input, NotExecuted, Outcome, Request, RequestKind};
 use crate::node::Serving;
 use crate::types::{Bytes, Name, SortedSet};
@@ -37,8 +37,7 @@ impl Gateway {
         });
         relay.used_at = self.now;
 
-        let waits = self.version >= RELAYS_FROM_VERSION
-            && matches!(relay.state, RelayState::Subscribing | RelayState::Postponed);
+        let waits = matches!(relay.state, RelayState::Subscribing | RelayState::Postponed);
         if waits {
             self.relays.waiters.insert(id);
         }
@@ -69,7 +68,7 @@ impl Gateway {
     }
 
     pub(super) fn make_subscriptions(&mut self, add: &mut dyn FnMut(Input)) {
-        while self.relays.may_request(self.version)
+        while self.relays.may_request()
             && let Some(name) = self.relays.due.pop()
         {
             let event = name.as_str().as_bytes().into();

@@ -66,7 +66,6 @@ impl Gateway {
                 answer.drop_entries();
                 bytes = answer.size();
             }
-            // Only a pop without a bound, before format version 5, can be larger.
             bytes <= LARGEST_RESULT
         } else if bytes > connection.max_result_bytes(self.settings.max_waiting_bytes) {
             false

@@ -220,8 +220,8 @@ impl Gateway {
     }
 
     fn welcome(&mut self, id: ConnectionId, node: &Serving<'_>) {
-        // A node that has applied nothing has only default limits.
-        let is_ready = !self.is_unavailable && node.applied.get() > 0;
+        // A node that has applied nothing, and so has only default limits, accepts no calls either.
+        let is_ready = !self.is_unavailable && node.state.accepts_calls();
         let Some(group) = node.group.filter(|_| is_ready) else {
             self.close(id, Goodbye::Unavailable);
             return;

@@ -23,8 +23,7 @@ use crate::types::{ShownTypes, Ticks};
 /// A queue of jobs of the type `T`, whose pushers await results of the type `R`.
 ///
 /// On servers and clients, `request` and `serve` of the node make these calls for you. The
-/// [manual](crate::manual::jobs#answer-requests) shows them. The commands of a request need
-/// [format version 6](crate::NotExecuted::GroupTooOld), and the others version 5.
+/// [manual](crate::manual::jobs#answer-requests) shows them.
 ///
 /// A *user* is a limited client's user, a trusted client's user, or all members together.
 ///
@@ -51,7 +50,7 @@ use crate::types::{ShownTypes, Ticks};
 ///   results. The group does not compare the type of results.
 /// - **The budget.** The results of all queues may take a fifth of the [limit of the state](crate::set_state_limit), and do not
 ///   count against that limit. Without room, `request`, `ask` and `complete` fail with
-///   [`ResultsFull`](crate::Refusal::ResultsFull). Before format version 6, results count as part of the state instead.
+///   [`ResultsFull`](crate::Refusal::ResultsFull).
 /// - **The share of a user.** A user has room while its results stay smaller than four times the free budget, and always for its
 ///   first result if any room is left. Each request that has not ended counts as a small result. For a limited user, the results of
 ///   all queues count together, so that user can take four fifths of the budget. Once results take about that much, each check of
@@ -64,11 +63,11 @@ use crate::types::{ShownTypes, Ticks};
 /// - **Results that wait.** Without room, a worker of a node keeps its result, and sends it again once there is room. So does
 ///   a transaction with `complete` in the worker's function, unless that call has its own timeout or session. Later calls may
 ///   overtake it, and it is refused if only another of its calls lacks room.
-///   While two results of a user wait, workers skip the jobs of that user in this queue, from format version 7 on.
+///   While two results of a user wait, workers skip the jobs of that user in this queue.
 ///   [`Jobs::claim`] still gets them, and if such an attempt fails after a refused `complete`, it does not count.
 /// - **The memory of `serve`.** One call of `serve` starts no further request while two conditions hold: its waiting results
 ///   take 64 MiB or more, and their number exceeds its [concurrency](Service::with_concurrency) plus one. Each result counts
-///   as at least 64 KiB. From format version 7 on, workers skip a user with two waiting results, so one user alone
+///   as at least 64 KiB. Workers skip a user with two waiting results, so one user alone
 ///   cannot reach that number.
 /// - **Privacy.** A limited client can read the result of a job, or the reason of its failure, only if its own user has
 ///   pushed that job. The events of a job contain its value.
@@ -126,8 +125,7 @@ pub struct ServiceLimits {
 pub struct SentResult {
     pub receipt: JobReceipt,
     pub bytes: u64,
-    pub is_in_transaction: bool,
-    /// Whether another call of that transaction also needs room for a result.
+    /// Whether another call of its transaction also needs room for a result.
     pub shares_refusal: bool,
 }
 
@@ -310,7 +308,7 @@ impl<R> Call<R> {
             )
         };
         let shares_refusal = commands().filter(needs_room).count() > 1;
-        Some(SentResult { is_in_transaction: true, shares_refusal, ..result })
+        Some(SentResult { shares_refusal, ..result })
     }
 }
 
@@ -318,12 +316,7 @@ fn result_in(command: &CollectionCommand) -> Option<SentResult> {
     let CollectionCommand::Jobs(JobsCommand::Answer { receipt, result }) = command else {
         return None;
     };
-    Some(SentResult {
-        receipt: *receipt,
-        bytes: result.len_u64(),
-        is_in_transaction: false,
-        shares_refusal: false,
-    })
+    Some(SentResult { receipt: *receipt, bytes: result.len_u64(), shares_refusal: false })
 }
 
 impl Call<JobTicket> {

@@ -44,8 +44,7 @@ impl SortedCodec for Cbor {}
 ///
 /// It must encode an `i64` as [`Postcard`] or [`Cbor`] does.
 pub trait CounterCodec: Codec<i64> {
-    /// Whether it encodes as [`Cbor`] does. Counters then need
-    /// [format version 4](crate::NotExecuted::GroupTooOld).
+    /// Whether it encodes as [`Cbor`] does. Counters then add in that encoding.
     const IS_CBOR: bool;
 }
 

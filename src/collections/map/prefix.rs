@@ -55,8 +55,6 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// Each call adds up to 1,024 existing keys, so one is enough for a new map. Later calls change nothing,
     /// so every server may make them when it starts. The index remains until the map is dropped, and is not
     /// part of an export. It contains a copy of each key. `clear` and `import` keep the index.
-    ///
-    /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
     pub fn build_index(&self) -> Call<bool> {
         self.call(Ok(CollectionCommand::Prefix(PrefixCommand::BuildIndex)), flag)
     }
@@ -134,8 +132,6 @@ impl<K, V, C: Codec<K> + Codec<V>> MapPrefix<K, V, C> {
     ///
     /// Emits one [`MapEvent::Remove`] per entry. In a [`Transaction`](crate::Transaction), it counts as
     /// `limit` keys. Without an index, it fails with [`Refusal::NoIndex`](crate::Refusal). O(m log n).
-    ///
-    /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
     pub fn delete_up_to(&self, limit: u64) -> Call<bool> {
         let (prefix, limit) = (self.prefix.clone(), limit.clamp(1, MAX_DELETED));
         self.map.call(Ok(CollectionCommand::Prefix(PrefixCommand::Delete { prefix, limit })), flag)

@@ -179,8 +179,6 @@ impl<K, V, C> MapRange<K, V, C> {
     /// Lets a [client](crate::manual::clients#keys-and-ranges) read these entries locally, and receive their changes.
     /// Completes once they are readable. On a member, it does nothing.
     ///
-    /// A client needs [format version 5](crate::NotExecuted::GroupTooOld).
-    ///
     /// A limited client needs the right to read a prefix that contains the whole range.
     pub fn follow(&self) -> Call<()> {
         self.set_followed(true)

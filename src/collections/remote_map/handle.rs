@@ -168,8 +168,6 @@ impl<K, V, C> RemoteMap<K, V, C> {
     ///
     /// Until the change ends, the waiting calls count against [a limit](crate::manual::guarantees#limits) that all
     /// remote maps of a node share.
-    ///
-    /// Needs format version 7.
     pub fn give_up(&self) -> Call<bool> {
         Call::new(self.request(RemoteCommand::GiveUp), crate::collections::results::flag)
     }

@@ -100,8 +100,7 @@ impl<K, C: Codec<K>> Schedule<K, C> {
     /// [`after`](Schedule::after).
     ///
     /// If the key already has a transaction with this period, the new one replaces it and keeps its
-    /// rhythm. So all servers can make the call when they start. Another period starts from now. While
-    /// the group uses [format version](crate::Config::newest_version) 1, so does another transaction.
+    /// rhythm. So all servers can make the call when they start. Another period starts from now.
     ///
     /// If the group had no majority, it executes the transaction once afterwards, and not once for each
     /// period. A transaction can cancel itself.

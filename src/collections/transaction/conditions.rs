@@ -72,8 +72,6 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     }
 
     /// `key` has a value.
-    ///
-    /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
     pub fn has_key(&self, key: impl EncodeAs<K, C>) -> Condition {
         Condition::new(self, to_find::<K, C>(key).map(ConditionKind::HasKey)).on_map::<K, V, C>()
     }
@@ -109,8 +107,6 @@ impl<T> Record<T> {
     }
 
     /// `field` has a value.
-    ///
-    /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
     #[must_use]
     pub fn has_field<V, C>(&self, field: &Field<V, C>) -> Condition {
         Condition::new(self, Ok(ConditionKind::HasKey(field.name().as_bytes().into())))
@@ -128,24 +124,18 @@ macro_rules! conditions_on_existence {
         impl<$($types),*> $handle<$($types),*> {
             /// The collection exists, even if it is empty. A command on its contents creates it, also one
             /// that changes nothing.
-            ///
-            /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
             #[must_use]
             pub fn exists(&self) -> Condition {
                 Condition::new(self, Ok(ConditionKind::Exists(true)))
             }
 
             /// The collection does not [exist](Self::exists).
-            ///
-            /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
             #[must_use]
             pub fn is_missing(&self) -> Condition {
                 Condition::new(self, Ok(ConditionKind::Exists(false)))
             }
 
             /// The collection exists and is not empty.
-            ///
-            /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
             #[must_use]
             pub fn has_contents(&self) -> Condition {
                 Condition::new(self, Ok(ConditionKind::HasContents))

@@ -1,7 +1,7 @@
 //! The queue in which processes wait for their turns at one key.
 //!
-//! It is a map, since a map keeps the order of insertion, its entries can expire, and a commit can remove one. Format version 3 has all
-//! of its commands. The map only exists while it has entries. `js/src/updates/queue.ts` is its twin.
+//! It is a map, since a map keeps the order of insertion, its entries can expire, and a commit can remove one.
+//! The map only exists while it has entries. `js/src/updates/queue.ts` is its twin.
 //!
 //! A member sees the whole map. If each waiting client did, too, each turn would cost a message to each of them. So the entry [`LAST`]
 //! names the latest place, and a client only follows the place before its own, as in the lock of Craig, Landin and Hagersten. If that

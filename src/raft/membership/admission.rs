@@ -51,8 +51,7 @@ impl Core {
         let Applicant { joiner, role, metadata, capabilities, .. } = applicant;
         let join = Message::Join { joiner: joiner.into(), role, metadata, capabilities };
         self.send_in_group(leader, join);
-        let member = self.configurations.configuration().member(leader.peer);
-        if let Some(member) = member.filter(|_| capabilities.versions.format >= 4) {
+        if let Some(member) = self.configurations.configuration().member(leader.peer) {
             let metadata = member.metadata.clone();
             self.send_in_group(joiner, Message::Redirect { leader: leader.into(), metadata });
         }

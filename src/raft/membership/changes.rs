@@ -97,8 +97,8 @@ impl Leader {
     #[inline]
     pub(crate) fn advance_membership_change(&mut self, core: &mut Core) {
         self.advance_configuration(core);
-        if let Some(needed) = core.first_command_version {
-            self.append_first_command(core, needed);
+        if core.may_lack_first_command {
+            self.append_first_command(core);
         }
         if !self.admin.is_idle() {
             self.advance_admin_requests(core);
@@ -243,30 +243,6 @@ impl Leader {
         }
         core.counters.promotions += ready.len() as u64;
         Some(promoted)
-    }
-
-    /// Returns the configuration with the latest versions that all members support, or `None` if it
-    /// has them.
-    fn with_raised_versions(&self, core: &Core) -> Option<Configuration> {
-        let configuration = core.configurations.configuration();
-        let current = configuration.versions();
-        let mut supported = core.config.versions();
-        if let Some(policy) = core.seats.lobby() {
-            supported.format = supported.format.min(self.lobby_version(core, policy));
-        }
-        supported.unsupported_by(current)?;
-        for peer in core.configurations.others().iter() {
-            if self.is_responsive(core, *peer) {
-                supported = supported.min(self.progress.get(peer)?.capabilities?.versions);
-            } else if core.seats.lobby()?.announced.contains(peer) {
-                supported.schema = current.schema;
-            } else {
-                // The next process of a silent member may support less.
-                return None;
-            }
-        }
-        let raised = supported.max(current);
-        (raised != current).then(|| configuration.with_versions(raised))
     }
 }
 

@@ -15,7 +15,7 @@ use super::discovery::{Discovery, Reply};
 use crate::interface::{DropReason, Event};
 use crate::log::{AutomaticReturn, Founding, Payload};
 use crate::raft::state::{Core, Raft, Role};
-use crate::types::{Configuration, GroupId, Identity, Index, Peer, Term};
+use crate::types::{Configuration, GroupId, Identity, Index, Peer, Term, Versions};
 use crate::wire::Message;
 
 impl Raft {
@@ -127,9 +127,12 @@ impl Core {
     /// Founds a group with these members, and appends its first entry.
     pub(crate) fn found_group(&mut self, members: impl IntoIterator<Item = Peer>) {
         let group = GroupId::new(self.rng.next_u64());
+        // The other founders have not reported what they accept. The first leader raises both versions.
+        let versions = Versions { format: self.config.founding_version, schema: 0 };
         let founding = Founding {
             group,
             configuration: Configuration::from_voters(members)
+                .with_versions(versions)
                 .with_metadata(self.me.peer, &self.config.metadata),
             sessions: self.config.sessions,
             remote_queue: self.config.remote_queue,

@@ -6,7 +6,7 @@
 //! - [`silence`]: how a leader demotes and removes silent members
 //! - [`seats`]: how a new voter replaces a member that is not expected to return
 //! - [`lobby`]: what the leader of a lobby does differently
-//! - [`lobby_version`]: how a lobby switches to the format version that a call needs
+//! - [`versions`]: how a leader raises the format version and the schema version
 //! - [`removal`]: how a removed node learns of its removal
 //! - [`own_status`]: whether this node is a member
 //! - `discovery.rs`, `history.rs` and `replaceable.rs`: the state for founding and joining, for configurations, and
@@ -19,9 +19,9 @@ mod founding;
 pub(super) mod history;
 mod joining;
 mod lobby;
-mod lobby_version;
 mod own_status;
 mod removal;
 pub(super) mod replaceable;
 mod seats;
 mod silence;
+mod versions;

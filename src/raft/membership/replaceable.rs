@@ -1,6 +1,6 @@
-//! The state for the rules in [`seats`](super::seats), [`lobby`](super::lobby) and [`lobby_version`](super::lobby_version).
+//! The state for the rules in [`seats`](super::seats) and [`lobby`](super::lobby).
 
-use crate::types::{LobbyPolicy, Peer, SortedMap, Term, Ticks};
+use crate::types::{LobbyPolicy, Peer, SortedMap, Ticks};
 
 #[derive(Debug, Default)]
 pub(crate) struct Seats {
@@ -10,8 +10,6 @@ pub(crate) struct Seats {
     pub(super) changed_at: u64,
     /// `None` outside a lobby.
     pub(super) lobby: Option<LobbyPolicy>,
-    /// The latest demand of this player for a format version.
-    pub(super) demand: Option<Demand>,
 }
 
 impl Seats {
@@ -20,12 +18,4 @@ impl Seats {
     pub(super) fn lobby(&self) -> Option<&LobbyPolicy> {
         if cfg!(hamok_npm) { None } else { self.lobby.as_ref() }
     }
-}
-
-/// A format version that a call needs, and when this player began to demand it.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Demand {
-    pub(super) version: u8,
-    pub(super) term: Term,
-    pub(super) since: u64,
 }

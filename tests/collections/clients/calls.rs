@@ -198,25 +198,6 @@ fn clients_leave_the_member_its_own_limit() {
 }
 
 #[test]
-fn in_an_older_group_a_client_reads_and_follows() {
-    let mut world =
-        World::with(|config, _| config.newest_version = if config.id.get() == 2 { 3 } else { 4 });
-    let client = world.client(1);
-    world.call(client, SCORES.follow()).unwrap();
-    world.on_member(2, SCORES.set("ada", 1)).unwrap();
-    assert_eq!(world.call(client, SCORES.read("ada")), Ok(Some(1)));
-    assert_eq!(world.view(client).map(&SCORES).get("ada"), Ok(Some(1)));
-    let too_old = Failure::NotExecuted(NotExecuted::GroupTooOld { version: 3, needed: 4 });
-    assert_eq!(world.call(client, SCORES.set("ada", 2)), Err(too_old.clone()));
-    let (session, first) =
-        (world.on_member(0, hamok::open_session()).unwrap(), hamok::Sequence::new(1));
-    assert_eq!(
-        world.call(client, SCORES.set("ada", 2).in_session(session, first, first)),
-        Err(too_old)
-    );
-}
-
-#[test]
 fn large_results_end_no_connection() {
     let mut world = World::with(|_, gateway| gateway.max_waiting_bytes = 20_000);
     let (client, blobs) = (world.client(1), hamok::Map::<u8, String>::new("blobs"));
@@ -260,20 +241,6 @@ fn calls_that_wait_for_a_store_delay_no_others_and_end_with_their_connection() {
     world.move_to(waiting, 2);
     world.advance(25);
     assert_eq!(pending(&world), 0);
-}
-
-#[test]
-fn the_first_command_waits_for_a_version_that_follows_soon() {
-    let mut world =
-        World::with(|config, _| config.newest_version = if config.id.get() == 2 { 3 } else { 4 });
-    world.members[2].config.newest_version = 4;
-    world.members[2].is_isolated = true;
-    world.restart(2);
-    world.restart(1);
-    let client = world.client(1);
-    let pending = world.request(client, patient(SCORES.set("ada", 1)));
-    world.members[2].is_isolated = false;
-    assert_eq!(world.result(pending), Ok(None));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Clients publish to each other, whatever the programs of their members subscribe to.
 
 use hamok::clients::Rights;
-use hamok::{Collection, Emitter, Event, Failure, Map, NodeId, NotExecuted, Refusal};
+use hamok::{Collection, Emitter, Event, Failure, Map, NodeId, Refusal};
 
 use super::World;
 
@@ -97,22 +97,18 @@ fn a_subscription_moves_with_its_client_and_unused_relays_end() {
 
 #[test]
 fn without_a_relay_a_client_needs_the_subscription_of_its_member() {
-    let old = World::with(|config, _| config.newest_version = 4);
-    let too_old = Failure::NotExecuted(NotExecuted::GroupTooOld { version: 4, needed: 5 });
-    let mut occupied = World::new();
+    let mut world = World::new();
     let map = Map::<u8, u8>::new("\0relays");
-    occupied.on_member(0, map.set(1, 1)).unwrap();
+    world.on_member(0, map.set(1, 1)).unwrap();
     let wrong_kind = Failure::Refused(Refusal::WrongKind { actual: map.kind() });
 
-    for (mut world, failure) in [(old, too_old), (occupied, wrong_kind)] {
-        let client = world.client(1);
-        assert_eq!(world.call(client, CHAT.subscribe("said", ())), Err(failure));
+    let client = world.client(1);
+    assert_eq!(world.call(client, CHAT.subscribe("said", ())), Err(wrong_kind));
 
-        world.on_member(1, CHAT.subscribe("said", ())).unwrap();
-        assert_eq!(world.call(client, CHAT.subscribe("said", ())), Ok(true));
-        world.on_member(0, CHAT.publish("said", 1)).unwrap();
-        assert_eq!(payloads(&mut world, client), [1]);
-    }
+    world.on_member(1, CHAT.subscribe("said", ())).unwrap();
+    assert_eq!(world.call(client, CHAT.subscribe("said", ())), Ok(true));
+    world.on_member(0, CHAT.publish("said", 1)).unwrap();
+    assert_eq!(payloads(&mut world, client), [1]);
 }
 
 #[test]

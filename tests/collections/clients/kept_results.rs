@@ -1,7 +1,7 @@
 //! What the group keeps of clients that have ended.
 
+use hamok::Map;
 use hamok::clients::{AtMost, Rights, close_session};
-use hamok::{Config, Map};
 
 use super::{World, patient};
 
@@ -35,18 +35,13 @@ fn a_client_that_closes_its_session_leaves_no_result() {
 }
 
 #[test]
-fn closing_costs_no_log_entry_without_a_session_or_before_version_5() {
-    for version in [4, Config::LATEST_VERSION] {
-        let mut world = World::with(|config, _| config.newest_version = version);
-        let client = world.client(1);
-        if version == 4 {
-            world.call(client, COUNTS.add(0, 1)).unwrap();
-        }
+fn closing_costs_no_log_entry_without_a_session() {
+    let mut world = World::new();
+    let client = world.client(1);
 
-        let before = world.members[0].node.status().last;
-        assert_eq!(world.call(client, close_session()), Ok(()));
-        assert_eq!(world.members[0].node.status().last, before);
-    }
+    let before = world.members[0].node.status().last;
+    assert_eq!(world.call(client, close_session()), Ok(()));
+    assert_eq!(world.members[0].node.status().last, before);
 }
 
 #[test]
@@ -76,8 +71,8 @@ fn commands_around_a_closing_run_once_and_keep_their_results() {
 }
 
 #[test]
-fn the_switch_to_version_5_limits_the_results_of_killed_clients() {
-    let mut world = World::with(|config, _| config.newest_version = 4);
+fn the_results_of_killed_clients_are_limited() {
+    let mut world = World::new();
     let kill_clients = |world: &mut World, count| {
         for _ in 0..count {
             let client = world.client(0);
@@ -85,23 +80,11 @@ fn the_switch_to_version_5_limits_the_results_of_killed_clients() {
             world.clients[client].is_paused = true;
         }
     };
-    kill_clients(&mut world, 70);
-    world.on_member(0, hamok::take_snapshot()).unwrap();
-    assert!(kept(&mut world).iter().all(|bytes| *bytes > 69_000_000));
-    assert!(world.members[0].node.status().load.state_bytes > 60_000_000);
+    kill_clients(&mut world, 40);
+    world.on_member(2, hamok::take_snapshot()).unwrap();
+    assert!(kept(&mut world).iter().all(|bytes| (20 << 20..=32 << 20).contains(bytes)));
 
-    for member in 0..3 {
-        world.members[member].config.newest_version = 5;
-        world.restart(member);
-    }
-    world.until(|world| world.members.iter().all(|member| member.node.status().version == 5));
-    assert!(kept(&mut world).iter().all(|bytes| *bytes <= 32 << 20));
-    assert!(
-        world.members[0].node.status().load.state_bytes <= 32 << 20,
-        "a smaller snapshot follows"
-    );
-
-    // This member learns the version from its snapshot.
+    // This member gets the limit from its snapshot.
     world.restart(2);
     world.advance(60);
     kill_clients(&mut world, 12);

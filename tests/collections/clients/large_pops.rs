@@ -1,9 +1,7 @@
 //! A popped value reaches its client, or stays in its queue.
 
 use hamok::clients::{AtMost, Rights};
-use hamok::{
-    Collection, Config, Failure, Leases, Map, NotExecuted, Queue, Ticks, Transaction, Unknown,
-};
+use hamok::{Collection, Failure, Leases, Map, NotExecuted, Queue, Ticks, Transaction, Unknown};
 
 use super::{World, patient};
 
@@ -13,9 +11,8 @@ const BLOBS: Map<u8, String> = Map::new("blobs");
 /// The limit of one result in these tests.
 const LIMIT: u64 = 100_000;
 
-fn start(version: u8) -> World {
-    World::with(|config, gateway| {
-        config.newest_version = version;
+fn start() -> World {
+    World::with(|_, gateway| {
         gateway.max_waiting_bytes = 2 * LIMIT;
         gateway.max_total_waiting_bytes = 8 * LIMIT;
     })
@@ -42,7 +39,7 @@ fn is_too_large<R>(result: &Result<R, Failure>) -> bool {
 
 #[test]
 fn a_pop_above_the_limit_of_a_result_removes_nothing() {
-    let mut world = start(Config::LATEST_VERSION);
+    let mut world = start();
     for client in [world.client(1), guest(&mut world)] {
         push(&mut world, &[16_000; 7]);
         assert!(is_too_large(&world.call(client, LETTERS.pop_many(7))));
@@ -54,16 +51,8 @@ fn a_pop_above_the_limit_of_a_result_removes_nothing() {
 }
 
 #[test]
-fn before_version_5_such_a_pop_returns_its_values() {
-    let mut world = start(4);
-    let client = guest(&mut world);
-    push(&mut world, &[16_000; 20]);
-    assert_eq!(world.call(client, LETTERS.pop_many(20)).unwrap().len(), 20);
-}
-
-#[test]
 fn a_late_copy_of_a_refused_pop_does_not_run() {
-    let mut world = start(Config::LATEST_VERSION);
+    let mut world = start();
     let client = world.client(1);
     world.call(client, LETTERS.pop()).unwrap();
     push(&mut world, &[16_000; 7]);
@@ -82,7 +71,7 @@ fn a_late_copy_of_a_refused_pop_does_not_run() {
 #[test]
 fn concurrent_pops_of_uneven_values_return_all_of_them_in_order() {
     let sizes = [10, 10, 90_000, 10, 40_000, 90_000, 90_000, 7_000].repeat(5);
-    let mut world = start(Config::LATEST_VERSION);
+    let mut world = start();
     for client in [world.client(1), guest(&mut world)] {
         push(&mut world, &sizes);
         let mut received = Vec::new();
@@ -108,7 +97,7 @@ fn small_pops_do_not_wait_for_each_other() {
 
 #[test]
 fn the_pops_of_many_clients_wait_for_room() {
-    let mut world = start(Config::LATEST_VERSION);
+    let mut world = start();
     let clients = [(); 20].map(|()| world.client(1));
     for client in clients {
         world.call(client, LETTERS.pop()).unwrap();
@@ -129,7 +118,7 @@ fn the_pops_of_many_clients_wait_for_room() {
 
 #[test]
 fn a_waiting_pop_delays_no_renewal_and_does_not_run_after_its_timeout() {
-    let mut world = start(Config::LATEST_VERSION);
+    let mut world = start();
     let leases = Leases::<()>::new("leases");
     let client = world.client(1);
     let lease = world.call(client, leases.open((), Ticks::new(1_000))).unwrap();
@@ -176,7 +165,7 @@ fn a_pop_that_commits_after_the_timeout_of_the_gateway_returns_its_value() {
 
 #[test]
 fn changes_and_old_values_do_not_cost_the_result_of_a_pop() {
-    let mut world = start(Config::LATEST_VERSION);
+    let mut world = start();
     let client = guest(&mut world);
     world.call(client, LETTERS.pop()).unwrap();
     world.on_member(0, BLOBS.set_all((0..8).map(|key| (key, "x".repeat(90_000))))).unwrap();
@@ -193,7 +182,7 @@ fn changes_and_old_values_do_not_cost_the_result_of_a_pop() {
 
 #[test]
 fn a_transaction_is_refused_for_all_its_pops_together() {
-    let mut world = start(Config::LATEST_VERSION);
+    let mut world = start();
     let client = world.client(1);
     push(&mut world, &[60_000]);
     let transaction = |mut transaction: Transaction| {

@@ -1,7 +1,7 @@
 //! Follows of one key and of a range.
 
 use hamok::clients::Rights;
-use hamok::{Ascending, Collection, Denial, Event, Failure, Map, NotExecuted, ViewError};
+use hamok::{Ascending, Denial, Event, Failure, Map, NotExecuted, ViewError};
 
 use super::{World, denied};
 
@@ -78,17 +78,4 @@ fn one_key_needs_a_right_but_no_index() {
     let view = world.view(client);
     assert_eq!(view.map(&CHAT).contains_key((1, Ascending(1))), Ok(true));
     assert_eq!(view.map(&CHAT).contains_key((1, Ascending(2))), Err(ViewError::NotFollowed));
-}
-
-#[test]
-fn a_group_that_may_have_older_gateways_refuses_a_range() {
-    let mut world = World::with(|config, _| config.newest_version = 4);
-    let client = world.client(1);
-
-    let too_old = NotExecuted::GroupTooOld { version: 4, needed: 5 };
-    assert_eq!(
-        world.call(client, CHAT.prefix_range(1, 5..).follow()),
-        Err(Failure::NotExecuted(too_old))
-    );
-    assert_eq!(world.call(client, CHAT.prefix(1).unwrap().follow()), Ok(()));
 }

@@ -63,18 +63,6 @@ fn a_worker_sees_who_has_pushed() {
 }
 
 #[test]
-fn an_older_group_records_no_pusher_and_keeps_no_result() {
-    let mut world = World::with(|config, _| config.newest_version = 4);
-    let ada = world.customer("ada");
-    world.call(ada, JOBS.push(1)).unwrap();
-    world.on_member(0, JOBS.push(2)).unwrap();
-
-    assert_eq!([(); 2].map(|()| world.next_order().pusher), [Pusher::Unknown, Pusher::Unknown]);
-    let too_old = NotExecuted::GroupTooOld { version: 4, needed: 5 };
-    assert_eq!(world.call(ada, patient(ORDERS.ask(3))), Err(Failure::NotExecuted(too_old)));
-}
-
-#[test]
 fn a_push_without_room_for_its_user_succeeds_and_is_not_trusted() {
     let mut world = World::with(|config, _| config.max_entry_bytes = 2_000);
     let texts = Jobs::<String>::new("texts");

@@ -15,14 +15,9 @@ const fn service(name: &'static str) -> Service<u8, String> {
     Service::new(Jobs::new(name))
 }
 
-/// Returns a group whose third member accepts only this format version, and two limited users.
-fn start(version: u8) -> (World, [usize; 2]) {
-    let mut world = World::with(|config, _| {
-        if config.id.get() == 2 {
-            config.newest_version = version;
-        }
-    });
-    world.until(|world| world.members.iter().all(|it| it.node.status().version == version));
+/// Returns a group and two limited users.
+fn start() -> (World, [usize; 2]) {
+    let mut world = World::new();
     world.on_member(0, set_state_limit(Some(5 * BUDGET))).unwrap();
 
     let users = ["eve", "ada"].map(|user| {
@@ -60,39 +55,35 @@ fn used(world: &World) -> u64 {
 }
 
 #[test]
-fn from_version_8_on_the_unread_results_of_a_limited_user_leave_room_for_others() {
-    for (version, of_ada) in [(7, Err(FULL)), (8, Ok(true))] {
-        for leave_result in [request, ask] {
-            let (mut world, [eve, ada]) = start(version);
-            for service in &SERVICES {
-                while leave_result(&mut world, eve, service).is_ok() {}
-            }
-
-            assert_eq!(used(&world) <= BUDGET * 4 / 5, version == 8, "{}", used(&world));
-            assert_eq!(request(&mut world, ada, &SERVICES[0]), of_ada);
+fn the_unread_results_of_a_limited_user_leave_room_for_others() {
+    for leave_result in [request, ask] {
+        let (mut world, [eve, ada]) = start();
+        for service in &SERVICES {
+            while leave_result(&mut world, eve, service).is_ok() {}
         }
+
+        assert!(used(&world) <= BUDGET * 4 / 5, "{}", used(&world));
+        assert_eq!(request(&mut world, ada, &SERVICES[0]), Ok(true));
     }
 }
 
 #[test]
-fn from_version_8_on_the_expired_requests_of_a_limited_user_leave_room_for_others() {
-    for (version, of_ada) in [(7, Err(FULL)), (8, Ok(true))] {
-        let (mut world, [eve, ada]) = start(version);
-        for service in &SERVICES {
-            for _ in 0..50 {
-                _ = world.call(eve, service.request(0, TIME));
-            }
+fn the_expired_requests_of_a_limited_user_leave_room_for_others() {
+    let (mut world, [eve, ada]) = start();
+    for service in &SERVICES {
+        for _ in 0..50 {
+            _ = world.call(eve, service.request(0, TIME));
         }
-        world.advance(TIME.get() + 50);
-
-        assert!(used(&world) > BUDGET / 4, "{}", used(&world));
-        assert_eq!(request(&mut world, ada, &SERVICES[0]), of_ada);
     }
+    world.advance(TIME.get() + 50);
+
+    assert!(used(&world) > BUDGET / 4, "{}", used(&world));
+    assert_eq!(request(&mut world, ada, &SERVICES[0]), Ok(true));
 }
 
 #[test]
 fn a_share_outlasts_a_snapshot_and_is_free_again_without_its_queue() {
-    let (mut world, [eve, _]) = start(8);
+    let (mut world, [eve, _]) = start();
     let [first, second, ..] = &SERVICES;
     while request(&mut world, eve, first).is_ok() {}
 
@@ -113,7 +104,7 @@ fn a_share_outlasts_a_snapshot_and_is_free_again_without_its_queue() {
 
 #[test]
 fn the_unread_results_of_a_trusted_user_do_not_block_its_other_services() {
-    let (mut world, _) = start(8);
+    let (mut world, _) = start();
     let program = world.client(0);
     while request(&mut world, program, &SERVICES[0]).is_ok() {}
     assert_eq!(request(&mut world, program, &SERVICES[1]), Ok(true));

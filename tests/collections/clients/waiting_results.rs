@@ -11,8 +11,8 @@ const PAYMENTS: Jobs<u16> = Jobs::new("payments").with_max_attempts(1);
 const TIME: Ticks = Ticks::new(5_000);
 
 /// Asks the jobs from 1 to `count`, and fills the budget with the result of another one.
-fn without_room(size: u64, version: u8, count: u16) -> Cluster {
-    let mut cluster = Cluster::with_config(size, |config| config.newest_version = version).unwrap();
+fn without_room(size: u64, count: u16) -> Cluster {
+    let mut cluster = Cluster::new(size).unwrap();
     cluster.call(set_state_limit(Some(1_000_000))).unwrap();
     for value in 0..=count {
         cluster.call(REPORTS.ask(value)).unwrap();
@@ -42,28 +42,23 @@ fn refuse_result(cluster: &mut Cluster, claim: Call<JobClaim>) -> JobReceipt {
 }
 
 #[test]
-fn from_version_7_on_a_refused_result_only_excuses_its_own_manual_attempt() {
-    for (version, failed) in [(6, [0, 0]), (7, [1, 1])] {
-        let mut cluster = without_room(1, version, 2);
-        cluster.call(PAYMENTS.push(17)).unwrap();
-        let payment = take(&mut cluster, PAYMENTS.claim(1, TIME)).receipt;
-        let manual = refuse_result(&mut cluster, JOBS.claim(1, TIME));
-        let of_worker = refuse_result(&mut cluster, JOBS.claim_for_worker(TIME));
+fn a_refused_result_only_excuses_its_own_manual_attempt() {
+    let mut cluster = without_room(1, 2);
+    cluster.call(PAYMENTS.push(17)).unwrap();
+    let payment = take(&mut cluster, PAYMENTS.claim(1, TIME)).receipt;
+    let manual = refuse_result(&mut cluster, JOBS.claim(1, TIME));
+    let of_worker = refuse_result(&mut cluster, JOBS.claim_for_worker(TIME));
 
-        for (queue, receipt) in [(PAYMENTS, payment), (JOBS, manual), (JOBS, of_worker)] {
-            assert_eq!(cluster.call(queue.retry(receipt, Ticks::ZERO, "failed")), Ok(true));
-        }
-        assert_eq!(
-            [PAYMENTS, JOBS].map(|queue| cluster.node(1).jobs(&queue).counts().failed),
-            failed
-        );
-        assert_eq!(take(&mut cluster, JOBS.claim(1, TIME)).receipt.job(), manual.job());
+    for (queue, receipt) in [(PAYMENTS, payment), (JOBS, manual), (JOBS, of_worker)] {
+        assert_eq!(cluster.call(queue.retry(receipt, Ticks::ZERO, "failed")), Ok(true));
     }
+    assert_eq!([PAYMENTS, JOBS].map(|queue| cluster.node(1).jobs(&queue).counts().failed), [1, 1]);
+    assert_eq!(take(&mut cluster, JOBS.claim(1, TIME)).receipt.job(), manual.job());
 }
 
 #[test]
 fn workers_skip_a_long_backlog_and_get_it_later_in_its_order() {
-    let mut cluster = without_room(3, 7, 600);
+    let mut cluster = without_room(3, 600);
     cluster.call(JOBS.push(999)).unwrap();
     let waiting = [(); 2].map(|()| refuse_result(&mut cluster, JOBS.claim_for_worker(TIME)));
 

@@ -194,13 +194,12 @@ fn a_store_that_has_lost_data_causes_no_handover() {
 }
 
 #[test]
-fn batches_need_format_version_6_and_the_stores_of_all_members() {
+fn batches_need_the_stores_of_all_members() {
     let sizes = |group: &mut Group| {
         let leader = group.leader();
         queue_sets(group, leader, 3);
         execute_all(group)
     };
-    assert_eq!(sizes(&mut group_with(|config| config.newest_version = 5)), [1, 1, 1]);
 
     let mut group = group_with(|_| {});
     let follower = group.follower();

@@ -128,20 +128,6 @@ fn a_read_of_the_entries_of_another_group_advises_to_adopt_them() {
 }
 
 #[test]
-fn an_older_group_has_the_problem_on_its_leader_and_gives_nothing_up() {
-    let mut group = group_with(|config| config.newest_version = 6);
-    let leader = group.leader();
-    group.submit(leader, set("bad", "1"));
-    let last = group.status(leader).last;
-    group.run_store(STALL, refuses_bad_keys);
-
-    assert!(group.store_problem(leader).is_some_and(|text| text.contains("a foreign key")));
-    let too_old = NotExecuted::GroupTooOld { version: 6, needed: 7 };
-    assert_eq!(group.call(leader, USERS.give_up()), Err(Failure::NotExecuted(too_old)));
-    assert_eq!(group.status(leader).last, last);
-}
-
-#[test]
 fn a_read_that_keeps_failing_is_a_problem_of_its_member_for_a_while() {
     let mut group = group_with(|_| {});
     let follower = group.follower();
@@ -248,17 +234,15 @@ fn a_change_outlasts_a_short_fault_of_its_key_and_a_long_one_of_all_reads() {
 }
 
 #[test]
-fn an_uncertain_write_ends_as_unknown_with_a_gap_in_each_version() {
-    for version in [6, 7] {
-        let mut group = group_with(|config| config.newest_version = version);
-        let pending = group.submit(1, set("a", "1"));
-        let uncertain = RemoteOutcome::Done(RemoteAnswer::Uncertain(StoreError::new("timeout")));
-        group.run_store(3, |_| Some(RemoteResult::PlainCompleted(uncertain.clone())));
+fn an_uncertain_write_ends_as_unknown_with_a_gap() {
+    let mut group = group_with(|_| {});
+    let pending = group.submit(1, set("a", "1"));
+    let uncertain = RemoteOutcome::Done(RemoteAnswer::Uncertain(StoreError::new("timeout")));
+    group.run_store(3, |_| Some(RemoteResult::PlainCompleted(uncertain.clone())));
 
-        let (ticket, reply) = group.reply(pending);
-        assert_eq!(reply.uncertain_store_error().is_some(), version == 7);
-        assert_eq!((ticket.redeem(reply), group.gaps(2)), (Err(LOST), 1));
-    }
+    let (ticket, reply) = group.reply(pending);
+    assert!(reply.uncertain_store_error().is_some());
+    assert_eq!((ticket.redeem(reply), group.gaps(2)), (Err(LOST), 1));
 }
 
 #[test]

@@ -9,9 +9,9 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::text;
+use crate::support::Text;
 use crate::support::group::Group;
 use crate::support::store::Store;
-use crate::support::{Text, format_version};
 
 const NAMES: [&str; 6] = ["m0", "m1", "m2", "m3", "m4", "m5"];
 const MAX_CALLS: usize = 2;
@@ -78,9 +78,8 @@ struct Run {
 }
 
 impl Run {
-    fn new(version: u8, step_budget_bytes: u64) -> Self {
+    fn new(step_budget_bytes: u64) -> Self {
         let mut group = Group::settled(3, |config| {
-            config.newest_version = version;
             config.request_timeout = Ticks::new(60);
             (config.max_log_entries, config.trailing_log_bytes) = (20, 0);
             config.max_remote_retry = Ticks::new(8);
@@ -189,9 +188,8 @@ proptest! {
     fn operations_of_many_maps_take_effect_once_with_small_limits(
         actions in prop::collection::vec(action(), 1..160),
         step_budget_bytes in prop::sample::select(vec![1_u64, 64, 300, 100_000]),
-        version in format_version(),
     ) {
-        let mut run = Run::new(version, step_budget_bytes);
+        let mut run = Run::new(step_budget_bytes);
         actions.iter().for_each(|action| run.apply(action));
         run.recover();
         for at in 1..=3 {

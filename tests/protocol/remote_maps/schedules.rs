@@ -7,7 +7,6 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::{USERS, fence, set, text};
-use crate::support::format_version;
 use crate::support::group::{Group, Pending};
 
 #[derive(Clone, Debug)]
@@ -65,10 +64,9 @@ struct Run {
 }
 
 impl Run {
-    fn new(version: u8, has_batches: bool) -> Self {
+    fn new(has_batches: bool) -> Self {
         let mut group = Group::settled(3, |config| {
             config.store_executes_batches = has_batches;
-            config.newest_version = version;
             config.request_timeout = Ticks::new(40);
             (config.max_log_entries, config.trailing_log_bytes) = (20, 0);
             config.max_remote_retry = Ticks::new(8);
@@ -191,10 +189,9 @@ proptest! {
     #[test]
     fn each_operation_takes_effect_once_and_returns_its_result(
         actions in prop::collection::vec(action(), 1..120),
-        version in format_version(),
         has_batches in prop::bool::weighted(0.8),
     ) {
-        let mut run = Run::new(version, has_batches);
+        let mut run = Run::new(has_batches);
         actions.iter().for_each(|action| run.apply(action));
         run.recover();
         let group = &mut run.group;
@@ -233,9 +230,8 @@ proptest! {
     #[test]
     fn one_long_tick_equals_many_short_ones(
         actions in prop::collection::vec((0..6_u8, 1..40_u64), 1..40),
-        version in format_version(),
     ) {
-        let start = || Group::settled(1, |config| config.newest_version = version);
+        let start = || Group::settled(1, |_| {});
         let mut groups = [start(), start()];
         groups.iter_mut().for_each(|group| group.executes_calls = false);
         for (what, ticks) in actions {

@@ -84,9 +84,6 @@ pub(crate) fn run(seed: u64) {
         let bootstrap = Bootstrap::Discover { peers: peers.clone() };
         let mut config = Config::latest(*id, Incarnation::new(7), bootstrap);
         config.max_entry_bytes = 60_000;
-        if seed % 16 == 6 {
-            config.newest_version = 4;
-        }
         if seed % 2 == 1 {
             (config.sessions.window, config.sessions.lifetime_entries) = (4, 6);
             config.max_pending_requests = 4;

@@ -13,7 +13,6 @@ pub(crate) struct Sessions {
     entries: Vec<Predicted>,
     /// The number of entries without those with time.
     age: u64,
-    version: u8,
 }
 
 #[derive(Debug, Default)]
@@ -110,7 +109,6 @@ impl Sessions {
     }
 
     fn apply(&mut self, entry: &Entry, limits: SessionLimits, predicted: &mut Predicted) {
-        self.version = entry.configuration().map_or(self.version, |it| it.version());
         if entry.command().is_none() && matches!(entry.content(), Some(EntryContent::Time(_))) {
             return;
         }
@@ -161,7 +159,7 @@ impl Sessions {
             Fate::Outdated
         } else if session.executed.contains(&number) {
             Fate::Duplicate
-        } else if number > next && session.owner.is_some() && self.version >= 4 {
+        } else if number > next && session.owner.is_some() {
             Fate::Skipped
         } else {
             session.executed.push(number);

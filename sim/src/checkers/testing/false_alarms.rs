@@ -1,8 +1,8 @@
 //! Correct runs that a checker has rejected. Each test asserts that its group reaches the situation.
 
 use hamok::{
-    Bytes, Call, DropReason, Event, Incarnation, Input, MemberChange, NodeId, Outcome, Output,
-    Peer, RequestId, Role, Ticks, Unknown, change_members, transfer_leadership,
+    Bytes, Call, Config, DropReason, Event, Incarnation, Input, MemberChange, NodeId, Outcome,
+    Output, Peer, RequestId, Role, Ticks, Unknown, change_members, transfer_leadership,
 };
 
 use super::group::Group;
@@ -149,34 +149,26 @@ fn a_node_may_drop_the_message_of_an_abandoned_founder() {
 }
 
 #[test]
-fn only_a_lobby_may_switch_to_a_version_that_a_silent_member_supports() {
-    let mut recording = Recording::of_healthy(3);
-    let switches = |it: &RecordedStep| {
-        it.before.role == Role::Leader
-            && it.after.configuration.version() > it.before.configuration.version()
-    };
-    recording.find_step(switches).node_state().ticks += 100;
-    let last = recording
-        .events
-        .iter()
-        .position(|it| matches!(it, RecordedEvent::Step(step) if switches(step)));
-    recording.events.truncate(last.unwrap() + 1);
+fn only_the_step_to_version_8_may_ignore_a_silent_member() {
+    let objects = |configure: fn(&mut Config)| {
+        let mut recording = Group::founded(3, configure).recording;
+        let switches = |it: &RecordedStep| {
+            it.before.role == Role::Leader
+                && it.after.configuration.version() > it.before.configuration.version()
+        };
+        recording.find_step(switches).node_state().ticks += 100;
+        let last = recording
+            .events
+            .iter()
+            .position(|it| matches!(it, RecordedEvent::Step(step) if switches(step)));
+        recording.events.truncate(last.unwrap() + 1);
 
-    let objects = |recording: &Recording, is_lobby| {
-        let mut checker = SilentMembers::default();
-        if is_lobby {
-            checker.on_lobby();
-        }
-        recording.replay(&mut checker).is_err_and(|it| it.to_string().contains("silent or older"))
+        let result = recording.replay(&mut SilentMembers::default());
+        result.is_err_and(|it| it.to_string().contains("silent or older"))
     };
-    assert!(objects(&recording, false) && !objects(&recording, true));
 
-    for event in &mut recording.events {
-        if let RecordedEvent::Start(id, nodes) = event {
-            nodes.get_mut(id).unwrap().config.newest_version = 1;
-        }
-    }
-    assert!(objects(&recording, true));
+    assert!(objects(|config| config.newest_version += 1));
+    assert!(!objects(|config| config.founding_version = 1));
 }
 
 /// The simulator of whole servers gives a late leader a low priority, to excuse its handover.

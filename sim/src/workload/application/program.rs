@@ -152,7 +152,7 @@ impl Server {
 
     /// Adds to a count and reads it, without waiting in between. The results show the order of the calls.
     async fn count(&self) {
-        let (key, is_ordered) = (self.below(2), self.node.status().version >= 4);
+        let key = self.below(2);
         let add = async |_| match self.below(3) {
             0 => self.node.call(COUNTS.add(key, 1)).await,
             _ => self.node.retry(COUNTS.add(key, 1)).await,
@@ -162,7 +162,7 @@ impl Server {
         let mut sums: Vec<i64> = sums.into_iter().flatten().flatten().collect();
         sums.extend(read.ok().map(|count| count.unwrap_or(0)));
         let text = format!("calls have lost their order: {sums:?}");
-        self.app.ledger().require(sums.is_sorted() || !is_ordered, text);
+        self.app.ledger().require(sums.is_sorted(), text);
     }
 
     async fn work(&self) {
@@ -304,14 +304,13 @@ impl Server {
             let begun = self.now();
             let had_blocked = self.has_blocked.load(Relaxed);
             let is_online = self.node.retry(ONLINE.set(id.get(), ())).await.is_ok();
-            let can_end = self.node.status().version >= 3;
             self.shutdowns.fetch_add(1, Relaxed);
             self.app.ledger().shutting_down.insert(id);
             let _wound_down = self.node.wind_down(self.time(3000)).await;
             self.app.ledger().shutting_down.remove(&id);
             let remains = self.node.read(|node| node.map(&ONLINE).get(id.get())) != Ok(None);
             let was_blocked = !had_blocked && self.has_blocked.load(Relaxed);
-            if is_online && can_end && remains && !was_blocked {
+            if is_online && remains && !was_blocked {
                 self.app.ledger().suspect(
                     id,
                     begun,

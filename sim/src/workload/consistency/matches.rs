@@ -1,8 +1,7 @@
 //! Transactions that begin and end matches, and let players join and leave them.
 //!
 //! Each player is stored twice: under the prefix of the match in one map, and in a map per match. On every
-//! node both must agree, and nothing may remain of a match that has ended. The calls also go to groups with
-//! an older format version, which must keep most of them out of the log.
+//! node both must agree, and nothing may remain of a match that has ended.
 
 use std::collections::BTreeSet;
 
@@ -104,9 +103,7 @@ fn inconsistency(node: &Node, game: u64) -> Option<String> {
     let scanned: BTreeSet<_> = all.keys().flatten().filter(|key| key.0 == game).collect();
     let listed: BTreeSet<_> = node.map(&players).keys().flatten().map(|it| (game, it)).collect();
     let indexed = all.with_prefix(&seats(game)).map(|found| found.flatten().map(|(key, ())| key));
-    let mistake = if game == 0 && indexed.is_ok() && !all.is_empty() && node.status().version < 3 {
-        "an older group has an index"
-    } else if indexed.is_ok_and(|keys| keys.ne(scanned.iter().copied())) {
+    let mistake = if indexed.is_ok_and(|keys| keys.ne(scanned.iter().copied())) {
         "the index differs from the seats"
     } else if scanned != listed {
         "the players differ from the seats"

@@ -27,8 +27,6 @@ pub(super) struct Draw<'a> {
     /// Whether it draws a part of a scheduled transaction, which no process can own.
     pub(super) is_scheduled: bool,
     pub(super) uses: Vec<Use>,
-    /// Whether a part needs format version 3.
-    pub(super) is_recent: bool,
     pub(super) renews: Option<Lease>,
 }
 
@@ -151,22 +149,14 @@ impl Draw<'_> {
         (!all.is_empty()).then(|| *self.rng.pick(all))
     }
 
-    /// Decides whether to use something that needs format version 3. Older groups must keep it out of the log.
-    pub(super) fn recent(&mut self) -> Option<()> {
-        let is_used = self.state.version >= 3 || self.rng.chance(100_000);
-        self.is_recent |= is_used;
-        is_used.then_some(())
-    }
-
     /// Repeats a draw until it succeeds.
     pub(super) fn retry<T>(&mut self, draw: impl Fn(&mut Self) -> Option<T>) -> T {
-        let (uses, is_recent) = (self.uses.len(), self.is_recent);
+        let uses = self.uses.len();
         loop {
             if let Some(drawn) = draw(self) {
                 return drawn;
             }
             self.uses.truncate(uses);
-            self.is_recent = is_recent;
         }
     }
 }

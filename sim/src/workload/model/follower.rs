@@ -31,7 +31,6 @@ pub(super) struct SentCall {
     /// The last entry that was applied by then.
     pub(super) after: Index,
     pub(super) uses: Vec<Use>,
-    pub(super) is_recent: bool,
     /// A node has answered that it will never be executed.
     pub(super) is_excluded: bool,
     /// The result of a command, or those of a read from each of these indexes on.
@@ -50,7 +49,6 @@ impl Follower {
         (state.now.index, state.now.has_armed) = (entry.id().index, false);
         state.reported = changes.iter().filter_map(Changed::decode).collect();
         if let Some(configuration) = entry.configuration() {
-            state.version = configuration.version();
             state.members = configuration.peers().collect();
         }
         if entry.restarts_clock() {
@@ -80,11 +78,6 @@ impl Follower {
         if full.is_some_and(|it| it.refused) {
             state.last_refusal = state.now.index;
             context.reached(Mark::RefusedByFullState);
-        }
-        if state.version < 4 && (full.is_some() || state.limit.is_some()) {
-            return Err(
-                format!("a limit in format version {}; entry {entry}", state.version).into()
-            );
         }
         for event in &state.expected {
             if let Changed::Map(_, MapEvent::Expired { .. }) = event {
@@ -117,9 +110,8 @@ impl Follower {
             return Ok(None);
         }
         let (state, methods) = (&mut self.state, call.methods());
-        if call.is_excluded || call.is_recent && state.version < 3 {
-            let reason = if call.is_excluded { "its reply" } else { "the format version" };
-            let text = format!("executed despite {reason}: {methods:?} at {}", state.now.index);
+        if call.is_excluded {
+            let text = format!("executed despite its reply: {methods:?} at {}", state.now.index);
             return Err(text.into());
         }
         call.answers.push((state.now.index, state.execute_within_limit(&call.effect)));

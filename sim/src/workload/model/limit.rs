@@ -16,7 +16,6 @@ use crate::coverage::counted;
 
 impl Draw<'_> {
     pub(super) fn limit(&mut self) -> Option<Operation> {
-        (self.state.version >= 4 || self.rng.chance(100_000)).then_some(())?;
         let size = self.node.status().load.data_bytes;
         let (name, kind) = match self.below(8) {
             0 => (JOBS, CollectionKind::Jobs),
@@ -31,7 +30,6 @@ impl Draw<'_> {
                 return Some(self.new_limit(Some(size * percent / 100)));
             }
         };
-        self.is_recent = true;
         self.uses.push(("hamok", "clear_collection"));
         Some(pair(clear_collection(name, kind).ok()??, move |s| {
             let (len, event) = if name == JOBS {
@@ -46,7 +44,6 @@ impl Draw<'_> {
     }
 
     pub(super) fn new_limit(&mut self, bytes: Option<u64>) -> Operation {
-        self.is_recent = true;
         pair(counted!(self.uses, set_state_limit(bytes)), move |s| s.limit = Some(bytes))
     }
 }
@@ -87,7 +84,7 @@ impl State {
 
     /// Returns whether the configuration or a task has set a limit, and no task has lifted it since.
     pub(super) fn has_limit_to_lift(&self) -> bool {
-        self.may_be_limited && self.version >= 4 && self.limit != Some(None)
+        self.may_be_limited && self.limit != Some(None)
     }
 
     /// Returns whether a due transaction waits for room.

@@ -111,7 +111,6 @@ impl Draw<'_> {
             }),
             3 => pair(counted!(self.uses, map.clear()), move |s| s.clear(at)),
             4 => {
-                self.recent()?;
                 let prefix = counted!(self.uses, map.prefix(key.0)).ok()?;
                 let mut operation = pair(counted!(self.uses, prefix.delete_up_to(2)), move |s| {
                     let found = s.with_prefix(at, key.0);
@@ -122,7 +121,6 @@ impl Draw<'_> {
                 operation.with_steps(2)
             }
             5 => {
-                self.recent()?;
                 return Some(pair(counted!(self.uses, map.drop_if_empty()), move |s| {
                     s.maps[at].0.is_empty() && !s.indexed[at] && s.drop_map(at)
                 }));
@@ -148,15 +146,12 @@ impl Draw<'_> {
             })
             .adding_new(MAPS[at])
             .owned_by(owner),
-            3 => {
-                self.recent()?;
-                pair(counted!(self.uses, map.build_index()), move |s| {
-                    s.indexed[at] = true;
-                    false
-                })
-                .adding_new(MAPS[at])
-                .creating(MAPS[at])
-            }
+            3 => pair(counted!(self.uses, map.build_index()), move |s| {
+                s.indexed[at] = true;
+                false
+            })
+            .adding_new(MAPS[at])
+            .creating(MAPS[at]),
             _ => self.import(at, &map)?.adding().creating(MAPS[at]),
         })
     }

@@ -214,14 +214,13 @@ impl Model {
             id: ((task.rounds * 100 + id.get()) * 100).cast_signed(),
             is_scheduled: false,
             uses: Vec::new(),
-            is_recent: false,
             renews: None,
         };
         let Operation { call, effect } = operation(&mut draw);
-        let Draw { uses, is_recent, renews, .. } = draw;
+        let Draw { uses, renews, .. } = draw;
         let (sent, after, answers) = (Instant::now(context), state.now.index, Vec::new());
         renews.into_iter().for_each(|lease| self.follower.timing.on_renewing(lease));
-        let sent = SentCall { effect, sent, after, uses, is_recent, is_excluded: false, answers };
+        let sent = SentCall { effect, sent, after, uses, is_excluded: false, answers };
         task.begin((context, &mut self.follower), id, call.into_request(), (sent, renews));
     }
 
@@ -312,7 +311,8 @@ mod tests {
     fn the_last_stage_waits_until_the_limit_is_lifted() {
         let mut model = Model { phase: Some(Phase::Settled), ..Model::default() };
         let state = &mut model.follower.state;
-        (state.version, state.may_be_limited, state.limit) = (4, true, Some(Some(2_000)));
+        state.may_be_limited = true;
+        state.limit = Some(Some(2_000));
         assert!(!model.is_idle());
 
         model.follower.state.limit = Some(None);

@@ -99,7 +99,6 @@ impl Draw<'_> {
     }
 
     pub(super) fn process_end(&mut self) -> Option<Operation> {
-        self.recent()?;
         let (process, owner) = (self.process, Owner::Process(self.process));
         match self.below(6) {
             0 => Some(pair(counted!(self.uses, end_process()), move |s| {

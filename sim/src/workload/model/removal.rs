@@ -13,14 +13,16 @@ pub(super) const BUDGET: u64 = 256;
 impl State {
     pub(super) fn pass_time(&mut self, ticks: u64) {
         self.now.time += ticks;
-        let (time, mut left) = (self.now.time, self.remove_ended());
+        self.remove_ended();
+
+        let time = self.now.time;
+        let mut left = BUDGET;
         while left > 0
-            && let Some((deadline, name)) = self.first_deadline(self.version < 3)
+            && let Some((deadline, name)) = self.first_deadline(false)
             && deadline < time
         {
             left = left.saturating_sub(match name {
                 SCHEDULE => self.run_scheduled(self.schedule.due(time)[0], deadline),
-                LEASES => self.remove_owner(Owner::Lease(self.leases.due(time)[0]), left),
                 JOBS => self.expire_jobs(left),
                 _ => {
                     let map = usize::from(name == MAPS[1]);
@@ -65,16 +67,13 @@ impl State {
         count
     }
 
-    /// Returns the budget for deadlines. From version 3 on, they have a separate one, and owners share theirs.
-    fn remove_ended(&mut self) -> u64 {
+    /// Ended owners share one budget.
+    fn remove_ended(&mut self) {
         let mut left = BUDGET;
         while left > 0 {
             let processes = self.ended.iter().copied().map(Owner::Process);
             let leases = self.leases.due(self.now.time).into_iter().map(Owner::Lease);
-            let owners: Vec<Owner> = match self.version {
-                ..3 => processes.take(1).collect(),
-                3.. => processes.chain(leases.take(64)).collect(),
-            };
+            let owners: Vec<Owner> = processes.chain(leases.take(64)).collect();
             let Some(share) = left.checked_div(owners.len() as u64) else { break };
             for owner in owners {
                 if left > 0 || matches!(owner, Owner::Process(_)) {
@@ -82,14 +81,12 @@ impl State {
                 }
             }
         }
-        if self.version < 3 { left } else { BUDGET }
     }
 
     /// Removes what an owner has, then runs its transactions, and at last removes the owner itself.
     fn remove_owner(&mut self, owner: Owner, limit: u64) -> u64 {
         let mut steps = 0;
-        let first = if self.version < 3 { [JOBS, LOCK] } else { [LOCK, JOBS] };
-        for name in first.into_iter().chain(MAPS) {
+        for name in [LOCK, JOBS].into_iter().chain(MAPS) {
             let (left, map) = (limit - steps, usize::from(name == MAPS[1]));
             steps += match name {
                 LOCK => self.remove_requests(owner, left),

@@ -26,7 +26,6 @@ pub(super) type Key = (Descending<u8>, u8);
 #[derive(Default)]
 pub(super) struct State {
     pub(super) now: Now,
-    pub(super) version: u8,
     pub(super) members: BTreeSet<Peer>,
     pub(super) existing: BTreeSet<&'static str>,
     /// The collections that the current call names. A schedule that it starts names its own.

@@ -174,7 +174,7 @@ impl Task {
         if let Outcome::NotExecuted(reason) = reply.outcome() {
             call.is_excluded = self.attempts == 1;
             let is_too_old = matches!(reason, NotExecuted::GroupTooOld { .. });
-            if call.is_excluded && !call.answers.is_empty() || is_too_old && !call.is_recent {
+            if call.is_excluded && !call.answers.is_empty() || is_too_old {
                 return Err(format!("a wrong reply: {reply}, to {:?}", call.methods()));
             }
         } else if *reply.outcome() == Outcome::Unknown(Unknown::SessionExpired) {

@@ -18,7 +18,7 @@ pub(super) struct Timing {
     leases: BTreeMap<Lease, LeaseTimes>,
     /// The last entry with time.
     advanced: Index,
-    /// The last entry from which a new leader counts its ticks. From format version 7 on, it may be a command on jobs.
+    /// The last entry from which a new leader counts its ticks. It may be a command on jobs.
     restarted: Index,
     /// The term and the configuration of the observed leader, and the tick of its last heartbeat.
     leader: (Term, Index, u64),

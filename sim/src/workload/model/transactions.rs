@@ -147,7 +147,6 @@ impl Draw<'_> {
     }
 
     fn condition_on_existence(&mut self) -> Option<(Condition, Predicate)> {
-        self.recent()?;
         let ((at, map), key) = (self.map(), self.key());
         let (queue, record) = (Queue::<i64>::new(QUEUE), Record::<Unit>::new(RECORD));
         let exists = |name, expected| move |s: &State| s.existing.contains(name) == expected;
@@ -214,8 +213,7 @@ impl Draw<'_> {
         let parts = Arc::new(parts);
         let operation = pair(call, move |s| {
             let same_period = s.schedule.get(key).filter(|old| period > 0 && old.0 == period);
-            let continues = same_period.is_some_and(|old| s.version >= 2 || old.1.id == parts.id);
-            let expiry = if continues { Expiry::Unchanged } else { expiry };
+            let expiry = if same_period.is_some() { Expiry::Unchanged } else { expiry };
             s.schedule.write(&mut s.now, key, (period, Arc::clone(&parts)), expiry).is_some()
         });
         let owner = if let Expiry::With(owner) = expiry { Some(owner) } else { None };
@@ -262,7 +260,6 @@ impl Draw<'_> {
                 Some(value)
             }),
             _ => {
-                self.recent()?;
                 return Some(pair(queue.drop_if_empty(), |s| {
                     s.queue.is_empty()
                         && s.drop_collection(QUEUE, Changed::Queue(QueueEvent::Dropped))
@@ -279,10 +276,7 @@ impl Draw<'_> {
                 .adding()
                 .creating(RECORD),
             1 => pair(record.delete(&FIELD), |s| s.field.take().is_some()).creating(RECORD),
-            _ => {
-                self.recent()?;
-                pair(record.drop_if_empty(), |s| s.field.is_none() && s.existing.remove(RECORD))
-            }
+            _ => pair(record.drop_if_empty(), |s| s.field.is_none() && s.existing.remove(RECORD)),
         })
     }
 }

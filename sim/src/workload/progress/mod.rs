@@ -118,8 +118,6 @@ impl Task for Progress {
                 }
                 self.begin_step(context);
             }
-            // Checker AN knows whether that is true.
-            Err(Failure::NotExecuted(NotExecuted::GroupTooOld { .. })) => self.pass(context),
             Err(failure) => self.fail(context, &format!("has failed: {failure}")),
         }
     }

@@ -6,7 +6,6 @@ use core::time::Duration;
 use super::{Calls, Sending, Session, done_at, window_of};
 use crate::clients::client::outbox::Outbox;
 use crate::clients::ids::CallId;
-use crate::commands::RESULT_LIMITS_FROM_VERSION;
 use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
 use crate::protocol::{Method, Moment, Terms};
 use crate::types::{RecentMap, Sequence, SortedSet};
@@ -45,8 +44,7 @@ impl Calls {
         outbox: &mut Outbox,
     ) -> Sending {
         let Some(id) = self.first_unnumbered() else { return Sending::Stops };
-        let too_new = self.pending.get(&id).and_then(|call| call.too_new_for(moment.version));
-        if let Some(reason) = too_new.or_else(|| self.too_large(id, terms.max_entry_bytes)) {
+        if let Some(reason) = self.too_large(id, terms.max_entry_bytes) {
             self.finish(id, Outcome::NotExecuted(reason), outbox);
             return Sending::Continues;
         }
@@ -55,7 +53,7 @@ impl Calls {
             return Sending::Stops;
         }
         if self.pending.get(&id).is_some_and(|call| call.closes_session()) {
-            if self.session.is_none() || moment.version < RESULT_LIMITS_FROM_VERSION {
+            if self.session.is_none() {
                 self.finish(id, done_at(moment.index), outbox);
                 return Sending::Continues;
             }

@@ -13,7 +13,7 @@ use crate::clients::client::request::{Class, command};
 use crate::clients::ids::CallId;
 use crate::commands::{Answer, AnswerData};
 use crate::interface::{Denial, NotExecuted, Outcome};
-use crate::protocol::{Lenient, Method, Moment, Terms};
+use crate::protocol::{Lenient, Method, Terms};
 use crate::replica::Expected;
 
 impl Calls {
@@ -22,7 +22,6 @@ impl Calls {
         &mut self,
         mirror: &Mirror,
         terms: &Terms,
-        moment: &Moment,
         outbox: &mut Outbox,
     ) {
         while self.lookups < terms.window.min(MAX_LOOKUPS)
@@ -31,7 +30,7 @@ impl Calls {
             let pending = self.pending.get_mut(&id).expect("listed calls are pending");
             let comparison = pending.comparison.as_mut().expect("it is listed as comparing");
 
-            for query in comparison.look_up(mirror, moment.version) {
+            for query in comparison.look_up(mirror) {
                 let bytes = query.size();
                 let lookup =
                     Pending::internal(self.last_id.next(), Method::Read(query), Class::Lookup(id));

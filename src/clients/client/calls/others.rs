@@ -37,10 +37,7 @@ impl Calls {
                 return;
             }
             self.others.pop_first();
-            match self.pending.get(&id).and_then(|call| call.too_new_for(moment.version)) {
-                Some(reason) => self.finish(id, Outcome::NotExecuted(reason), outbox),
-                None => self.send_other(id, now, terms, outbox),
-            }
+            self.send_other(id, now, terms, outbox);
         }
     }
 
