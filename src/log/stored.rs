@@ -412,9 +412,9 @@ mod tests {
         )
         .encode();
         let second = bytes.len();
-        write(2, false, vec![Record::HardState(hard(2).into())]).encode_to(&mut bytes);
+        write(2, false, vec![Record::HardState(hard(2).into())]).encode_unmarked(&mut bytes);
         let third = bytes.len();
-        write(3, false, vec![command(1, &[0xee; 2000])]).encode_to(&mut bytes);
+        write(3, false, vec![command(1, &[0xee; 2000])]).encode_unmarked(&mut bytes);
         (bytes, second, third)
     }
 

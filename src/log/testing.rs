@@ -39,3 +39,10 @@ pub(crate) fn snapshot(group: GroupId, last: EntryId, chunks: &[&[u8]]) -> Snaps
 pub(crate) fn at(index: u64, term: u64) -> EntryId {
     EntryId::new(Index::new(index), Term::new(term))
 }
+
+impl crate::log::Write {
+    /// Returns the frames of an image, or those of an append of a release without sync marks.
+    pub(crate) fn encode(&self) -> alloc::vec::Vec<u8> {
+        self.clone().into_frames().flatten().collect()
+    }
+}

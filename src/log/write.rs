@@ -83,21 +83,6 @@ impl Write {
         })
     }
 
-    /// Use [`encode_append`](Self::encode_append) instead. This encodes the write without the marks of its syncs, so a
-    /// power cut can block the next start.
-    #[must_use]
-    pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(256);
-        self.encode_to(&mut bytes);
-        bytes
-    }
-
-    /// Use [`encode_append`](Self::encode_append) instead. This is [`encode`](Self::encode), but adds to the end of `buffer`.
-    pub fn encode_to(&self, buffer: &mut Vec<u8>) {
-        let bytes = core::mem::take(buffer);
-        *buffer = self.records.iter().fold(bytes, |bytes, record| frame(record, bytes));
-    }
-
     /// Adds the encoding of an append or an image to the end of `buffer`. It records whether the file was synced before.
     ///
     /// A power cut can leave a *gap*: the file system has written a later page of the last appends, but not an
@@ -111,7 +96,7 @@ impl Write {
     /// Images have no marks.
     pub fn encode_append(&self, mut preceding: Preceding, buffer: &mut Vec<u8>) {
         if self.starts_file {
-            return self.encode_to(buffer);
+            return self.encode_unmarked(buffer);
         }
 
         for record in &self.records {
@@ -125,6 +110,11 @@ impl Write {
     /// Use this to save memory: an image is as large as the replicated state.
     pub fn into_frames(self) -> impl Iterator<Item = Vec<u8>> + Send {
         self.records.into_iter().map(|record| frame(&record, Vec::new()))
+    }
+
+    pub(super) fn encode_unmarked(&self, buffer: &mut Vec<u8>) {
+        let bytes = core::mem::take(buffer);
+        *buffer = self.records.iter().fold(bytes, |bytes, record| frame(record, bytes));
     }
 }
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hamok::{
     Bootstrap, Config, Envelope, Event, Incarnation, Index, Input, Map, MapEvent, Node, NodeId,
-    Outcome, Output, Request, RequestId, Sequence, SessionId, Stored, Ticks, Write,
+    Outcome, Output, Preceding, Request, RequestId, Sequence, SessionId, Stored, Ticks, Write,
 };
 use proptest::prelude::*;
 
@@ -115,9 +115,11 @@ impl Machine {
         let write = self.unconfirmed.pop_front()?;
         if write.starts_file() {
             self.disk.clear();
-            self.image = write.encode().len();
         }
-        self.disk.extend(write.encode());
+        write.encode_append(Preceding::Synced, &mut self.disk);
+        if write.starts_file() {
+            self.image = self.disk.len();
+        }
         Some(write)
     }
 }
@@ -334,7 +336,7 @@ proptest! {
         let outputs = restored.step(Input::Tick(Ticks::ZERO));
         let Some(Output::Persist(write)) = outputs.first() else { panic!("{outputs:?}") };
         prop_assert!(write.starts_file());
-        let image = Stored::decode(&write.encode()).expect("the write can be decoded");
+        let image = Stored::decode(&write.clone().into_frames().flatten().collect::<Vec<u8>>()).expect("the write can be decoded");
         prop_assert_eq!(image.life().number(), life.number() + 1);
         prop_assert_eq!((image.term(), image.vote(), image.last()), (term, vote, last));
     }
@@ -389,7 +391,7 @@ proptest! {
             let _ = restored.step(Input::Tick(Ticks::ZERO));
         }
         let Some(Output::Persist(write)) = outputs.first() else { panic!("{outputs:?}") };
-        let image = Stored::decode(&write.encode()).expect("the write can be decoded");
+        let image = Stored::decode(&write.clone().into_frames().flatten().collect::<Vec<u8>>()).expect("the write can be decoded");
         prop_assert_eq!((image.start(), image.last()), (start, last));
         let status = restored.status();
         prop_assert_eq!((status.applied, status.committed), (start.index, start.index));

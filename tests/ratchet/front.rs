@@ -1,19 +1,14 @@
-//! The reference is sorted by its readers, and what a newcomer reads teaches the calls to prefer.
+//! The reference is sorted by its readers.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-
-use crate::files::collect;
 
 const CRATES: &[&str] = &["src", "app/src", "server/src", "tokio/src", "sim/src"];
 /// The modules of `hamok` that only sort names by their readers.
 const BY_READER: &[&str] =
     &["codecs", "embedding", "events", "operating", "results", "stores", "views"];
 const MAX_NAMES_AT_ROOT: usize = 42;
-/// Each has a twin that is better for every new program.
-const WEAKER_CALLS: &[&str] =
-    &["Write::encode", "Write::encode_to", "write.encode", "write.encode_to"];
 
 #[test]
 fn the_root_has_few_names_and_each_name_has_one_visible_place() {
@@ -40,40 +35,6 @@ fn no_two_crates_have_a_module_with_the_same_name() {
         }
     }
     assert!(modules.contains("lobbies;"), "{modules:?}");
-}
-
-#[test]
-fn the_readme_the_examples_and_the_manual_teach_no_weaker_call() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut files = vec![root.join("README.md"), root.join("src/embedding.rs")];
-    for folder in ["docs", "examples", "sim/examples", "tokio/examples"] {
-        collect(&root.join(folder), &mut files);
-    }
-
-    for file in files.iter().filter(|file| !file.ends_with("docs/upgrades.md")) {
-        let text = fs::read_to_string(file).expect("the file can be read");
-        assert_eq!(weaker_calls(&text), [""; 0], "{}", file.display());
-    }
-}
-
-#[test]
-fn a_weaker_call_is_found_but_not_its_twin() {
-    let text = "`write.encode()`, write.encode_append(a)";
-    assert_eq!(weaker_calls(text), ["write.encode"]);
-}
-
-fn weaker_calls(text: &str) -> Vec<&'static str> {
-    let is_in_name = |letter: char| letter.is_alphanumeric() || letter == '_';
-    let mut found = Vec::new();
-    for call in WEAKER_CALLS {
-        for (position, _) in text.match_indices(call) {
-            let (before, after) = (&text[..position], &text[position + call.len()..]);
-            if !before.ends_with(is_in_name) && !after.starts_with(is_in_name) {
-                found.push(*call);
-            }
-        }
-    }
-    found
 }
 
 /// Returns the names that a file exports with `pub use`, apart from the hidden ones.

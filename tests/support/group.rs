@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hamok::{
     Bootstrap, Bytes, Call, Change, Config, Configuration, Envelope, Event, Failure, Incarnation,
-    Input, Map, MapView, Node, NodeId, Output, RemoteCall, Reply, Request, RequestId, Role, Status,
-    Stored, Ticket, Ticks, Write, WriteId,
+    Input, Map, MapView, Node, NodeId, Output, Preceding, RemoteCall, Reply, Request, RequestId,
+    Role, Status, Stored, Ticket, Ticks, Write, WriteId,
 };
 
 use super::store::Store;
@@ -450,7 +450,7 @@ impl Group {
         if write.starts_file() {
             file.clear();
         }
-        file.extend(write.encode());
+        write.encode_append(Preceding::Synced, file);
 
         if let Some((_, last)) = self.stalled.as_mut().filter(|(node, _)| *node == id) {
             *last = Some(write.id());

@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 
 use hamok::{
-    Config, Incarnation, Input, Node, Output, Peer, RestoreError, Stored, Ticks, Write, WriteId,
+    Config, Incarnation, Input, Node, Output, Peer, Preceding, RestoreError, Stored, Ticks, Write,
+    WriteId,
 };
 
 pub(crate) struct Machine {
@@ -91,7 +92,8 @@ impl Machine {
         }
         let lost: Vec<Write> = self.disk.unconfirmed.drain(..).map(|(_, write)| write).collect();
         if let Some(write) = lost.first().filter(|write| torn && !write.starts_file()) {
-            let bytes = write.encode();
+            let mut bytes = Vec::new();
+            write.encode_append(Preceding::Synced, &mut bytes);
             self.disk.file.push(bytes[..bytes.len() / 2].to_vec());
         }
         lost

@@ -12,7 +12,7 @@ use fastrand::Rng;
 use hamok::backup::FileReader;
 use hamok::{
     Bootstrap, Config, EntryId, Envelope, Event, Incarnation, Index, Input, Node, NodeId, Outcome,
-    Output, Queue, RequestId, Stored, Ticks, Write,
+    Output, Preceding, Queue, RequestId, Stored, Ticks, Write,
 };
 use hamok_tokio::admin::{Backup, Restoration};
 
@@ -81,7 +81,7 @@ impl Run {
                 let Machine { disk, writes, .. } = &mut self.machines[at];
                 let Some(write) = writes.pop_front() else { return Ok(()) };
                 disk.truncate(if write.starts_file() { 0 } else { disk.len() });
-                disk.extend(write.encode());
+                write.encode_append(Preceding::Synced, disk);
                 self.truncations += u64::from(write.to_string().contains("truncate"));
                 self.step(at, Input::Persisted(write.id()));
             }
@@ -117,7 +117,10 @@ impl Run {
     /// Returns a disk with a part of its next append.
     fn after_crash(&mut self, at: usize) -> Vec<u8> {
         let Machine { disk, writes, .. } = &self.machines[at];
-        let next = writes.front().filter(|it| !it.starts_file()).map_or(Vec::new(), Write::encode);
+        let mut next = Vec::new();
+        if let Some(append) = writes.front().filter(|it| !it.starts_file()) {
+            append.encode_append(Preceding::Synced, &mut next);
+        }
         [disk, &next[..self.random.usize(..=next.len())]].concat()
     }
 

@@ -165,7 +165,7 @@ impl Checker for Collector {
                     if write.starts_file() {
                         file.clear();
                     }
-                    file.extend(write.encode());
+                    write.encode_append(hamok::embedding::Preceding::Synced, &mut file);
                     for frame in write.clone().into_frames() {
                         keep_shorter(&mut found.files, frame[FRAME_HEADER], file);
                     }

@@ -5,7 +5,7 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{Bundle, Input, Node, NodeId, Output, Stored, WriteId};
+use hamok::{Bundle, Input, Node, NodeId, Output, Preceding, Stored, Write, WriteId};
 use hamok_app::{NodeGuard, Runner, Settings};
 
 use crate::application::Application;
@@ -203,7 +203,7 @@ impl Engine {
                     return self.inputs.push(Input::Persisted(write.id()));
                 };
                 writes.push_back(write.id());
-                list!["write", write.id().number(), Data(write.encode()), write.starts_file()]
+                list!["write", write.id().number(), data_of(&write), write.starts_file()]
             }
             Output::Reply(_) => return,
             Output::Event(event) => {
@@ -214,4 +214,12 @@ impl Engine {
         };
         self.tasks.mail.send(&output);
     }
+}
+
+/// Encodes a write for the storage of a node without a server. That storage keeps its writes in order, so zeros before
+/// a later write are damage, and no gap.
+pub(crate) fn data_of(write: &Write) -> Data<Vec<u8>> {
+    let mut bytes = Vec::new();
+    write.encode_append(Preceding::Synced, &mut bytes);
+    Data(bytes)
 }

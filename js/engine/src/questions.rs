@@ -97,7 +97,7 @@ impl Engine {
 pub fn describe_outputs(outputs: &[Output]) -> Value {
     let describe = |output: &Output| match output {
         Output::Send(envelope) => Data(envelope.encode()).into(),
-        Output::Persist(write) => list![Data(write.encode()), write.starts_file()],
+        Output::Persist(write) => list![crate::engine::data_of(write), write.starts_file()],
         Output::Reply(reply) => reply.to_string().into(),
         Output::Event(event) => event.to_string().into(),
         Output::Remote(call) => call.to_string().into(),

@@ -181,7 +181,7 @@ fn a_large_append_is_synced_in_parts_that_end_at_sector_boundaries() {
 fn a_start_writes_the_end_of_its_log_again_if_the_adapter_can_overwrite() {
     let writes = writes_within(25, 300_000, 1 << 30);
     let (last, earlier) = writes.split_last().expect("there are writes");
-    let valid: Vec<u8> = earlier.iter().flat_map(Write::encode).collect();
+    let valid: Vec<u8> = earlier.iter().cloned().flat_map(Write::into_frames).flatten().collect();
     assert_eq!(valid.len() >> 20, 6);
 
     for can_overwrite in [false, true] {

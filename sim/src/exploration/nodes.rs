@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use hamok::{
-    Bootstrap, Config, Envelope, Event, Incarnation, Input, Map, Node, NodeId, Output, RequestId,
-    Role, Status, Stored, Ticks, Write,
+    Bootstrap, Config, Envelope, Event, Incarnation, Input, Map, Node, NodeId, Output, Preceding,
+    RequestId, Role, Status, Stored, Ticks, Write,
 };
 
 use super::fingerprint::fingerprint;
@@ -153,7 +153,12 @@ impl Nodes {
         (origin, starts): (Origin, u64),
     ) -> StateId {
         let status = view.status.clone().expect("the node runs");
-        let writes: Vec<Vec<u8>> = unconfirmed.iter().map(Write::encode).collect();
+        let encode = |write: &Write| {
+            let mut bytes = Vec::new();
+            write.encode_append(Preceding::Synced, &mut bytes);
+            bytes
+        };
+        let writes: Vec<Vec<u8>> = unconfirmed.iter().map(encode).collect();
         let view_digest = digest_of(&view);
         let view = self.views.add(view_digest, || view);
         let content = match self.merging {

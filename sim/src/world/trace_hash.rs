@@ -2,7 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use hamok::{Input, NodeId, Output, Status};
+use hamok::{Input, NodeId, Output, Preceding, Status};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::setup::SimTime;
@@ -39,7 +39,11 @@ impl TraceHash {
     /// An output of a node. `encoded` contains an envelope's bytes.
     pub(crate) fn output(&mut self, output: &Output, encoded: &[u8]) {
         match output {
-            Output::Persist(write) => (7_u8, write.id().number(), write.encode()).hash(self),
+            Output::Persist(write) => {
+                let mut bytes = Vec::new();
+                write.encode_append(Preceding::Synced, &mut bytes);
+                (7_u8, write.id().number(), bytes).hash(self);
+            }
             Output::Send(_) => (8_u8, encoded).hash(self),
             Output::Reply(reply) => (9_u8, reply.id(), reply.outcome()).hash(self),
             Output::Event(event) => (10_u8, event).hash(self),

@@ -290,7 +290,7 @@ impl Storage {
         let mistake = self.variant.mistake;
         let mut bytes = Vec::new();
         match mistake {
-            Mistake::NoMarks => write.encode_to(&mut bytes),
+            Mistake::NoMarks => bytes.extend(write.clone().into_frames().flatten()),
             Mistake::FalseMark => write.encode_append(Preceding::Synced, &mut bytes),
             _ => write.encode_append(self.preceding, &mut bytes),
         }

@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 
-use hamok::{
+use hamok::{Preceding, 
     Bootstrap, Config, Envelope, Incarnation, Input, Map, Node, NodeId, Outcome, Output, RequestId,
     Stored, Ticks, WriteId,
 };
@@ -113,7 +113,8 @@ impl Probe {
             trace.extend_from_slice(format!("{output}").as_bytes());
             match output {
                 Output::Persist(write) => {
-                    let bytes = write.encode();
+                    let mut bytes = Vec::new();
+                    write.encode_append(Preceding::Synced, &mut bytes);
                     trace.extend_from_slice(&bytes);
                     if write.starts_file() {
                         machine.file.clear();

@@ -67,7 +67,7 @@ impl Recorder {
                     return [bytes, last.encode()].concat();
                 }
                 stored.apply(&write).expect("the writes are in order");
-                bytes.extend(write.encode());
+                write.encode_append(hamok::embedding::Preceding::Synced, bytes);
             }
         }
         panic!("no writes of {node} lead to its disk");

@@ -34,7 +34,7 @@ struct Append {
 impl Writes {
     pub(super) fn on_emitted(&mut self, write: &Write, disk: &Disk) {
         let (image, append) = if write.starts_file() {
-            (Some(write.encode()), write.to_append().as_ref().map(Append::of))
+            (Some(frames_of(write)), write.to_append().as_ref().map(Append::of))
         } else {
             (None, Some(Append::of(write)))
         };
@@ -139,13 +139,17 @@ fn explain_missing(write: &Unconfirmed, disk: &Disk) -> Option<String> {
     ))
 }
 
+fn frames_of(write: &Write) -> Vec<u8> {
+    write.clone().into_frames().flatten().collect()
+}
+
 impl Append {
     fn of(write: &Write) -> Self {
         let mut after_sync = Vec::new();
         let mut after_write = Vec::new();
         write.encode_append(Preceding::Synced, &mut after_sync);
         write.encode_append(Preceding::Unsynced, &mut after_write);
-        Self { after_sync, after_write, without_marks: write.encode() }
+        Self { after_sync, after_write, without_marks: frames_of(write) }
     }
 
     /// Returns the encodings that an adapter may write.

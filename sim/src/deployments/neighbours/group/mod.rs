@@ -312,7 +312,7 @@ impl Group {
             if let (Output::Persist(write), Some(bytes)) = (&output, &mut self.log_bytes)
                 && !write.starts_file()
             {
-                *bytes += write.encode().len() as u64;
+                *bytes += write.clone().into_frames().map(|frame| frame.len() as u64).sum::<u64>();
             }
             if let Some(output) = self.gateway.observe(output) {
                 self.pass_on(0, output);
