@@ -33,20 +33,6 @@ pub trait RemoteStore: Send + Sync + 'static {
     /// detect lost connections: the node waits for each result.
     fn perform(&self, call: &RemoteCall) -> impl Future<Output = RemoteResult> + Send;
 
-    /// Like [`perform`](Self::perform), but returns the cause in place of `Unanswered`. The node calls this method,
-    /// whose default calls `perform`.
-    ///
-    /// A store that wraps another one should forward both.
-    ///
-    /// # Errors
-    /// If the outcome is not known. The node treats the error as [`RemoteResult::Unavailable`].
-    fn perform_or_explain(
-        &self,
-        call: &RemoteCall,
-    ) -> impl Future<Output = Result<RemoteResult, StoreError>> + Send {
-        async { Ok(self.perform(call).await) }
-    }
-
     /// Returns whether [`perform`](Self::perform) executes [batches](hamok::RemoteBatch), which are many times
     /// faster under load. The default is false.
     ///
@@ -98,9 +84,7 @@ impl AnyStore {
         let store = Arc::new(store);
         let perform: Arc<Perform> = Arc::new(move |call| {
             let store = Arc::clone(&store);
-            Box::pin(async move {
-                store.perform_or_explain(&call).await.unwrap_or_else(RemoteResult::Unavailable)
-            })
+            Box::pin(async move { store.perform(&call).await })
         });
         Self { perform, executes_batches, changes: Arc::default() }
     }

@@ -287,16 +287,12 @@ impl fmt::Debug for PostgresStore {
 }
 
 impl RemoteStore for PostgresStore {
+    /// An error contains no password, key or value.
     async fn perform(&self, call: &RemoteCall) -> RemoteResult {
-        self.perform_or_explain(call).await.unwrap_or(RemoteResult::Unanswered)
-    }
-
-    /// The error contains no password, key or value.
-    async fn perform_or_explain(&self, call: &RemoteCall) -> Result<RemoteResult, StoreError> {
-        self.try_perform(call).await.map_err(|error| {
+        self.try_perform(call).await.unwrap_or_else(|error| {
             let error = error.describe(&self.connector.settings);
             tracing::warn!(map = call.map(), %error, "PostgreSQL did not execute a call");
-            error.into()
+            RemoteResult::Unavailable(error.into())
         })
     }
 

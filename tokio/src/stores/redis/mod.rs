@@ -194,24 +194,20 @@ impl fmt::Debug for RedisStore {
 }
 
 impl RemoteStore for RedisStore {
+    /// An error contains no password, key or value.
     async fn perform(&self, call: &RemoteCall) -> RemoteResult {
-        self.perform_or_explain(call).await.unwrap_or(RemoteResult::Unanswered)
-    }
-
-    /// The error contains no password, key or value.
-    async fn perform_or_explain(&self, call: &RemoteCall) -> Result<RemoteResult, StoreError> {
         let (map, mut redirections) = (call.map(), 0);
         loop {
             let server = self.servers.of(map);
             let error = match self.try_perform(&server, call).await {
-                Ok(result) => return Ok(result),
+                Ok(result) => return result,
                 Err(error) => error,
             };
             if redirections == MAX_REDIRECTIONS || !self.servers.follow(map, &server, &error) {
                 let error = describe(&error);
                 self.log_failure(map, &server, &error);
                 self.servers.on_failure(map, &server);
-                return Err(error.into());
+                return RemoteResult::Unavailable(error.into());
             }
             redirections += 1;
         }

@@ -247,7 +247,7 @@ pub(crate) fn call_until_answered(perform: &mut Perform, call: &RemoteCall) -> R
     let begun = Instant::now();
     loop {
         match perform(call) {
-            RemoteResult::Unanswered => thread::sleep(TICK),
+            RemoteResult::Unanswered | RemoteResult::Unavailable(_) => thread::sleep(TICK),
             result @ (RemoteResult::Completed(_)
             | RemoteResult::Refused(_)
             | RemoteResult::Read { .. }

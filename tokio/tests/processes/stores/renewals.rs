@@ -79,9 +79,10 @@ async fn a_function_that_hangs_is_reported() {
     let call = Probe::new().0;
     let postgres = PostgresStore::new("postgres://127.0.0.1:1").unwrap().password_from(pending);
     let redis = RedisStore::new("redis://127.0.0.1:1").unwrap().password_from(pending);
-    for result in [postgres.perform_or_explain(&call).await, redis.perform_or_explain(&call).await]
-    {
-        let error = result.expect_err("there is no password");
+    for result in [postgres.perform(&call).await, redis.perform(&call).await] {
+        let RemoteResult::Unavailable(error) = result else {
+            panic!("{result:?} without a password")
+        };
         assert_eq!(error.as_str(), "the function of `password_from` has no result within 10s");
     }
 }
