@@ -326,6 +326,6 @@ impl fmt::Display for JobsChange {
 /// format version.
 pub(crate) const MAX_CLAIMED: u64 = 256;
 
-/// The limit in the claim of `work`, `answer` and `serve`. Such a claim gets one job in every format version, so a worker
+/// The limit in the claim of `work` and `serve`. Such a claim gets one job in every format version, so a worker
 /// need not know the version. From version 7 on, it skips the jobs of users whose results wait for room.
 pub(crate) const WORKER_LIMIT: u64 = 0;

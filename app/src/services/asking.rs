@@ -1,17 +1,14 @@
-//! Asks for the result of a job, and answers with one.
+//! Asks for the result of a job, and stores one.
 
-use std::fmt::{self, Display};
-use std::future::pending;
+use std::fmt;
 use std::time::Duration;
 
 use hamok::{
     Call, Codec, Collection, EncodeAs, Failure, JobReceipt, JobResult, JobTicket, NotExecuted,
     Refusal, RoomFor, Service, Unknown,
 };
-use hamok_future::future;
 
 use crate::calls::retry::delay;
-use crate::jobs::workers::Job;
 use crate::node::AppNode;
 
 /// Why [`ask`](AppNode::ask) returns no result.
@@ -95,86 +92,6 @@ impl AppNode {
         }
     }
 
-    /// Executes jobs like [`work`](AppNode::work), and completes each with the result that `execute` returns.
-    ///
-    /// After an error, the job is tried again. So make the refusal of a request a result, with a type such as
-    /// `Result<Receipt, Refused>`. If the group has no [room](Service#results) for a result, the worker waits with it.
-    /// A result that can never be stored fails the attempt.
-    ///
-    /// It runs one job at a time, without a limit of time. So a result that waits delays all users. For requests, use [`serve`](AppNode::serve).
-    ///
-    /// ```
-    /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
-    /// use hamok::{Jobs, Service};
-    ///
-    /// const GREETINGS: Service<String, String> = Service::new(Jobs::new("greetings"));
-    ///
-    /// node.answer(&GREETINGS, async |job| {
-    ///     let user = job.pusher.user().unwrap_or("stranger");
-    ///     Ok::<_, String>(format!("{}, {user}", job.value))
-    /// })
-    /// .await
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// Like `work`.
-    pub fn answer<
-        'a,
-        T: 'a,
-        R: EncodeAs<R, C> + 'a,
-        C: Codec<T> + Codec<R> + 'a,
-        F,
-        E: Display + 'a,
-    >(
-        &'a self,
-        service: &Service<T, R, C>,
-        execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> future!('a, Result<(), Failure>)
-    where
-        F: Future<Output = Result<R, E>> + 'a,
-    {
-        self.answer_until(service, pending::<()>(), execute)
-    }
-
-    /// Answers jobs like [`answer`](AppNode::answer), and stops like [`work_until`](AppNode::work_until).
-    ///
-    /// # Errors
-    /// Like `work`.
-    pub fn answer_until<
-        'a,
-        T: 'a,
-        R: EncodeAs<R, C> + 'a,
-        C: Codec<T> + Codec<R> + 'a,
-        F,
-        E: Display + 'a,
-    >(
-        &'a self,
-        service: &Service<T, R, C>,
-        stop: impl Future + 'a,
-        mut execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> future!('a, Result<(), Failure>)
-    where
-        F: Future<Output = Result<R, E>> + 'a,
-    {
-        let own = service.clone();
-        self.work_until(service.jobs(), stop, move |job| {
-            let Job { receipt, is_asked, .. } = job;
-            let service = own.clone();
-            let executed = execute(job);
-
-            async move {
-                let result = executed.await.map_err(|error| error.to_string())?;
-                if is_asked {
-                    let completed =
-                        self.store_result(receipt, service.complete(receipt, result)).await;
-                    completed.map_err(|failure| format!("cannot store the result: {failure}"))?;
-                }
-                Ok::<(), String>(())
-            }
-        })
-    }
-
     /// Completes a job with its result, unless its function has done that.
     pub(crate) async fn store_result(
         &self,
@@ -212,7 +129,7 @@ impl Display for AskError {
             }
             Self::Failed(reason) => write!(f, "the job has failed: {reason}"),
             Self::Unanswered => {
-                f.write_str("the job was completed without a result; let its workers call `answer`")
+                f.write_str("the job was completed without a result; let its workers call `serve`")
             }
             Self::Gone => f.write_str(
                 "the job was removed, its result is no longer kept, or it belongs to another user",

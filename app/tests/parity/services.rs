@@ -11,7 +11,7 @@ use hamok::clients::{AtMost, Rights};
 use hamok::{
     Collection, Denial, Failure, Jobs, Map, NotExecuted, RequestState, Service, Ticks, Transaction,
 };
-use hamok_app::{AskError, Job, RequestError};
+use hamok_app::{AppNode, AskError, Job, RequestError};
 
 use crate::group::{Group, trusted};
 
@@ -21,10 +21,24 @@ fn user() -> Rights {
     Rights::user("ada").push(TEXTS.jobs(), AtMost(1_000))
 }
 
+/// Runs one job at a time, and completes it with its result.
+async fn answer<E: ToString>(
+    node: &AppNode,
+    execute: impl AsyncFn(Job<usize>) -> Result<String, E>,
+) -> Result<(), Failure> {
+    let complete = async |job: Job<usize>| {
+        let receipt = job.receipt;
+        let result = execute(job).await.map_err(|error| error.to_string())?;
+        let stored = node.retry(TEXTS.complete(receipt, result)).await;
+        stored.map(drop).map_err(|failure| format!("cannot store the result: {failure}"))
+    };
+    node.work(TEXTS.jobs(), complete).await
+}
+
 /// Runs a future while the member answers each job with a text of that length.
 fn with_worker<R>(group: &mut Group, future: impl Future<Output = R>) -> R {
     let member = group.member.clone();
-    let worker = member.answer(&TEXTS, async |job: Job<usize>| {
+    let worker = answer(&member, async |job: Job<usize>| {
         if job.value == 1 {
             let mut transaction = Transaction::new();
             transaction.add(TEXTS.complete(job.receipt, "in a transaction"));
@@ -297,7 +311,7 @@ fn without_room_only_the_storing_is_repeated_and_new_asks_wait() {
     group.on_member(FILES.set(0, "x".repeat(20_000)));
 
     let runs = Cell::new(0);
-    let mut worker = pin!(member.answer(&TEXTS, async |job: Job<usize>| {
+    let mut worker = pin!(answer(&member, async |job: Job<usize>| {
         runs.set(runs.get() + 1);
         Ok::<_, String>("x".repeat(job.value))
     }));
@@ -322,8 +336,7 @@ fn _spawned(node: hamok_app::AppNode) -> impl Send {
     Box::pin(async move {
         drop(node.ask(&TEXTS, 3).await);
         drop(node.request(&TEXTS, 3).await);
-        drop(node.serve(&TEXTS, async |job| Ok::<_, String>(job.value.to_string())).await);
-        node.answer(&TEXTS, async |job| Ok::<_, String>(job.value.to_string())).await
+        node.serve(&TEXTS, async |job| Ok::<_, String>(job.value.to_string())).await
     })
 }
 
@@ -370,7 +383,7 @@ fn workers_that_are_not_polled_delay_a_job_only_once() {
     let mut group = Group::new(0);
     let member = group.member.clone();
     let client = group.connect(trusted());
-    let mut frozen = join_all((0..4).map(|_| client.answer(&TEXTS, async |_| Err("frozen"))));
+    let mut frozen = join_all((0..4).map(|_| answer(&client, async |_| Err("frozen"))));
     run_for(&mut group, 5, &mut frozen);
 
     let asked = member.timeout(Duration::from_secs(8), member.ask(&TEXTS, 2));

@@ -63,8 +63,8 @@ async fn no_future_borrows_its_handle() -> Result<(), Box<dyn Error>> {
     let work = || node.work(&MAILS, async |_| Ok::<_, String>(()));
     let consume = || node.consume(&CHORES, async |_| Ok::<_, Failure>(()));
     let work_until = || node.work_until(&MAILS, pending::<()>(), async |_| Ok::<_, String>(()));
-    let answer = || node.answer(&SQUARES, async |job| Ok::<_, String>(job.value * job.value));
-    let answer_until = || node.answer_until(&SQUARES, async {}, async |_| Ok::<_, String>(0));
+    let serve = || node.serve(&SQUARES, async |job| Ok::<_, String>(job.value * job.value));
+    let serve_until = || node.serve_until(&SQUARES, async {}, async |_| Ok::<_, String>(0));
     let lock = || node.lock(&REPORT, "server 1");
     let try_lock = || node.try_lock(&REPORT, "server 1");
     let ask = || node.ask(&SQUARES, 4);
@@ -72,9 +72,9 @@ async fn no_future_borrows_its_handle() -> Result<(), Box<dyn Error>> {
 
     let _guard = lock().await?;
     assert!(try_lock().await?.is_none());
-    answer_until().await?;
+    serve_until().await?;
     tokio::select! {
-        ended = async { tokio::try_join!(work(), work_until(), answer(), consume()) } => panic!("{ended:?}"),
+        ended = async { tokio::try_join!(work(), work_until(), serve(), consume()) } => panic!("{ended:?}"),
         squares = async { tokio::try_join!(result_of(), ask()) } => assert_eq!(squares?, (9, 16)),
     }
     Ok(())

@@ -128,7 +128,7 @@ async fn a_guest_asks_unless_the_host_keeps_the_format_version()
 
         tokio::select! {
             answer = guest.ask(&DOUBLE, 21) => assert_eq!(answer, expected),
-            ended = host.answer(&DOUBLE, async |job| Ok::<_, String>(2 * job.value)) => panic!("{ended:?}"),
+            ended = host.serve(&DOUBLE, async |job| Ok::<_, String>(2 * job.value)) => panic!("{ended:?}"),
         }
     }
     Ok(())

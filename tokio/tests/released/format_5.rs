@@ -38,7 +38,7 @@ pub(crate) async fn ask_and_answer(port: &str, text: &str) -> Result<String> {
 
     let worker = Client::connect([port]).token("trusted").await?;
     let has_run = Notify::new();
-    let work = worker.answer_until(&ECHO, has_run.notified(), |job| {
+    let work = worker.serve_until(&ECHO, has_run.notified(), |job| {
         assert_eq!(job.pusher, pusher_of("limited"));
         has_run.notify_one();
         async move { Ok::<_, String>(job.value.to_uppercase()) }

@@ -112,7 +112,7 @@ pub(super) async fn answer(mut actor: Actor) {
         };
         // The worker of a member ends while that member is outside the group.
         drop(
-            try_join(actor.node.answer(&ORDERS, execute), actor.node.serve(&REQUESTS, serve)).await,
+            try_join(actor.node.serve(&ORDERS, execute), actor.node.serve(&REQUESTS, serve)).await,
         );
         actor.pause(1_000, 2_000).await;
     }

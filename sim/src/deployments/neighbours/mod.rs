@@ -114,7 +114,7 @@ fn play(plan: Plan) -> (Rest, Vec<Violation>) {
             group.kill(user);
         }
         group.spawn(Process::HOST, tasks::clean_up);
-        rest.emptied_after = await_empty_state(&mut group, &scene);
+        await_empty_state(&mut group, &scene);
     }
     (rest, scene.violations.take())
 }
@@ -160,22 +160,14 @@ fn start_unruly(group: &mut Group, scene: &Rc<Scene>) -> Process {
 }
 
 /// The results of users that have left may be kept for ten minutes. Those that had no room follow them.
-///
-/// `answer` discards no result, so its results may need several such periods. Each of them must store some. Returns
-/// the time that all have taken.
-fn await_empty_state(group: &mut Group, scene: &Scene) -> Duration {
+fn await_empty_state(group: &mut Group, scene: &Scene) {
     const LOOK: Duration = Duration::from_secs(10);
 
     let mut waited = Duration::ZERO;
-    let mut limit = 2 * KEPT_TIME;
     let mut left = None;
-    while waited < limit {
-        let claimed = rest::claimed_jobs(group);
+    while waited < 2 * KEPT_TIME {
         group.run_for(LOOK);
         waited += LOOK;
-        if scene.plan.worker == Worker::Answers && rest::claimed_jobs(group) < claimed {
-            limit = limit.max(waited + KEPT_TIME);
-        }
 
         left = group.node(Process::HOST).read(|node| {
             let load = node.status().load;
@@ -194,7 +186,6 @@ fn await_empty_state(group: &mut Group, scene: &Scene) -> Duration {
         }
     }
     scene.require(left.is_none(), FAIR, format_args!("the users have left {left:?}"));
-    waited
 }
 
 /// A result has expired after this time.

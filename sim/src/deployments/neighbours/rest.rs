@@ -23,8 +23,6 @@ pub(super) struct Rest {
     pub(super) waiting_calls: u64,
     /// The problem in the status of the unruly user's process.
     pub(super) problem: Option<Problem>,
-    /// The time until the state was empty, after the users had left.
-    pub(super) emptied_after: Duration,
 }
 
 impl Rest {
@@ -42,7 +40,6 @@ impl Rest {
             waiting_results: claimed_jobs(group),
             waiting_calls: scene.waiting_calls.get(),
             problem: group.node(unruly).status().problem,
-            emptied_after: Duration::ZERO,
         }
     }
 
@@ -98,7 +95,7 @@ fn await_end_of_progress(group: &mut Group) -> u64 {
     }
 }
 
-pub(super) fn claimed_jobs(group: &Group) -> u64 {
+fn claimed_jobs(group: &Group) -> u64 {
     group.node(Process::HOST).read(|view| view.jobs(SERVED.jobs()).counts().claimed as u64)
 }
 

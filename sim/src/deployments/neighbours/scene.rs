@@ -43,7 +43,6 @@ pub(super) enum Worker {
     Serves,
     /// The manual's recipe for changes that take effect once.
     CompletesInTransaction,
-    Answers,
 }
 
 /// What the unruly user does with all of its tasks.
@@ -101,10 +100,7 @@ impl Plan {
             tasks = tasks.min(200);
         }
 
-        let mut worker = *rng.pick(&[Worker::Serves, Worker::CompletesInTransaction]);
-        if conduct.never_reads() && rng.chance(200_000) {
-            worker = Worker::Answers;
-        }
+        let worker = *rng.pick(&[Worker::Serves, Worker::CompletesInTransaction]);
 
         Self {
             conduct,
@@ -121,10 +117,10 @@ impl Plan {
         }
     }
 
-    /// Whether the others use the unruly user's service. All members are one user, and `answer` has one job at a time.
-    /// In those cases, the fault is that of the whole queue.
+    /// Whether the others use the unruly user's service. All members are one user, so for a member, the
+    /// fault is that of the whole queue.
     pub(super) fn shares_service(self) -> bool {
-        self.user != User::Member && self.worker != Worker::Answers
+        self.user != User::Member
     }
 }
 

@@ -112,14 +112,7 @@ pub(super) async fn serve(node: AppNode, scene: Rc<Scene>) {
     let stop = || node.sleep(Duration::from_secs(75));
     let other = |job| execute(&node, &scene, OTHER, job);
     let execute = |job| execute(&node, &scene, SERVED, job);
-    let served = async {
-        if scene.plan.worker == Worker::Answers {
-            let workers = (0..8).map(|_| node.answer_until(&SERVED, stop(), execute));
-            try_join_all(workers).await.map(drop)
-        } else {
-            node.serve_until(&SERVED, stop(), execute).await
-        }
-    };
+    let served = node.serve_until(&SERVED, stop(), execute);
 
     let ended = try_join(served, node.serve_until(&OTHER, stop(), other)).await;
     scene.require(ended.is_ok(), FAIR, format_args!("the worker has ended with {ended:?}"));

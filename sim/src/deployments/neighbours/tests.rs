@@ -47,7 +47,7 @@ fn no_conduct_of_a_user_harms_the_others() {
 
 #[test]
 fn unread_results_block_their_user_with_each_kind_of_worker() {
-    for worker in [Worker::Serves, Worker::CompletesInTransaction, Worker::Answers] {
+    for worker in [Worker::Serves, Worker::CompletesInTransaction] {
         let rest = pass(Plan { worker, tasks: 200, ..plan(Conduct::NeverReadsAsks, User::Member) });
         assert_eq!(rest.waiting_calls, 1, "{worker:?}");
     }
@@ -141,19 +141,6 @@ fn the_end_of_a_flood_on_a_slow_link_does_not_count_as_waiting() {
 }
 
 #[test]
-fn the_waiting_results_of_eight_answers_need_three_periods_to_end() {
-    let usual = plan(Conduct::NeverReadsRequests, User::Trusted);
-    let rest = pass(Plan {
-        tasks: 200,
-        quota: 4,
-        worker: Worker::Answers,
-        has_small_buffers: true,
-        ..usual
-    });
-    assert!(rest.emptied_after > 2 * KEPT_TIME, "{rest:?}");
-}
-
-#[test]
 fn later_results_do_not_overtake_one_that_waits_for_a_small_buffer() {
     let flood = Plan {
         tasks: 1_100,
@@ -165,24 +152,6 @@ fn later_results_do_not_overtake_one_that_waits_for_a_small_buffer() {
     };
     assert!(tasks::CONCURRENCY * flood.result_bytes > 10 * (48 << 10), "the buffers overflow");
     pass(flood);
-}
-
-#[test]
-fn a_job_that_never_ends_does_not_extend_the_wait_for_an_empty_state() {
-    let plan = Plan { worker: Worker::Answers, ..plan(Conduct::NeverReadsAsks, User::Trusted) };
-    let mut group = Group::new(plan);
-    let scene = Scene::new(plan, group.clock());
-    group.spawn(Process::HOST, async |node| {
-        node.retry(tasks::SERVED.ask((1, tasks::SUCCEEDS))).await.unwrap();
-        let hang = |_| std::future::pending::<Result<String, String>>();
-        node.answer(&tasks::SERVED, hang).await.unwrap();
-    });
-    group.round = 2 * TICK;
-    group.run_for(Duration::from_secs(2));
-    assert_eq!(rest::claimed_jobs(&group), 1);
-
-    assert_eq!(await_empty_state(&mut group, &scene), 2 * KEPT_TIME);
-    assert_eq!(scene.violations.take().len(), 1);
 }
 
 #[test]
