@@ -12,7 +12,6 @@ use hamok::{
     Call, Codec, Collection, Emitter, EncodeAs, EncodeError, Failure, Jobs, Lock, LockRequest, Map,
     MapRange, Queue, Reply, Request, RunningNode, Status, Ticks,
 };
-use hamok_future::future;
 
 use crate::calls::inbox::Origin;
 use crate::calls::retry::Persistence;
@@ -258,10 +257,10 @@ impl AppNode {
     /// Like [`retry`](AppNode::retry). After [`Failure::Unknown`], one value may be lost. A value that cannot be decoded
     /// fails one wait, with its bytes in [`ValueError::Removed`](hamok::ValueError::Removed).
     #[doc(alias = "recv", alias = "blpop")]
-    pub fn next_value<'a, T: 'a, C: Codec<T> + 'a>(
+    pub fn next_value<'a, T, C: Codec<T>>(
         &'a self,
         queue: &Queue<T, C>,
-    ) -> future!('a, Result<T, Failure>) {
+    ) -> impl Future<Output = Result<T, Failure>> + use<'a, T, C> {
         consumers::next_value(self.shared(), queue.clone())
     }
 
@@ -287,13 +286,14 @@ impl AppNode {
     ///
     /// # Errors
     /// The first error of `handle`, or a failure of `next_value`. The value is not pushed back.
-    pub fn consume<'a, T: 'a, C: Codec<T> + 'a, F, E: From<Failure> + 'a>(
+    pub fn consume<'a, T, C: Codec<T>, F, E: From<Failure>, X>(
         &'a self,
         queue: &Queue<T, C>,
-        handle: impl FnMut(T) -> F + 'a,
-    ) -> future!('a, Result<(), E>)
+        handle: X,
+    ) -> impl Future<Output = Result<(), E>> + use<'a, T, C, F, E, X>
     where
-        F: Future<Output = Result<(), E>> + 'a,
+        X: FnMut(T) -> F,
+        F: Future<Output = Result<(), E>>,
     {
         self.consume_until(queue, pending::<()>(), handle)
     }
@@ -305,14 +305,16 @@ impl AppNode {
     ///
     /// # Errors
     /// Like `consume`.
-    pub fn consume_until<'a, T: 'a, C: Codec<T> + 'a, F, E: From<Failure> + 'a>(
+    pub fn consume_until<'a, T, C: Codec<T>, F, E: From<Failure>, S, X>(
         &'a self,
         queue: &Queue<T, C>,
-        stop: impl Future + 'a,
-        handle: impl FnMut(T) -> F + 'a,
-    ) -> future!('a, Result<(), E>)
+        stop: S,
+        handle: X,
+    ) -> impl Future<Output = Result<(), E>> + use<'a, T, C, F, E, S, X>
     where
-        F: Future<Output = Result<(), E>> + 'a,
+        S: Future,
+        X: FnMut(T) -> F,
+        F: Future<Output = Result<(), E>>,
     {
         consumers::consume(self.shared(), queue.clone(), stop, handle)
     }
@@ -347,11 +349,14 @@ impl AppNode {
     /// # Errors
     /// If the node is not a member or stops, or if the name belongs to another collection.
     #[track_caller]
-    pub fn lock<T, C: Codec<T>>(
+    pub fn lock<T, C: Codec<T>, V>(
         &self,
         lock: &Lock<T, C>,
-        value: impl EncodeAs<T, C>,
-    ) -> future!('_, Result<LockGuard, Failure>) {
+        value: V,
+    ) -> impl Future<Output = Result<LockGuard, Failure>> + use<'_, T, C, V>
+    where
+        V: EncodeAs<T, C>,
+    {
         let index = |request: LockRequest| Some(request.index());
         let guard = Wanted::new(lock.name()).acquire(&self.0, lock.acquire(value), index);
         async { Ok(guard.await?.expect("`acquire` always makes a request")) }
@@ -363,11 +368,14 @@ impl AppNode {
     /// # Errors
     /// Like [`lock`](AppNode::lock).
     #[track_caller]
-    pub fn try_lock<T, C: Codec<T>>(
+    pub fn try_lock<T, C: Codec<T>, V>(
         &self,
         lock: &Lock<T, C>,
-        value: impl EncodeAs<T, C>,
-    ) -> future!('_, Result<Option<LockGuard>, Failure>) {
+        value: V,
+    ) -> impl Future<Output = Result<Option<LockGuard>, Failure>> + use<'_, T, C, V>
+    where
+        V: EncodeAs<T, C>,
+    {
         let index = |request: Option<LockRequest>| request.map(LockRequest::index);
         Wanted::new(lock.name()).acquire(&self.0, lock.try_acquire(value), index)
     }
@@ -437,13 +445,14 @@ impl AppNode {
     ///
     /// # Errors
     /// If the node is not a member, or if the name belongs to another collection.
-    pub fn work<'a, T: 'a, C: Codec<T> + 'a, F, E: Display + 'a>(
+    pub fn work<'a, T, C: Codec<T>, F, E: Display, X>(
         &'a self,
         jobs: &Jobs<T, C>,
-        execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> future!('a, Result<(), Failure>)
+        execute: X,
+    ) -> impl Future<Output = Result<(), Failure>> + use<'a, T, C, F, E, X>
     where
-        F: Future<Output = Result<(), E>> + 'a,
+        X: FnMut(Job<T>) -> F,
+        F: Future<Output = Result<(), E>>,
     {
         self.work_until(jobs, pending::<()>(), execute)
     }
@@ -456,14 +465,16 @@ impl AppNode {
     ///
     /// # Errors
     /// Like `work`.
-    pub fn work_until<'a, T: 'a, C: Codec<T> + 'a, F, E: Display + 'a>(
+    pub fn work_until<'a, T, C: Codec<T>, F, E: Display, S, X>(
         &'a self,
         jobs: &Jobs<T, C>,
-        stop: impl Future + 'a,
-        execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> future!('a, Result<(), Failure>)
+        stop: S,
+        execute: X,
+    ) -> impl Future<Output = Result<(), Failure>> + use<'a, T, C, F, E, S, X>
     where
-        F: Future<Output = Result<(), E>> + 'a,
+        S: Future,
+        X: FnMut(Job<T>) -> F,
+        F: Future<Output = Result<(), E>>,
     {
         workers::work(self.shared(), jobs.clone(), None, stop, execute, |_, error| {
             error.to_string()

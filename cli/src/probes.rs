@@ -34,7 +34,7 @@ struct Shared {
     stalled_seconds: AtomicU32,
 }
 
-/// Receives the result of [`Node::ready`].
+/// Receives the result of `Node::ready`.
 type ReadyRequest = oneshot::Sender<std::result::Result<(), Failure>>;
 
 const SECOND: Duration = Duration::from_secs(1);

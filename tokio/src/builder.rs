@@ -176,7 +176,7 @@ impl Builder {
     ///
     /// A node that restarts receives its data from the group, as long as a majority keeps running
     /// and the node has other [seeds](Builder::seeds) than itself. Restart nodes one at a time, and
-    /// wait for [`Node::ready`](crate::Node::ready) in between. If all nodes stop, the data is lost.
+    /// wait for [`AppNode::ready`](crate::AppNode::ready) in between. If all nodes stop, the data is lost.
     ///
     /// A node may restart with another address, if one of its seeds leads to a running member. It then
     /// takes the [seat](crate::identity) of the node that has ended.

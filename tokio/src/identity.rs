@@ -29,7 +29,7 @@
 //! | the seeds of a server without a group lead to two groups | neither | the server joins none and reports `WrongGroup` |
 //!
 //! To *report* a [`Problem`](crate::Problem) means to log one line with the way out, to repeat it at
-//! least once a minute, and to show it in [`Node::status`]. [`Node::ready`] returns it if it keeps
+//! least once a minute, and to show it in [`AppNode::status`]. [`AppNode::ready`] returns it if it keeps
 //! the server from becoming ready. The node keeps running, since it may have the last copy of the
 //! data, and continues when the cause is removed.
 //!
@@ -77,7 +77,7 @@
 //! To begin again without any data, stop all servers and empty their folders.
 //!
 //! [`Node::builder`]: crate::Node::builder
-//! [`Node::status`]: crate::Node::status
-//! [`Node::ready`]: crate::Node::ready
+//! [`AppNode::status`]: crate::AppNode::status
+//! [`AppNode::ready`]: crate::AppNode::ready
 //! [`start`]: crate::Builder::start
 //! [`max_servers`]: crate::Builder::max_servers

@@ -8,20 +8,20 @@
 //! | to | use |
 //! |---|---|
 //! | start a server | [`Node::builder`], [`Builder`]; for TLS, [`Tls`] |
-//! | change or read data, linearizably | [`Node::call`] with the methods of [`Map`], [`Queue`], [`Record`], [`Emitter`] and [`RemoteMap`] |
-//! | repeat a call until its outcome is known, without executing it twice | [`Node::retry`] |
-//! | read the data of this node at once | [`Node::read`] |
+//! | change or read data, linearizably | [`AppNode::call`] with the methods of [`Map`], [`Queue`], [`Record`], [`Emitter`] and [`RemoteMap`] |
+//! | repeat a call until its outcome is known, without executing it twice | [`AppNode::retry`] |
+//! | read the data of this node at once | [`AppNode::read`] |
 //! | change a value by your own rules | [`update`](AppNode::update) |
-//! | let an entry expire (TTL) | [`Map::expires_after`] with [`Node::ticks`] |
+//! | let an entry expire (TTL) | [`Map::expires_after`] with [`AppNode::ticks`] |
 //! | change several collections at once | [`Transaction`] |
 //! | wait for a value of a queue | [`next_value`](AppNode::next_value) |
-//! | do something on one server at a time, elect a leader | [`Node::lock`], [`try_lock`](AppNode::try_lock) |
-//! | execute jobs | [`Node::work`], [`work_until`](AppNode::work_until) |
+//! | do something on one server at a time, elect a leader | [`AppNode::lock`], [`try_lock`](AppNode::try_lock) |
+//! | execute jobs | [`AppNode::work`], [`work_until`](AppNode::work_until) |
 //! | send a request to a worker, and await its result | [`request`](AppNode::request) and [`serve`](AppNode::serve), with a [`Service`] |
-//! | follow the changes of a collection | [`Node::changes`] |
-//! | receive published events | [`Node::emitted`] |
+//! | follow the changes of a collection | [`AppNode::changes`] |
+//! | receive published events | [`AppNode::emitted`] |
 //! | keep a remote map in Redis, PostgreSQL or your own store | [`Builder::remote_store`], [`Builder::plain_store`], [`RemoteStore`] |
-//! | observe the leader and the members | [`Node::members`], [`Node::status`], [`Node::events`] |
+//! | observe the leader and the members | [`Node::members`], [`AppNode::status`], [`AppNode::events`] |
 //! | start a task, measure time or draw a number, also in the simulator | [`spawn`](AppNode::spawn), [`uptime`](AppNode::uptime), [`system_time`](AppNode::system_time), [`random`](AppNode::random) |
 //! | test the same functions with [simulated faults](hamok::manual::testing) | [`AppNode`] |
 //! | use a group [without joining it](hamok::manual::clients) | `Client` and `ClientPort`, with the feature `clients` |
@@ -97,7 +97,7 @@
 //! |---|---|
 //! | add a server | Start the program with a new address. |
 //! | remove a server | Call [`Node::leave`]. If it no longer runs, call [`change_members`] on another. |
-//! | restart or upgrade | Restart one server at a time. Wait for [`Node::ready`] in between. |
+//! | restart or upgrade | Restart one server at a time. Wait for [`AppNode::ready`] in between. |
 //! | renew certificates | Call [`Tls::replace`]. |
 //! | move a server | Move its data folder, and start the program with the new address. |
 //! | replace a lost disk | Start the program with the same address and an empty folder. |
@@ -131,7 +131,7 @@
 //!
 //! Let the subscriber write to a [`StderrLog`], so that a full or closed pipe cannot stall or end the node.
 //!
-//! [`Node::status`] returns the role, the progress, the sizes of all queues, and more counters.
+//! [`AppNode::status`] returns the role, the progress, the sizes of all queues, and more counters.
 
 // The reference lists the methods of `Builder` and `Node` in the order of these modules.
 mod start;

@@ -1,17 +1,12 @@
 //! The handle of a running node.
 
-use std::fmt::Display;
 use std::ops::Deref;
 use std::pin::pin;
 use std::time::Duration;
 
-use hamok::{
-    Call, Codec, Emitter, EncodeAs, Failure, Jobs, Lock, MemberRole, NodeId, RunningNode, Status,
-    Ticks,
-};
+use hamok::{Call, Failure, MemberRole, NodeId, RunningNode};
+use hamok_app::AppNode;
 use hamok_app::panics::shielded;
-use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Observe};
-use hamok_future::future;
 use hamok_server::{Handle, Quit};
 use tokio::sync::watch;
 
@@ -54,8 +49,9 @@ use crate::error::StopError;
 /// [`shutdown`](Node::shutdown) is called or the last handle is dropped.
 /// That drop waits up to three seconds, until the address and the folder are free.
 ///
-/// It dereferences to [`AppNode`], which has further methods, such as [`update`](AppNode::update), [`request`](AppNode::request),
-/// [`next_value`](AppNode::next_value) and [`try_lock`](AppNode::try_lock).
+/// It dereferences to [`AppNode`], which has the methods that members and clients share: [`ready`](AppNode::ready),
+/// [`call`](AppNode::call), [`retry`](AppNode::retry), [`read`](AppNode::read), [`update`](AppNode::update),
+/// [`changes`](AppNode::changes), [`lock`](AppNode::lock), [`work`](AppNode::work) and more.
 #[derive(Clone, Debug)]
 pub struct Node {
     pub(crate) app: Handle,
@@ -80,15 +76,15 @@ pub struct Member {
 
 impl RunningNode for Node {
     async fn call<R: Send>(&self, call: Call<R>) -> Result<R, Failure> {
-        Self::call(self, call).await
+        self.app.call(call).await
     }
 
     async fn retry<R: Send>(&self, call: Call<R>) -> Result<R, Failure> {
-        Self::retry(self, call).await
+        self.app.retry(call).await
     }
 
     fn read<R>(&self, read: impl FnOnce(&hamok::Node) -> R) -> R {
-        Self::read(self, read)
+        self.app.read(read)
     }
 
     async fn sleep(&self, duration: Duration) {
@@ -114,93 +110,10 @@ impl Node {
     pub fn builder(address: impl Into<String>) -> Builder {
         Builder::new(address.into())
     }
-
-    /// Waits until the node is a member of the group, has its data, and votes. See [`AppNode::ready`].
-    ///
-    /// A player of a lobby that the voters cannot reach becomes ready [without a vote](hamok_server::Settings::join).
-    pub async fn ready(&self) -> Result<(), Failure> {
-        self.app.ready().await
-    }
-}
-
-/// # Change and read data
-///
-/// See also [`update`](AppNode::update), which changes a value by your own rules, and [`next_value`](AppNode::next_value), which
-/// waits for a value of a queue.
-impl Node {
-    /// Makes a call and returns its result. See [`AppNode::call`].
-    pub async fn call<R>(&self, call: Call<R>) -> Result<R, Failure> {
-        self.app.call(call).await
-    }
-
-    /// Repeats a call until its outcome is known. It takes effect at most once. See [`AppNode::retry`].
-    pub async fn retry<R>(&self, call: Call<R>) -> Result<R, Failure> {
-        self.app.retry(call).await
-    }
-
-    /// Reads the state that this node has applied. See [`AppNode::read`].
-    pub fn read<R>(&self, read: impl FnOnce(&hamok::Node) -> R) -> R {
-        self.app.read(read)
-    }
-}
-
-/// # Locks, jobs and requests
-///
-/// See also [`try_lock`](AppNode::try_lock). To await the result of a job, use [`request`](AppNode::request) and [`serve`](AppNode::serve).
-impl Node {
-    /// Requests a lock, and waits until this process holds it. See [`AppNode::lock`].
-    #[track_caller]
-    pub fn lock<T, C: Codec<T>>(
-        &self,
-        lock: &Lock<T, C>,
-        value: impl EncodeAs<T, C>,
-    ) -> future!('_, Result<LockGuard, Failure>) {
-        self.app.lock(lock, value)
-    }
-
-    /// Executes jobs, one after the other, until the node stops. See [`AppNode::work`].
-    pub fn work<'a, T: 'a, C: Codec<T> + 'a, F, E: Display + 'a>(
-        &'a self,
-        jobs: &Jobs<T, C>,
-        execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> future!('a, Result<(), Failure>)
-    where
-        F: Future<Output = Result<(), E>> + 'a,
-    {
-        self.app.work(jobs, execute)
-    }
-}
-
-/// # Follow changes and events
-impl Node {
-    /// Returns the changes of a collection from now on. See [`AppNode::changes`].
-    pub fn changes<C: Observe>(&self, collection: &C) -> Changes<C> {
-        self.app.changes(collection)
-    }
-
-    /// Returns the events that this node receives from an emitter from now on. See [`AppNode::emitted`].
-    pub fn emitted<E, M, C: Codec<E>>(
-        &self,
-        emitter: &Emitter<E, M, C>,
-    ) -> EmittedEvents<Emitter<E, M, C>> {
-        self.app.emitted(emitter)
-    }
-
-    /// Returns what happens in the group from now on. See [`AppNode::events`].
-    #[must_use]
-    pub fn events(&self) -> Events {
-        self.app.events()
-    }
 }
 
 /// # Observe and administer the group
 impl Node {
-    /// Returns the node's role, progress, load, counters and problem. See [`AppNode::status`].
-    #[must_use]
-    pub fn status(&self) -> Status {
-        self.app.status()
-    }
-
     /// Returns the members of the group, ordered by id.
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
@@ -212,12 +125,6 @@ impl Node {
             is_leader: status.leader == Some(peer.id),
         });
         members.collect()
-    }
-
-    /// Returns the number of ticks that take this time. See [`AppNode::ticks`].
-    #[must_use]
-    pub fn ticks(&self, time: Duration) -> Ticks {
-        self.app.ticks(time)
     }
 
     /// Returns the handle for backups and [administration](crate::admin).

@@ -188,7 +188,7 @@ impl Node {
     /// [`hamok_server::Handle::recover`] states which survivor keeps its data.
     ///
     /// This node then stops, with all its clones, guards and streams. If the future is dropped before that,
-    /// nothing changes. If it is dropped later, the next call returns the new node. Await [`ready`](Node::ready) on the new node before you use its data.
+    /// nothing changes. If it is dropped later, the next call returns the new node. Await [`ready`](crate::AppNode::ready) on the new node before you use its data.
     ///
     /// # Errors
     /// See [`RecoverError`]. This node continues, unless it has stopped.

@@ -17,7 +17,6 @@ use hamok::{
     Codec, Collection, EncodeAs, Failure, JobId, JobReceipt, NotExecuted, RoomFor, Service,
     ServiceLimits,
 };
-use hamok_future::future;
 
 use crate::calls::retry::Persistence;
 use crate::jobs::state::Answering;
@@ -129,13 +128,14 @@ impl AppNode {
     ///
     /// # Errors
     /// Like [`work`](AppNode::work).
-    pub fn serve<'a, T: 'a, R: EncodeAs<R, C> + 'a, C: Codec<T> + Codec<R> + 'a, F, E: Debug + 'a>(
+    pub fn serve<'a, T, R: EncodeAs<R, C>, C: Codec<T> + Codec<R>, F, E: Debug, X>(
         &'a self,
         service: &Service<T, R, C>,
-        execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> future!('a, Result<(), Failure>)
+        execute: X,
+    ) -> impl Future<Output = Result<(), Failure>> + use<'a, T, R, C, F, E, X>
     where
-        F: Future<Output = Result<R, E>> + 'a,
+        X: FnMut(Job<T>) -> F,
+        F: Future<Output = Result<R, E>>,
     {
         self.serve_until(service, pending::<()>(), execute)
     }
@@ -146,21 +146,16 @@ impl AppNode {
     ///
     /// # Errors
     /// Like [`work`](AppNode::work).
-    pub fn serve_until<
-        'a,
-        T: 'a,
-        R: EncodeAs<R, C> + 'a,
-        C: Codec<T> + Codec<R> + 'a,
-        F,
-        E: Debug + 'a,
-    >(
+    pub fn serve_until<'a, T, R: EncodeAs<R, C>, C: Codec<T> + Codec<R>, F, E: Debug, S, X>(
         &'a self,
         service: &Service<T, R, C>,
-        stop: impl Future + 'a,
-        execute: impl FnMut(Job<T>) -> F + 'a,
-    ) -> future!('a, Result<(), Failure>)
+        stop: S,
+        execute: X,
+    ) -> impl Future<Output = Result<(), Failure>> + use<'a, T, R, C, F, E, S, X>
     where
-        F: Future<Output = Result<R, E>> + 'a,
+        S: Future,
+        X: FnMut(Job<T>) -> F,
+        F: Future<Output = Result<R, E>>,
     {
         let server = Server {
             node: self,

@@ -11,7 +11,6 @@ use hamok::describe::UntypedCall;
 use hamok::update_parts::line::BATCH_TIME;
 use hamok::update_parts::{Batch, Subject};
 use hamok::{EncodeAs, Failure, NotExecuted, Transaction, Unknown, Updatable};
-use hamok_future::future;
 
 use super::committer::Committer;
 use super::lines::{Ending, Function, Line, Proposal, Run};
@@ -111,12 +110,16 @@ impl AppNode {
     /// # Panics
     /// If the function panics. That panic continues in the task of this future, and the other updates are not affected.
     #[doc(alias = "compute", alias = "modify", alias = "fetch_update")]
-    pub fn update<'a, U: Updatable, R: Send + 'static, E: Send + 'static>(
+    pub fn update<'a, U: Updatable, R: Send + 'static, E: Send + 'static, K, X>(
         &'a self,
         collection: &U,
-        key: impl EncodeAs<U::Key, U::Codec>,
-        function: impl Fn(&mut Option<U::Value>) -> Result<R, E> + Send + 'static,
-    ) -> future!('a, Result<Result<R, E>, Failure>) {
+        key: K,
+        function: X,
+    ) -> impl Future<Output = Result<Result<R, E>, Failure>> + use<'a, U, R, E, K, X>
+    where
+        K: EncodeAs<U::Key, U::Codec>,
+        X: Fn(&mut Option<U::Value>) -> Result<R, E> + Send + 'static,
+    {
         self.update_with(collection, key, move |value, _| function(value))
     }
 
@@ -150,12 +153,16 @@ impl AppNode {
     ///
     /// # Panics
     /// Like `update`.
-    pub fn update_with<'a, U: Updatable, R: Send + 'static, E: Send + 'static>(
+    pub fn update_with<'a, U: Updatable, R: Send + 'static, E: Send + 'static, K, X>(
         &'a self,
         collection: &U,
-        key: impl EncodeAs<U::Key, U::Codec>,
-        function: impl Fn(&mut Option<U::Value>, &mut Transaction) -> Result<R, E> + Send + 'static,
-    ) -> future!('a, Result<Result<R, E>, Failure>) {
+        key: K,
+        function: X,
+    ) -> impl Future<Output = Result<Result<R, E>, Failure>> + use<'a, U, R, E, K, X>
+    where
+        K: EncodeAs<U::Key, U::Codec>,
+        X: Fn(&mut Option<U::Value>, &mut Transaction) -> Result<R, E> + Send + 'static,
+    {
         let subject = collection.subject(key);
         let typed = Arc::new(Typed {
             function: Mutex::new(function),

@@ -22,9 +22,8 @@ async fn a_worker_with_a_constant_handle_runs_in_select_within_a_task() {
         let (sender, mut executed) = mpsc::channel(1);
         tokio::select! {
             ended = node.work(&MAILS, |job| sender.send(job.value)) => panic!("{ended:?}"),
-            // Programs name the type of the error in this way.
-            ended = node.work::<_, _, _, Box<dyn Error + Send + Sync>>(&MAILS, async |job| {
-                Ok(sender.send(job.value).await?)
+            ended = node.work(&MAILS, async |job| {
+                Ok::<_, Box<dyn Error + Send + Sync>>(sender.send(job.value).await?)
             }) => panic!("{ended:?}"),
             value = executed.recv() => value,
         }
