@@ -131,8 +131,7 @@ pub use searches::{
 #[doc(hidden)]
 pub use workloads::{
     CatchUpResult, Checker, Clients, Cluster, Context, EndOfRun, Invariant, LivenessResult,
-    LoadResult, Moment, NodeState, Phase, RejoinResult, Servers, SimulatedNode, Step, Subject,
-    TransferResult, Workload,
+    LoadResult, Moment, NodeState, Phase, RejoinResult, Step, Subject, TransferResult, Workload,
 };
 
 // For the npm package, whose tests repeat all that a simulated node gets.

@@ -11,4 +11,4 @@ pub use crate::observation::{
     Phase, RejoinResult, Step, Subject, TransferResult,
 };
 pub use crate::setup::Moment;
-pub use crate::workload::{Clients, Context, Servers, SimulatedNode, Workload};
+pub use crate::workload::{Clients, Context, Workload};

@@ -450,8 +450,7 @@ impl SettingsArguments {
         Ok(())
     }
 
-    /// Warns about the given options that whole servers ignore. It is no error, since released versions
-    /// accept such options with their default values.
+    /// Warns about the given options that whole servers ignore.
     pub(super) fn warn_for_servers(&self) {
         let options = [
             self.nodes.and(Some("--nodes")),
@@ -479,13 +478,9 @@ impl SettingsArguments {
     }
 }
 
-/// Runs of earlier releases checked these rules. They belong to scripted tests, so omitting them has no effect.
-const FORMER_CODES: [&str; 4] = ["CD", "FS", "PR", "SD"];
-
 impl Omitted {
     pub(super) fn parse(name: &str) -> Result<Self, String> {
-        let former = FORMER_CODES.into_iter().map(Self::Invariant);
-        let found = Self::all().chain(former).find(|omitted| omitted.name() == name);
+        let found = Self::all().find(|omitted| omitted.name() == name);
         found.ok_or_else(|| {
             let known = Vec::from_iter(Self::all().map(Self::name)).join(", ");
             format!("{name:?} is neither a fault nor an invariant; use one of {known}")

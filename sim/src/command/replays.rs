@@ -46,16 +46,6 @@ pub(super) fn shrink(arguments: &ShrinkArguments) -> Result<Exit, Error> {
 struct SavedRun<'a> {
     path: &'a Path,
     schedule: Schedule,
-    /// Whether the file is a [`SavedSeed`].
-    is_only_seed: bool,
-}
-
-/// What release 0.1.2 has saved of a run of whole servers.
-#[derive(Deserialize)]
-struct SavedSeed {
-    format: String,
-    profile: ServerProfile,
-    seed: u64,
 }
 
 impl<'a> SavedRun<'a> {
@@ -73,16 +63,8 @@ impl<'a> SavedRun<'a> {
 
     fn read(path: &'a Path) -> Result<Self, Error> {
         let bytes = fs::read(path).map_err(|error| Error::file(path, &error))?;
-
-        if let Ok(SavedSeed { format, profile, seed }) = serde_json::from_slice(&bytes)
-            && format == "hamok-sim deployment"
-        {
-            let schedule = Schedule::new(seed, profile.plan(&Settings::new(), seed));
-            return Ok(Self { path, schedule, is_only_seed: true });
-        }
-
         let schedule = Schedule::read(&bytes[..]).map_err(|error| Error::file(path, &error))?;
-        Ok(Self { path, schedule, is_only_seed: false })
+        Ok(Self { path, schedule })
     }
 
     /// Executes the run. Fails if it needs the code of an application.
@@ -96,19 +78,7 @@ impl<'a> SavedRun<'a> {
             return Err(Error::file(self.path, &reason));
         }
 
-        let execution = execute(&self.schedule, Options::default());
-
-        // Releases up to 0.1.2 do not name the test, so only the violated rule indicates one.
-        if let Some(code) = self.violated().filter(|code| is_rule_of_application(code))
-            && violated_by(&execution.report) != Some(code)
-        {
-            let reason = format!(
-                "cannot repeat the violation of {code}; it probably needs your application\n{}",
-                self.advice(shrink_steps)
-            );
-            return Err(Error::unknown(self.path, &reason));
-        }
-        Ok(execution)
+        Ok(execute(&self.schedule, Options::default()))
     }
 
     /// Explains how the test of an application repeats or shrinks the run.
@@ -136,12 +106,6 @@ impl<'a> SavedRun<'a> {
     /// Describes how a run differs from the saved one, if it does.
     fn difference(&self, report: &Report) -> Option<String> {
         let found = outcome(violated_by(report));
-        if self.is_only_seed {
-            return Some(format!(
-                "this run has {found}, but release 0.1.2 gave the seed another run"
-            ));
-        }
-
         let saved = self.schedule.result.as_ref()?;
         let has_same_trace = saved.trace == format!("{:016x}", report.trace_hash);
         if has_same_trace && self.violated() == violated_by(report) {
@@ -174,11 +138,3 @@ fn violated_by(report: &Report) -> Option<&str> {
 fn outcome(violated: Option<&str>) -> String {
     violated.map_or("no violation".to_owned(), |code| format!("a violation of {code}"))
 }
-
-fn is_rule_of_application(code: &str) -> bool {
-    let is_own = Omitted::parse(code).is_ok() || ALWAYS_CHECKED.contains(&code);
-    code == Invariant::APPLICATION.code || !is_own
-}
-
-/// The codes of the simulator's rules that `--without` does not list.
-const ALWAYS_CHECKED: [&str; 6] = ["CO", "DD", "FD", "IT", "MD", "RO"];

@@ -119,7 +119,7 @@ pub(super) fn present(
     let style = style(output.format, output.verbose);
     let text = result.render_replay(style, difference.as_deref());
     let exit = if report.plan.scenario().is_some() {
-        print_for_servers(&result, style, text)?
+        print_for_servers(&result, &text)?
     } else {
         print(&text)?;
         Exit::of(report)
@@ -153,33 +153,14 @@ impl Files {
     }
 }
 
-/// Release 0.1.2 has reported a run of whole servers as a swarm of one seed. Its exit codes and its JSON fields
-/// remain.
-fn print_for_servers(
-    result: &RunResult<'_>,
-    style: Style,
-    mut text: String,
-) -> Result<Exit, Error> {
-    let RunResult { report, tally, wall, files, shrunk, command } = *result;
+/// Prints a run of whole servers, and reports if it cannot be repeated.
+fn print_for_servers(result: &RunResult<'_>, text: &str) -> Result<Exit, Error> {
+    let RunResult { report, tally, wall, command, .. } = *result;
     let summary = deployments::summarize(report, tally, wall, command);
     for difference in &summary.nondeterministic {
         note(&format!("seed {} cannot be repeated: {}", difference.seed, difference.text));
     }
 
-    if style.format == Format::Json {
-        let swarm = SwarmResult { report: &summary, wall, files, shrunk, requires_coverage: false };
-        let mut released = fields_of(&swarm.render(style));
-        released.remove("trace");
-        released.remove("operations");
-
-        let mut fields = fields_of(&text);
-        fields.extend(released);
-        text = format!("{}\n", Value::Object(fields));
-    }
-    print(&text)?;
+    print(text)?;
     Ok(Exit::of_swarm(&summary))
-}
-
-fn fields_of(json: &str) -> Map<String, Value> {
-    serde_json::from_str(json).expect("a result is one object")
 }

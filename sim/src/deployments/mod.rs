@@ -26,7 +26,6 @@
 //! | `programs/`, `port.rs` | the functions of a user's application, and the port for its clients |
 //! | `adapters/` | a user's own adapter, on replacements for files, sockets and clocks |
 //! | `run.rs`, `report.rs`, `swarms.rs` | the report of one run, and of many |
-//! | `released.rs` | public items of releases, which the command no longer calls |
 //! | `scripted/`, `journal.rs` | tests without random faults, and the outputs that they read |
 
 #![cfg_attr(not(feature = "command"), expect(dead_code, reason = "the profiles need the rest"))]
@@ -84,7 +83,6 @@ mod proxy;
 #[cfg(feature = "command")]
 mod recovery;
 #[cfg(feature = "command")]
-mod released;
 mod report;
 #[cfg(feature = "command")]
 mod rounds;
@@ -116,7 +114,6 @@ pub use self::pid::Pid;
 pub use self::programs::measure;
 pub use self::proxy::Damage;
 #[cfg(feature = "command")]
-pub use self::released::{Run, Scenario, run, swarm};
 #[cfg(feature = "command")]
 pub use self::run::{Simulated, invariants, simulate};
 pub use self::spec::{FolderId, Spec};

@@ -8,7 +8,7 @@
 //! - `tasks.rs` lists the tasks, which use `rounds.rs`, `pending_call.rs` and `instant.rs`. They are `locks.rs`,
 //!   `order.rs`, `exports.rs`, `mistakes.rs`, `emitter_tasks.rs`, `event_copies.rs`, `consistency/`, `large/`,
 //!   `stores.rs`, `progress/`, `model/` and `scripts/`.
-//! - `application/` uses the application layer, and `servers/` runs the async functions of a user.
+//! - `application/` uses the application layer, and `processes/` runs it beside each node.
 
 mod api;
 mod application;
@@ -26,10 +26,10 @@ mod mistakes;
 mod model;
 mod order;
 mod pending_call;
+mod processes;
 mod progress;
 mod rounds;
 mod scripts;
-mod servers;
 mod stores;
 mod tasks;
 
@@ -38,7 +38,6 @@ use crate::observation::Invariant;
 pub use api::Workload;
 pub use clients::Clients;
 pub use context::Context;
-pub use servers::{Servers, SimulatedNode};
 
 /// The invariants that the simulator's own clients check.
 pub(crate) const INVARIANTS: [Invariant; 19] = [

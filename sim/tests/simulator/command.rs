@@ -279,16 +279,6 @@ fn a_failing_run_of_servers_is_shrunk_replayed_and_drawn() {
 }
 
 #[test]
-fn a_deployment_that_was_saved_as_a_seed_replays() {
-    let saved = r#"{"format":"hamok-sim deployment","profile":"deployments","seed":3}"#;
-    fs::write(scratch("seed-3.deployment.json"), saved).expect("it can be written");
-
-    let (code, replayed) = json_of("replay seed-3.deployment.json");
-    assert_eq!(code, Some(0));
-    assert!(replayed["seed"] == 3 && replayed["plan"]["servers"]["scenario"] == "deployments");
-}
-
-#[test]
 fn power_prints_its_saved_results() {
     let (code, out, _) = output("power --results E1");
     assert!(code == Some(0) && out.contains("\nE1 ") && out.contains("1 of 1 planted"), "{out}");

@@ -65,13 +65,6 @@ fn storms_reach_all_lasting_faults_of_the_stores() {
     panic!("no run has reached {missing:?}");
 }
 
-/// The length of an array is part of its type.
-#[test]
-fn the_lists_of_faults_and_marks_keep_their_released_types() {
-    assert_eq!(Fault::ALL.len(), 41);
-    assert_eq!(hamok_sim::Mark::ALL.len(), 28);
-}
-
 #[test]
 fn groups_of_any_size_survive_storms() {
     for nodes in 1..=7 {

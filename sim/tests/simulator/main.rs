@@ -13,7 +13,6 @@ mod fixed_seeds;
 mod group_loss;
 mod library;
 mod machine_replacement;
-mod matchmaking;
 mod mistakes;
 mod page;
 mod progress;
@@ -24,7 +23,6 @@ mod reasons;
 mod regressions;
 #[cfg(feature = "command")]
 mod schedules;
-mod servers;
 mod story;
 mod variants;
 mod verdicts;

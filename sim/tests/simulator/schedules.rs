@@ -4,7 +4,7 @@ use std::fs;
 use std::panic::catch_unwind;
 
 use hamok_sim::deployments::{self, ServerProfile};
-use hamok_sim::{Plan, PlanError, Profile, Schedule, ScheduleError, Servers, Settings, SimTime};
+use hamok_sim::{Plan, PlanError, Profile, Schedule, ScheduleError, Settings, SimTime};
 use serde_json::{Value, json};
 
 use crate::command::{SHORT, json_of, output, scratch};
@@ -25,7 +25,7 @@ fn edited(schedule: &Value, pointer: &str, value: Value) -> String {
 
 #[test]
 fn the_failure_of_an_application_leads_to_its_test() {
-    let test = || hamok_sim::check(0..1, || Servers::new(async |_| panic!("a bug")));
+    let test = || hamok_sim::check(0..1, || hamok_sim::Application::new(async |_| panic!("a bug")));
     let panic = catch_unwind(test).expect_err("the run fails");
     let message = panic.downcast_ref::<String>().expect("the message has arguments");
     let (_, replay) = message.split_once("HAMOK_SIM_REPLAY=").expect("it names the file");

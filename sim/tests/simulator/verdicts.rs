@@ -17,8 +17,7 @@ use std::{env, fs, thread};
 use hamok::clients::Rights;
 use hamok::{Index, Jobs, Map};
 use hamok_sim::{
-    AppNode, Application, Fault, Machine, Process, Profile, Servers, SimTime, Simulation,
-    check_with,
+    AppNode, Application, Fault, Machine, Process, Profile, SimTime, Simulation, check_with,
 };
 
 const POINTS: Map<u64, i64> = Map::new("points");
@@ -72,13 +71,8 @@ async fn get_stuck(node: &AppNode, program: &str) {
 fn a_poll_without_an_end_names_its_test_its_seed_and_its_cause() {
     if let Ok(program) = env::var(CHILD) {
         let program: &str = program.leak();
-        if program == "computes" {
-            return check_with(5..9, calm, || {
-                Application::new(async move |node| get_stuck(&node, program).await)
-            });
-        }
         return check_with(5..9, calm, || {
-            Servers::new(async move |node| get_stuck(&node, program).await)
+            Application::new(async move |node| get_stuck(&node, program).await)
         });
     }
 
@@ -262,33 +256,19 @@ fn a_task_may_sleep_for_no_time_but_not_for_ever() {
 }
 
 #[test]
-fn a_function_that_only_yields_fails_its_run() {
-    let mut servers = Servers::new(async |_| {
-        poll_fn(|context| {
-            context.waker().wake_by_ref();
-            Poll::<()>::Pending
-        })
-        .await;
-    });
-
-    let report = calm(Simulation::new(0)).run(&mut servers);
-    assert!(report.to_string().contains("never lets time pass"), "{report}");
-}
-
-#[test]
 fn a_failure_that_cannot_be_repeated_shows_where_two_runs_differ() {
     let runs = AtomicU64::new(0);
-    let servers = || {
+    let application = || {
         // The first seed runs twice, and passes.
         let run = runs.fetch_add(1, Ordering::Relaxed).max(1);
-        Servers::new(async move |node| {
+        Application::new(async move |node| {
             node.note(format!("run number {run}"));
             _ = node.retry(POINTS.set(run, 1)).await;
             assert!(run != 2, "the original failure");
         })
     };
 
-    let message = message_of(|| check_with(3..5, calm, servers));
+    let message = message_of(|| check_with(3..5, calm, application));
 
     assert!(message.starts_with("seed 4 cannot be repeated"), "{message}");
     assert!(message.contains("the original failure") && message.contains("HashMap"), "{message}");
@@ -298,8 +278,9 @@ fn a_failure_that_cannot_be_repeated_shows_where_two_runs_differ() {
 
 #[test]
 fn a_panic_outside_the_run_names_its_seed() {
-    let message = message_of(|| check_with(3..5, calm, || -> Servers { panic!("no servers") }));
-    assert!(message.starts_with("seed 3 fails") && message.contains("no servers"), "{message}");
+    let message =
+        message_of(|| check_with(3..5, calm, || -> Application { panic!("no application") }));
+    assert!(message.starts_with("seed 3 fails") && message.contains("no application"), "{message}");
 }
 
 /// Repeats an addition whose outcome is unknown.
@@ -319,11 +300,11 @@ async fn add_points(node: &AppNode, customers: &Cell<u64>) {
 #[test]
 fn the_printed_commands_repeat_a_failure_and_continue_its_search() {
     if env::var(CHILD).is_ok() {
-        let servers = || {
+        let application = || {
             let customers = Cell::new(0);
-            Servers::new(async move |node| add_points(&node, &customers).await)
+            Application::new(async move |node| add_points(&node, &customers).await)
         };
-        return check_with(0..50, |run| run.profile(Profile::Storm).nodes(3), servers);
+        return check_with(0..50, |run| run.profile(Profile::Storm).nodes(3), application);
     }
     let transcript = |output: &str| {
         let path = after(output, "\ntranscript");
@@ -375,36 +356,14 @@ impl<F: FnMut()> Drop for OnDrop<F> {
 }
 
 #[test]
-fn a_destructor_reads_its_node_at_a_crash_and_after_the_run() {
-    let applied = Rc::new(RefCell::new(Vec::new()));
-    let log = Rc::clone(&applied);
-    let mut servers = Servers::new(async move |node| {
-        let _status = OnDrop(|| log.borrow_mut().push(node.status().applied));
-        let _view = OnDrop(|| log.borrow_mut().push(node.read(|view| view.status().applied)));
-        pending::<()>().await;
-    });
-
-    let crashes =
-        calm(Simulation::new(0)).time(SimTime::from_secs(60)).fault(Fault::Crash, 100_000);
-    let report = crashes.run(&mut servers);
-    assert!(report.passed(), "{report}");
-    let at_crashes = applied.borrow().len();
-    drop(servers);
-
-    let applied = applied.take();
-    assert!(0 < at_crashes && at_crashes < applied.len(), "{at_crashes} of {applied:?}");
-    assert!(!applied.contains(&Index::ZERO), "{applied:?}");
-}
-
-#[test]
 fn destructors_that_panic_fail_their_test_without_an_abort() {
-    let servers = || {
-        Servers::new(async |_| {
+    let application = || {
+        Application::new(async |_| {
             let _guard = OnDrop(|| panic!("not finished"));
             pending::<()>().await;
         })
     };
 
-    let message = message_of(|| check_with(2..3, calm, servers));
+    let message = message_of(|| check_with(2..3, calm, application));
     assert!(message.starts_with("seed 2 fails") && message.contains("not finished"), "{message}");
 }

@@ -14,7 +14,7 @@ use self::ledger::Stage;
 use self::program::{App, JOBS, LOCK};
 use super::api::Workload;
 use super::context::Context;
-use super::servers::{Processes, Program};
+use super::processes::{Processes, Program};
 use crate::observation::{Invariant, Violation};
 use crate::setup::{SimTime, Stream};
 

@@ -12,7 +12,7 @@ use hamok_app::{Job, LockGuard, Settings};
 
 use super::ledger::{ERROR, Execution, Ledger, PANIC, Returned, Stage};
 use crate::setup::{Fault, Plan, Rng, SimTime};
-use crate::workload::servers::{Program, SimulatedNode};
+use crate::workload::processes::{Program, SimulatedNode};
 
 pub(super) const JOBS: Jobs<usize> = Jobs::new("application jobs").with_max_attempts(u32::MAX);
 pub(super) const LOCK: Lock<()> = Lock::new("application lock");

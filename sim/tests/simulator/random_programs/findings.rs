@@ -3,23 +3,17 @@
 use std::time::Duration;
 
 use hamok::{Collection, Ticks};
-use hamok_sim::{AppNode, Application, Profile, Servers, SimTime, Simulation};
+use hamok_sim::{AppNode, Application, Profile, SimTime, Simulation};
 
 use super::calls::{MAP, QUEUE, REMOTE};
 
-/// Runs a program on nodes and on whole servers, without faults. It gets the number of its server, from 0 on.
+/// Runs a program on whole servers, without faults. It gets the number of its server, from 0 on.
 #[track_caller]
 fn assert_no_alarm(program: impl AsyncFn(&AppNode, u64) + Copy + 'static) {
-    let calm = |seed| Simulation::new(seed).profile(Profile::Calm).time(SimTime::from_secs(12));
-    for seed in 0..4 {
-        let mut servers = Servers::new(async move |node| program(&node, node.id().get() - 1).await);
-        let report = calm(seed).run(&mut servers);
-        assert!(report.passed(), "{report}");
-    }
-
+    let calm = Simulation::new(0).profile(Profile::Calm).time(SimTime::from_secs(12));
     let application =
         Application::new(async move |node| program(&node, node.number() as u64).await);
-    let report = calm(0).test(application);
+    let report = calm.test(application);
     assert!(report.passed(), "{report}");
 }
 

@@ -11,10 +11,8 @@ mod program;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use hamok_sim::{Report, Servers, SimTime, Simulation};
+use hamok_sim::{Report, SimTime, Simulation};
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
-
-use self::program::Program;
 
 /// Unlike `check`, this passes the seed to the program.
 fn assert_passes(default: Range<u64>, run: impl Fn(u64) -> Report + Sync) {
@@ -27,17 +25,6 @@ fn assert_passes(default: Range<u64>, run: impl Fn(u64) -> Report + Sync) {
     if let Some(report) = seeds.into_par_iter().map(&run).find_first(|report| !report.passed()) {
         panic!("{report}");
     }
-}
-
-#[test]
-fn random_programs_pass_on_nodes() {
-    static SUCCEEDED: AtomicU64 = AtomicU64::new(0);
-    assert_passes(0..40, |seed| {
-        let program = Program::new(seed, &SUCCEEDED);
-        let mut servers = Servers::new(async move |node| program.run(&node).await);
-        Simulation::new(seed).time(SimTime::from_secs(30)).run(&mut servers)
-    });
-    assert!(SUCCEEDED.load(Ordering::Relaxed) > 0);
 }
 
 #[test]

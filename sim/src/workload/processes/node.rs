@@ -9,12 +9,9 @@ use std::time::Duration;
 use hamok::{Call, Failure, Node, NodeId, NodeView, RunningNode, Status};
 use hamok_app::{AppNode, Host, Runtime};
 
-/// A simulated node, as the async functions of an application use it. See
-/// [`Servers`](super::Servers).
-///
-/// It dereferences to [`AppNode`], which has the same locks, workers and streams as a real server.
+/// The handle with which a [`Program`](super::Program) uses its node.
 #[derive(Clone)]
-pub struct SimulatedNode {
+pub(crate) struct SimulatedNode {
     pub(super) id: NodeId,
     pub(super) app: AppNode,
     pub(super) host: Arc<SimulatedHost>,
@@ -39,17 +36,17 @@ pub(super) struct Lent {
 impl SimulatedNode {
     /// Returns the id of the node.
     #[must_use]
-    pub fn id(&self) -> NodeId {
+    pub(crate) fn id(&self) -> NodeId {
         self.id
     }
 
     /// Adds a line to what the [picture](crate::reports::Picture) shows of the node.
-    pub fn note(&self, text: impl Into<String>) {
+    pub(crate) fn note(&self, text: impl Into<String>) {
         self.host.lent().notes.push(text.into());
     }
 
     /// Simulates a computation that blocks all threads of the application. The node continues.
-    pub async fn block(&self, time: Duration) {
+    pub(crate) async fn block(&self, time: Duration) {
         self.host.lent().blocked_until = self.host.now().saturating_add(time);
         self.app.sleep(time).await;
     }
@@ -97,11 +94,11 @@ impl Host for SimulatedHost {
 /// The default runtime would make the run depend on more than its seed.
 impl Runtime for SimulatedHost {
     fn spawn(&self, _: &str, _: Pin<Box<dyn Future<Output = ()> + Send>>) {
-        panic!("`Servers` has no `spawn`; use an `Application`");
+        panic!("the program on bare nodes spawns no task");
     }
 
     fn random(&self, _: u64) -> u64 {
-        panic!("`Servers` has no `random`; use an `Application`");
+        panic!("the program on bare nodes draws its own numbers");
     }
 }
 

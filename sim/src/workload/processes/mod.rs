@@ -1,4 +1,8 @@
 //! The process beside each node: the backend of the application layer, and a function of the application.
+//!
+//! `node.rs` is the handle that the function gets.
+
+mod node;
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -10,7 +14,8 @@ use std::time::Duration;
 use hamok::{Config, Event, Node, NodeId, Outcome, Reply, Request, RequestId, Ticks, Unknown};
 use hamok_app::{Backend, Host, Settings};
 
-use super::node::{SimulatedHost, SimulatedNode};
+use self::node::SimulatedHost;
+pub(crate) use self::node::SimulatedNode;
 use crate::observation::Violation;
 use crate::setup::SimTime;
 use crate::workload::api::Workload;
