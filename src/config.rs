@@ -255,6 +255,7 @@ pub struct Config {
 
 /// How a node becomes part of a group when it starts for the first time.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Bootstrap {
     /// Found a group with this node as its only member.
     Found,

@@ -47,7 +47,7 @@ impl LogFile {
         perform: Perform,
     ) -> Result<(Self, Node), Error> {
         let mut file = Self {
-            folder: Folder::new(folder.to_owned()).with_overwrites(),
+            folder: Folder::new(folder.to_owned()),
             perform,
             path: folder.to_owned(),
             life: None,

@@ -13,6 +13,7 @@ use crate::wire::Envelope;
 
 /// An input of a node. Pass it to [`Node::step`](crate::Node::step).
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub enum Input {
     /// Time passed.
     ///

@@ -60,15 +60,19 @@ fn a_write_without_an_answer_is_a_problem_after_ten_election_timeouts() {
     assert_reported_until_confirmed(node, later);
 }
 
+fn first_image() -> Vec<u8> {
+    tick(&mut Node::new(config()).unwrap(), 0).remove(0).into_frames().flatten().collect()
+}
+
 #[test]
 fn an_image_that_was_appended_is_named_as_the_cause() {
-    let mut file = tick(&mut Node::new(config()).unwrap(), 0)[0].encode();
+    let mut file = first_image();
     let offset = file.len() as u64;
 
     let node = &mut Node::restore(config(), Stored::decode(&file).unwrap()).unwrap();
     let image = tick(node, 0).remove(0);
     assert!(image.starts_file());
-    file.extend(image.encode());
+    file.extend(image.into_frames().flatten());
 
     let error = Stored::decode(&file).unwrap_err();
     assert_eq!(error, RestoreError::AppendedImage { offset });
@@ -99,7 +103,7 @@ fn a_restart_with_the_stored_incarnation_gets_one_warning_and_runs() {
 
 #[test]
 fn the_write_of_a_restart_precedes_its_warning() {
-    let file = tick(&mut Node::new(config()).unwrap(), 0)[0].encode();
+    let file = first_image();
     let mut node = Node::restore(config(), Stored::decode(&file).unwrap()).unwrap();
     let outputs = node.step(Input::Resumed);
     assert!(matches!(&outputs[..], [Output::Persist(_), Output::Event(it)] if is_warning(it)));

@@ -1,6 +1,6 @@
 //! Asks for the result of a job, and stores one.
 
-use std::fmt;
+use std::fmt::{self, Display};
 use std::time::Duration;
 
 use hamok::{

@@ -115,7 +115,7 @@ impl Disk {
             Operation::Create(file) => {
                 self.files.insert(file, Content::default());
             }
-            Operation::Write { file, offset, bytes } => {
+            Operation::WriteAt { file, offset, bytes } => {
                 let content = &mut self.file(file)?.bytes;
                 let end = offset as usize + bytes.len();
                 content.resize(content.len().max(end), 0);
@@ -179,7 +179,7 @@ impl<'a> Arbitrary<'a> for DiskFault {
 }
 
 fn folder() -> Folder {
-    Folder::new(PATH.into()).with_overwrites()
+    Folder::new(PATH.into())
 }
 
 const PATH: &str = "data";

@@ -6,7 +6,7 @@ use std::mem;
 use std::time::Duration;
 
 use super::job::{Job, Outcome};
-use super::operation::{File, Names, Operation, Reply};
+use super::operation::{File, Operation, Reply};
 use crate::limits::Limits;
 
 /// Provides jobs, performs operations, and receives outcomes.
@@ -17,15 +17,6 @@ pub(crate) trait Host {
     async fn perform(&mut self, operation: &Operation) -> io::Result<Reply>;
 
     fn report(&mut self, outcome: Outcome);
-
-    /// Whether a write may begin before the end of its file.
-    fn can_overwrite(&self) -> bool;
-
-    /// Whether the files of an operation can have other [`Names`].
-    fn keeps_matches(&self) -> bool;
-
-    /// Sets the names for the following operations.
-    fn set_names(&mut self, names: Names);
 
     fn limits(&self) -> Limits {
         Limits::DEFAULT
@@ -85,9 +76,9 @@ impl<H: Host> Files<H> {
         offset: u64,
         buffer: &mut Vec<u8>,
     ) -> io::Result<()> {
-        let operation = Operation::Write { file, offset, bytes: mem::take(buffer) };
+        let operation = Operation::WriteAt { file, offset, bytes: mem::take(buffer) };
         let result = self.retry_while_held(&operation, NECESSARY_WAIT).await;
-        if let Operation::Write { bytes, .. } = operation {
+        if let Operation::WriteAt { bytes, .. } = operation {
             *buffer = bytes;
         }
         result.map(drop)

@@ -11,7 +11,7 @@ use std::task::{Context, Poll, Waker};
 
 use super::files::{Host, Wait};
 use super::job::{DiskJob, Done, Job, Outcome};
-use super::operation::{File, Names, Operation, Reply};
+use super::operation::{Operation, Reply};
 use super::run::run;
 use crate::limits::Limits;
 
@@ -36,49 +36,17 @@ struct Exchange {
     operation: Option<Operation>,
     result: Option<io::Result<Reply>>,
     outcomes: VecDeque<Outcome>,
-    can_overwrite: bool,
-    keeps_matches: bool,
-    names: Names,
     limits: Option<Limits>,
 }
 
 impl Folder {
     /// Creates the state of a folder that is not open yet. `path` only appears in messages.
     ///
-    /// Prefer to add [`with_overwrites`](Self::with_overwrites), which protects the log after a failed sync. Use `new` alone
-    /// only if the adapter can do nothing but append to a file. For ordinary files, prefer `os::Disk` to a `Folder`.
+    /// For ordinary files, prefer `os::Disk` to a `Folder`.
     #[must_use]
     pub fn new(path: PathBuf) -> Self {
         let shared = Shared::default();
         Self { task: Some(Box::pin(run(path, shared.clone()))), shared }
-    }
-
-    /// Declares that the adapter performs an [`Operation::Write`] at any offset, and keeps the bytes after it.
-    ///
-    /// Each start then writes up to 5 MiB at the end of the log again, unchanged. Without that, a failed sync can
-    /// leave a gap on the disk that the system's cache hides, and the log is damaged after the next power cut.
-    #[must_use]
-    pub fn with_overwrites(self) -> Self {
-        self.shared.lock().can_overwrite = true;
-        self
-    }
-
-    /// Declares that the adapter takes the name of each file from [`name_of`](Self::name_of).
-    ///
-    /// The player of a lobby then [keeps the matches](hamok::manual::lobbies#kept-matches) that it displaces.
-    #[must_use]
-    pub fn with_kept_matches(self) -> Self {
-        self.shared.lock().keeps_matches = true;
-        self
-    }
-
-    /// Returns the name that a file has in the operation in progress.
-    ///
-    /// After [`with_kept_matches`](Self::with_kept_matches), it may differ from [`File::name`]. A file only gets another
-    /// name while it is closed, so the adapter still needs only one handle for each [`File`].
-    #[must_use]
-    pub fn name_of(&self, file: File) -> &'static str {
-        self.shared.lock().names.of(file)
     }
 
     /// Changes the sizes of its operations. Only for the simulator.
@@ -158,18 +126,6 @@ impl Host for Shared {
         self.lock().outcomes.push_back(outcome);
     }
 
-    fn can_overwrite(&self) -> bool {
-        self.lock().can_overwrite
-    }
-
-    fn keeps_matches(&self) -> bool {
-        self.lock().keeps_matches
-    }
-
-    fn set_names(&mut self, names: Names) {
-        self.lock().names = names;
-    }
-
     fn limits(&self) -> Limits {
         self.lock().limits.unwrap_or(Limits::DEFAULT)
     }
@@ -179,6 +135,7 @@ impl Host for Shared {
 mod tests {
     use super::*;
     use crate::disk::DiskError;
+    use crate::disk::File;
 
     /// Opens a folder with empty files, in which one operation fails. Describes the outcome.
     fn open(failing: &Operation, kind: io::ErrorKind) -> String {

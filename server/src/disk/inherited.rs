@@ -54,14 +54,12 @@ impl InheritedEnd {
     ) -> io::Result<()> {
         debug_assert!(valid <= self.length, "the records are a part of the file");
 
-        if files.host.can_overwrite() {
-            for Piece { offset, mut bytes } in self.pieces {
-                if offset >= valid {
-                    break;
-                }
-                bytes.truncate((valid - offset) as usize);
-                files.write(File::Log, offset, &mut bytes).await?;
+        for Piece { offset, mut bytes } in self.pieces {
+            if offset >= valid {
+                break;
             }
+            bytes.truncate((valid - offset) as usize);
+            files.write(File::Log, offset, &mut bytes).await?;
         }
         // If this failed after the truncation, a power cut could leave a gap before the torn end.
         files.perform(Operation::Sync(File::Log)).await?;

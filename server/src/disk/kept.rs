@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::files::{Files, Host};
 use super::job::{KeptLabel, Outcome};
-use super::operation::{File, KEPT, KEPT_NAMES, NEW_KEPT, Names, Operation};
+use super::operation::{File, KEPT_NAMES, KeptFile, Operation};
 
 #[derive(Default)]
 pub(super) struct Kept {
@@ -34,20 +34,13 @@ const MAGIC: [u8; 12] = *b"hamok kept \x01";
 const MAX_HEADER_BYTES: usize = 4096;
 
 impl Kept {
-    /// Reads the headers, if the adapter keeps matches.
+    /// Reads the headers.
     pub(super) async fn list(&mut self, files: &mut Files<impl Host>) {
-        if !files.host.keeps_matches() {
-            return;
-        }
-
         // A killed process may have left it, and it may fill the disk.
-        files.host.set_names(Names::OfKept(0));
-        files.attempt(Operation::Remove(NEW_KEPT)).await;
+        files.attempt(Operation::Remove(File::NewKept)).await;
 
         for (position, name) in KEPT_NAMES.iter().enumerate() {
-            files.host.set_names(Names::OfKept(position));
-            let read = files.read(KEPT, 0, MAX_HEADER_BYTES).await;
-            files.host.set_names(Names::Usual);
+            let read = files.read(file_at(position), 0, MAX_HEADER_BYTES).await;
 
             let header = match read {
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
@@ -82,12 +75,10 @@ impl Kept {
         let position = position.ok_or(ErrorKind::StorageFull)?;
         let header = Header { magic: MAGIC, label, log_bytes };
 
-        files.host.set_names(Names::OfKept(position));
-        let copied = copy_log(files, &header).await;
+        let copied = copy_log(files, file_at(position), &header).await;
         if copied.is_err() {
-            files.attempt(Operation::Remove(NEW_KEPT)).await;
+            files.attempt(Operation::Remove(File::NewKept)).await;
         }
-        files.host.set_names(Names::Usual);
 
         copied?;
         self.headers[position] = Some(header);
@@ -99,9 +90,7 @@ impl Kept {
     /// Returns the data of a match. If it cannot be read, a warning has the reason.
     pub(super) async fn load(&self, files: &mut Files<impl Host>, id: u64) -> Option<Box<Stored>> {
         let position = self.position(id)?;
-        files.host.set_names(Names::OfKept(position));
-        let read = read_log(files, self.headers[position].as_ref()?).await;
-        files.host.set_names(Names::Usual);
+        let read = read_log(files, file_at(position), self.headers[position].as_ref()?).await;
 
         if let Err(error) = &read {
             files.warn(format!("cannot read the kept match in {}: {error}", KEPT_NAMES[position]));
@@ -112,9 +101,7 @@ impl Kept {
     /// Removes a match, and returns whether it is gone. Otherwise a warning has the reason.
     pub(super) async fn remove(&mut self, files: &mut Files<impl Host>, id: u64) -> bool {
         let Some(position) = self.position(id) else { return true };
-        files.host.set_names(Names::OfKept(position));
-        let removed = files.perform(Operation::Remove(KEPT)).await;
-        files.host.set_names(Names::Usual);
+        let removed = files.perform(Operation::Remove(file_at(position))).await;
 
         if let Err(error) = removed
             && error.kind() != ErrorKind::NotFound
@@ -155,10 +142,14 @@ impl Header {
     }
 }
 
-async fn copy_log(files: &mut Files<impl Host>, header: &Header) -> io::Result<()> {
+fn file_at(position: usize) -> File {
+    File::Kept(KeptFile(position))
+}
+
+async fn copy_log(files: &mut Files<impl Host>, file: File, header: &Header) -> io::Result<()> {
     let mut start = header.encode();
-    files.perform(Operation::Create(NEW_KEPT)).await?;
-    files.write(NEW_KEPT, 0, &mut start).await?;
+    files.perform(Operation::Create(File::NewKept)).await?;
+    files.write(File::NewKept, 0, &mut start).await?;
 
     let mut copied = 0;
     while copied < header.log_bytes {
@@ -167,20 +158,20 @@ async fn copy_log(files: &mut Files<impl Host>, header: &Header) -> io::Result<(
         if piece.is_empty() {
             return Err(ErrorKind::UnexpectedEof.into());
         }
-        files.write(NEW_KEPT, start.len() as u64 + copied, &mut piece).await?;
+        files.write(File::NewKept, start.len() as u64 + copied, &mut piece).await?;
         copied += piece.len() as u64;
     }
 
-    files.perform(Operation::Sync(NEW_KEPT)).await?;
-    files.attempt(Operation::Close(NEW_KEPT)).await;
-    files.rename(NEW_KEPT, KEPT).await
+    files.perform(Operation::Sync(File::NewKept)).await?;
+    files.attempt(Operation::Close(File::NewKept)).await;
+    files.rename(File::NewKept, file).await
 }
 
-async fn read_log(files: &mut Files<impl Host>, header: &Header) -> io::Result<Stored> {
+async fn read_log(files: &mut Files<impl Host>, file: File, header: &Header) -> io::Result<Stored> {
     let mut reader = FileReader::new();
     let mut offset = header.encode().len() as u64;
     loop {
-        let piece = files.read(KEPT, offset, files.host.limits().part_bytes).await?;
+        let piece = files.read(file, offset, files.host.limits().part_bytes).await?;
         if piece.is_empty() {
             break;
         }

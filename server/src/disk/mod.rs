@@ -24,8 +24,6 @@ pub(crate) use self::files::{Host, Wait};
 pub use self::folder::Folder;
 pub use self::job::{DiskError, DiskJob, Done};
 pub(crate) use self::job::{Displacement, Ending, Job, KeptLabel, Outcome};
-#[cfg(feature = "os")]
-pub(crate) use self::operation::Names;
-pub use self::operation::{File, Operation, Reply};
+pub use self::operation::{File, KeptFile, Operation, Reply};
 #[cfg(feature = "os")]
 pub(crate) use self::run::run;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 /// A file in the data folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
 pub enum File {
     /// The state of the node.
     Log,
@@ -18,11 +19,18 @@ pub enum File {
     Id,
     /// An id that is being written.
     NewId,
+    /// A match that the player of a lobby [keeps](hamok::manual::lobbies#kept-matches).
+    Kept(KeptFile),
+    /// A kept match that is being written.
+    NewKept,
 }
 
+/// One of the files for kept matches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct KeptFile(pub(super) usize);
+
 impl File {
-    /// Returns the name of the file in the folder. An adapter that [keeps matches](super::Folder::with_kept_matches) must
-    /// use [`Folder::name_of`](super::Folder::name_of) instead.
+    /// Returns the name of the file in the folder.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -32,35 +40,14 @@ impl File {
             Self::LeftLog => "log.left",
             Self::Id => "id",
             Self::NewId => "id.new",
+            Self::Kept(KeptFile(position)) => KEPT_NAMES[position],
+            Self::NewKept => "log.keeping",
         }
     }
 }
 
-/// The names that the files have in one operation.
-///
-/// [`File`] cannot get further variants. So two of them stand for the files of the kept matches, while those are used.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Names {
-    #[default]
-    Usual,
-    /// [`KEPT`] is the kept match at this position, and [`NEW_KEPT`] one that is being written.
-    OfKept(usize),
-}
-
-pub(super) const KEPT: File = File::Id;
-pub(super) const NEW_KEPT: File = File::NewId;
 /// There is one more file than a folder keeps, so that a new copy is complete before an old one is removed.
 pub(super) const KEPT_NAMES: [&str; 4] = ["log.kept1", "log.kept2", "log.kept3", "log.kept4"];
-
-impl Names {
-    pub(crate) fn of(self, file: File) -> &'static str {
-        match self {
-            Self::OfKept(position) if file == KEPT => KEPT_NAMES[position],
-            Self::OfKept(_) if file == NEW_KEPT => "log.keeping",
-            Self::OfKept(_) | Self::Usual => file.name(),
-        }
-    }
-}
 
 /// An operation on the data folder. Its result is [`Reply::Done`], unless it states another one.
 ///
@@ -84,9 +71,11 @@ pub enum Operation {
     /// Reply with `length` [bytes](Reply::Bytes) from `offset` on, or fewer at the end of the file.
     /// This opens the file separately, and closes it again.
     Read { file: File, offset: u64, length: usize },
-    /// Write all `bytes` at `offset`. That is the end of the file, unless the adapter has declared
-    /// [overwrites](super::Folder::with_overwrites).
-    Write { file: File, offset: u64, bytes: Vec<u8> },
+    /// Write all `bytes` at `offset`. That may be before the end of the file, and the bytes after them then stay.
+    ///
+    /// Each start writes up to 5 MiB at the end of the log again, unchanged. Without that, a failed sync could leave a gap
+    /// on the disk that the system's cache hides, and the log would be damaged after the next power cut.
+    WriteAt { file: File, offset: u64, bytes: Vec<u8> },
     /// Remove all but the first `length` bytes.
     Truncate { file: File, length: u64 },
     /// Make the content and the length of a file durable, as `fdatasync` does.

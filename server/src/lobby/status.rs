@@ -43,7 +43,7 @@ pub struct LobbyStatus {
     /// The same for [`switch_group`](crate::Handle::switch_group).
     pub switch_cost: Option<LobbyChanges>,
     /// Whether this player [keeps](hamok::manual::lobbies#kept-matches) a match that a press displaces. That needs a data
-    /// folder, and an adapter that [supports it](crate::disk::Folder::with_kept_matches).
+    /// folder.
     pub keeps_matches: bool,
     /// The matches in its folder besides the current one. The one that was displaced last is first.
     pub kept_matches: Vec<KeptMatch>,

@@ -10,7 +10,7 @@ use std::thread::{self, Thread};
 use std::time::Instant;
 
 use super::files::Handles;
-use crate::disk::{DiskJob, Done, Ending, Host, Job, Names, Operation, Outcome, Reply, Wait, run};
+use crate::disk::{DiskJob, Done, Ending, Host, Job, Operation, Outcome, Reply, Wait, run};
 
 /// A thread that performs the jobs of one server in its data folder.
 ///
@@ -82,17 +82,5 @@ impl<F: FnMut(Done)> Host for Blocking<F> {
             *duration = Some(self.begun.elapsed());
         }
         (self.on_done)(Done(outcome));
-    }
-
-    fn can_overwrite(&self) -> bool {
-        true
-    }
-
-    fn keeps_matches(&self) -> bool {
-        true
-    }
-
-    fn set_names(&mut self, names: Names) {
-        self.handles.names = names;
     }
 }

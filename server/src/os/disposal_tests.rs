@@ -48,7 +48,7 @@ impl Folder {
     }
 
     fn write(&mut self, bytes: usize) {
-        self.perform(&Operation::Write { file: File::Log, offset: 0, bytes: vec![7; bytes] });
+        self.perform(&Operation::WriteAt { file: File::Log, offset: 0, bytes: vec![7; bytes] });
     }
 
     fn replace(&mut self) {

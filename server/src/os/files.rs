@@ -9,13 +9,12 @@ use std::thread;
 use super::access::{create_folder, explain, inherit, open_lock, private};
 use super::names::{recognize_held, recognize_held_name, rename};
 use super::sync::{sync_data, sync_file};
-use crate::disk::{File, Names, Operation, Reply};
+use crate::disk::{File, Operation, Reply};
 
 /// The open files of a data folder.
 #[derive(Debug, Default)]
 pub(super) struct Handles {
     path: PathBuf,
-    pub(super) names: Names,
     files: BTreeMap<File, fs::File>,
     /// `None` on systems that cannot sync a folder.
     folder: Option<fs::File>,
@@ -34,11 +33,8 @@ impl Handles {
 
     pub(super) fn perform(&mut self, operation: &Operation) -> io::Result<Reply> {
         self.attempt(operation).map_err(|error| {
-            let name = if let Operation::Read { file, .. } = operation {
-                self.names.of(*file)
-            } else {
-                "lock"
-            };
+            let name =
+                if let Operation::Read { file, .. } = operation { file.name() } else { "lock" };
             explain(recognize_held(error), &self.path.join(name))
         })
     }
@@ -66,7 +62,7 @@ impl Handles {
             Operation::Read { file, offset, length } => {
                 return self.read(file, offset, length).map(Reply::Bytes);
             }
-            Operation::Write { file, offset, ref bytes } => self.write(file, offset, bytes)?,
+            Operation::WriteAt { file, offset, ref bytes } => self.write(file, offset, bytes)?,
             Operation::Truncate { file, length } => self.handle(file)?.set_len(length)?,
             Operation::Sync(file) => self.sync(file)?,
             Operation::Close(file) => drop(self.files.remove(&file)),
@@ -97,7 +93,7 @@ impl Handles {
     }
 
     fn path_of(&self, file: File) -> PathBuf {
-        self.path.join(self.names.of(file))
+        self.path.join(file.name())
     }
 
     fn open(&mut self, file: File) -> io::Result<()> {

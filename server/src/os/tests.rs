@@ -133,7 +133,7 @@ fn waiting_writes_share_one_write_and_one_sync() {
         operations.push(operation.clone());
         None
     });
-    assert!(matches!(operations[..], [Operation::Write { .. }, Operation::Sync(File::Log)]));
+    assert!(matches!(operations[..], [Operation::WriteAt { .. }, Operation::Sync(File::Log)]));
     assert!(matches!(outcomes[..], [Outcome::Persisted { .. }]), "{outcomes:?}");
 }
 
@@ -162,7 +162,7 @@ fn a_large_append_is_synced_in_parts_that_end_at_sector_boundaries() {
     let mut offsets = Vec::new();
     let mut unsynced = 0;
     folder.perform(jobs, |operation| {
-        if let Operation::Write { offset, bytes, .. } = operation {
+        if let Operation::WriteAt { offset, bytes, .. } = operation {
             offsets.push(*offset);
             unsynced += bytes.len();
             assert!(unsynced <= 4 << 20);
@@ -178,33 +178,27 @@ fn a_large_append_is_synced_in_parts_that_end_at_sector_boundaries() {
 }
 
 #[test]
-fn a_start_writes_the_end_of_its_log_again_if_the_adapter_can_overwrite() {
+fn a_start_writes_the_end_of_its_log_again() {
     let writes = writes_within(25, 300_000, 1 << 30);
     let (last, earlier) = writes.split_last().expect("there are writes");
     let valid: Vec<u8> = earlier.iter().cloned().flat_map(Write::into_frames).flatten().collect();
     assert_eq!(valid.len() >> 20, 6);
 
-    for can_overwrite in [false, true] {
-        let root = tempdir().expect("a folder");
-        let path = root.path().to_owned();
-        fs::write(path.join("log"), [&valid[..], &[1, 2, 3]].concat()).expect("it is written");
-        let mut folder = Folder::new(path.clone());
-        let mut next_offset = valid.len() as u64;
-        if can_overwrite {
-            folder = folder.with_overwrites();
-            next_offset = 2 << 20;
-        }
+    let root = tempdir().expect("a folder");
+    let path = root.path().to_owned();
+    fs::write(path.join("log"), [&valid[..], &[1, 2, 3]].concat()).expect("it is written");
+    let folder = Folder::new(path.clone());
+    let mut next_offset = 2 << 20;
 
-        let mut manual = Manual { folder, handles: Handles::new(path), root };
-        manual.perform([Job::Open, Job::Write(last.clone())], |operation| {
-            if let Operation::Write { offset, bytes, .. } = operation {
-                assert_eq!(*offset, next_offset);
-                next_offset += bytes.len() as u64;
-            }
-            None
-        });
-        assert!(stored_in(manual.root.path()) == applied(&writes));
-    }
+    let mut manual = Manual { folder, handles: Handles::new(path), root };
+    manual.perform([Job::Open, Job::Write(last.clone())], |operation| {
+        if let Operation::WriteAt { offset, bytes, .. } = operation {
+            assert_eq!(*offset, next_offset);
+            next_offset += bytes.len() as u64;
+        }
+        None
+    });
+    assert!(stored_in(manual.root.path()) == applied(&writes));
 }
 
 #[test]
@@ -252,7 +246,7 @@ fn an_append_takes_the_space_of_an_incomplete_log() {
     folder.perform(jobs.next(), |_| None);
     let new = folder.root.path().join("log.new");
     let outcomes = folder.perform(jobs, |operation| {
-        let is_full = matches!(operation, Operation::Write { .. }) && new.exists();
+        let is_full = matches!(operation, Operation::WriteAt { .. }) && new.exists();
         is_full.then(|| ErrorKind::StorageFull.into())
     });
     assert!(matches!(outcomes[..], [Outcome::Warning(_), Outcome::Persisted { .. }]));
@@ -313,7 +307,9 @@ fn a_folder_that_is_in_use_is_not_changed() {
 #[test]
 fn opening_reports_an_invalid_id_and_only_removes_an_incomplete_log() {
     let root = tempdir().expect("a folder");
-    let torn = [writes(0, 1000)[0].encode(), vec![1, 2, 3]].concat();
+    let torn =
+        [writes(0, 1000).remove(0).into_frames().flatten().collect::<Vec<u8>>(), vec![1, 2, 3]]
+            .concat();
     for (name, bytes) in [("id", &[b'7', 0xff][..]), ("log", &torn), ("log.new", &torn)] {
         fs::write(root.path().join(name), bytes).expect("it is written");
     }
@@ -372,7 +368,11 @@ fn a_replaced_log_of_any_size_is_closed() -> io::Result<()> {
     for size in [1, 5 << 20, 2] {
         handles.perform(&Operation::Create(File::NewLog))?;
         handles.perform(&Operation::Rename { from: File::NewLog, to: File::Log })?;
-        handles.perform(&Operation::Write { file: File::Log, offset: 0, bytes: vec![7; size] })?;
+        handles.perform(&Operation::WriteAt {
+            file: File::Log,
+            offset: 0,
+            bytes: vec![7; size],
+        })?;
         assert!(fs::read(path.join("log"))? == vec![7; size]);
     }
     for _ in 0..1000 {
@@ -421,7 +421,10 @@ fn a_failed_sync_is_never_repeated() {
 #[test]
 fn a_log_with_another_link_is_not_continued() -> io::Result<()> {
     let root = tempdir()?;
-    fs::write(root.path().join("log"), writes(0, 1000)[0].encode())?;
+    fs::write(
+        root.path().join("log"),
+        writes(0, 1000).remove(0).into_frames().flatten().collect::<Vec<u8>>(),
+    )?;
     fs::hard_link(root.path().join("log"), root.path().join("backup"))?;
 
     let outcomes = on_thread(root.path(), [Job::Open]);

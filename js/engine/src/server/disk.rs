@@ -15,7 +15,7 @@ pub(super) fn describe(operation: Operation) -> Value {
         Operation::Open(file) => list!["open", file.name(), "r+"],
         Operation::Create(file) => list!["open", file.name(), "w"],
         Operation::Read { file, offset, length } => list!["read", file.name(), offset, length],
-        Operation::Write { file, offset, bytes } => {
+        Operation::WriteAt { file, offset, bytes } => {
             list!["write", file.name(), offset, Value::Bytes(bytes)]
         }
         Operation::Truncate { file, length } => list!["truncate", file.name(), length],

@@ -72,7 +72,7 @@ impl Served {
             assert!(result.is_ok(), "`Engine::new` has checked these fields");
         });
         let relay = Relay::new(Server::new(settings, random, clock, waker)?);
-        let folder = Folder::new(path.unwrap_or_default().into()).with_overwrites();
+        let folder = Folder::new(path.unwrap_or_default().into());
         let (inputs, outputs, for_pages) = Default::default();
         Ok(Self { relay, folder, mail, inputs, outputs, for_pages, started: None })
     }

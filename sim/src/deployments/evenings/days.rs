@@ -16,7 +16,7 @@ use crate::setup::Rng;
 
 /// Only the copy of a match is written to this file while a player runs.
 const NO_SPACE_FOR_COPY: Refusal = Refusal {
-    applies: |operation| matches!(operation, Operation::Write { file: File::NewId, .. }),
+    applies: |operation| matches!(operation, Operation::WriteAt { file: File::NewId, .. }),
     error: ErrorKind::StorageFull,
 };
 

@@ -20,8 +20,6 @@ pub(super) struct FileSystem {
     /// The inode of each open file.
     handles: BTreeMap<File, u64>,
     is_locked: bool,
-    /// The files that have another name in the operation in progress.
-    pub(super) renamed: BTreeMap<File, &'static str>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -49,11 +47,11 @@ impl FileSystem {
             Operation::Open(file) => self.open(file)?,
             Operation::Create(file) => self.create(file),
             Operation::Read { file, offset, length } => {
-                let bytes = self.named(self.name_of(file)).ok_or(ErrorKind::NotFound)?.bytes();
+                let bytes = self.named(file.name()).ok_or(ErrorKind::NotFound)?.bytes();
                 let rest = bytes.get(offset as usize..).unwrap_or_default();
                 return Ok(Reply::Bytes(rest[..length.min(rest.len())].to_vec()));
             }
-            Operation::Write { file, offset, ref bytes } => self.write(file, offset, bytes)?,
+            Operation::WriteAt { file, offset, ref bytes } => self.write(file, offset, bytes)?,
             Operation::Truncate { file, length } => self.truncate(file, length as usize),
             Operation::Sync(File::Log) if self.faults.fails_sync => {
                 self.faults.fails_sync = false;
@@ -90,7 +88,6 @@ impl FileSystem {
 
     pub(super) fn unlock(&mut self) {
         self.handles.clear();
-        self.renamed.clear();
         self.is_locked = false;
     }
 
@@ -132,7 +129,7 @@ impl FileSystem {
     }
 
     fn open(&mut self, file: File) -> io::Result<()> {
-        let inode = *self.directory.names().get(self.name_of(file)).ok_or(ErrorKind::NotFound)?;
+        let inode = *self.directory.names().get(file.name()).ok_or(ErrorKind::NotFound)?;
         if self.faults.is_read_only {
             return Err(ErrorKind::PermissionDenied.into());
         }
@@ -141,7 +138,7 @@ impl FileSystem {
     }
 
     fn create(&mut self, file: File) {
-        let name = self.name_of(file);
+        let name = file.name();
         if !self.directory.names().contains_key(name) {
             let inode = self.inodes.last_key_value().map_or(0, |(last, _)| last + 1);
             self.inodes.insert(inode, Contents::default());
@@ -180,8 +177,8 @@ impl FileSystem {
 
     /// Renames a file, or removes it.
     fn rename(&mut self, from: File, to: Option<File>) -> io::Result<()> {
-        let name = self.name_of(from);
-        let new_name = to.map(|file| self.name_of(file));
+        let name = from.name();
+        let new_name = to.map(File::name);
         let inode = *self.directory.names().get(name).ok_or(ErrorKind::NotFound)?;
         if let Some(held) = self.faults.held.map(File::name)
             && (held == name || Some(held) == new_name)
@@ -197,10 +194,6 @@ impl FileSystem {
         self.handles.retain(|file, _| Some(*file) != to);
         self.handles.extend(to.zip(handle));
         Ok(())
-    }
-
-    fn name_of(&self, file: File) -> &'static str {
-        self.renamed.get(&file).copied().unwrap_or(file.name())
     }
 
     fn change(&mut self, change: Change<&'static str>) {

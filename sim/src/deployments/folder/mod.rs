@@ -80,11 +80,7 @@ impl Folder {
 
     /// Adds a job. The first one after a process has ended belongs to a new process.
     pub(crate) fn submit(&mut self, now: Duration, job: DiskJob) {
-        self.process
-            .get_or_insert_with(|| {
-                disk::Folder::new(PATH.into()).with_overwrites().with_kept_matches()
-            })
-            .submit(job);
+        self.process.get_or_insert_with(|| disk::Folder::new(PATH.into())).submit(job);
         self.due.get_or_insert(now);
     }
 
@@ -106,10 +102,6 @@ impl Folder {
                 process.complete(result);
             }
             self.operation = process.next_operation();
-            self.files.renamed.clear();
-            for file in self.operation.iter().flat_map(files_of) {
-                self.files.renamed.insert(file, process.name_of(file));
-            }
             while let Some(job) = process.next_done() {
                 done.push(job);
             }
@@ -127,7 +119,7 @@ impl Folder {
         if let Some(mut operation) = self.operation.take()
             && self.rng.chance(500_000)
         {
-            if let Operation::Write { bytes, .. } = &mut operation {
+            if let Operation::WriteAt { bytes, .. } = &mut operation {
                 bytes.truncate(self.rng.between(0, bytes.len() as u64) as usize);
             }
             // No process receives the result.
@@ -315,7 +307,7 @@ fn files_of(operation: &Operation) -> Vec<File> {
         | Operation::Remove(file) => vec![file],
         Operation::Rename { from, to } => vec![from, to],
         // They use a handle, or no file.
-        Operation::Write { .. }
+        Operation::WriteAt { .. }
         | Operation::Truncate { .. }
         | Operation::Sync(_)
         | Operation::Close(_)

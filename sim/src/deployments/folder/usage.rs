@@ -27,13 +27,13 @@ impl Usage {
     #[expect(clippy::wildcard_enum_match_arm, reason = "the others are not counted")]
     pub(super) fn record(&mut self, operation: &Operation, log_size: usize) {
         match operation {
-            Operation::Write { file: File::Log, offset, bytes } if *offset < log_size as u64 => {
+            Operation::WriteAt { file: File::Log, offset, bytes } if *offset < log_size as u64 => {
                 self.overwritten += bytes.len();
             }
-            Operation::Write { file: File::Log, offset, bytes } => {
+            Operation::WriteAt { file: File::Log, offset, bytes } => {
                 self.log.on_write(*offset, bytes)
             }
-            Operation::Write { file: File::NewLog, offset, bytes } => {
+            Operation::WriteAt { file: File::NewLog, offset, bytes } => {
                 self.new_log.on_write(*offset, bytes)
             }
             Operation::Sync(File::Log) => self.log.on_sync(),

@@ -20,12 +20,8 @@ impl Handles {
         Self { path, files: BTreeMap::new(), lock: None }
     }
 
-    pub(super) fn perform(
-        &mut self,
-        operation: &Operation,
-        name_of: &dyn Fn(File) -> &'static str,
-    ) -> io::Result<Reply> {
-        let path_of = |file| self.path.join(name_of(file));
+    pub(super) fn perform(&mut self, operation: &Operation) -> io::Result<Reply> {
+        let path_of = |file: File| self.path.join(file.name());
         match *operation {
             Operation::CreateFolder => {
                 fs::create_dir_all(&self.path)?;
@@ -49,7 +45,7 @@ impl Handles {
                 opened.take(length as u64).read_to_end(&mut bytes)?;
                 return Ok(Reply::Bytes(bytes));
             }
-            Operation::Write { file, offset, ref bytes } => {
+            Operation::WriteAt { file, offset, ref bytes } => {
                 let mut handle = self.handle(file)?;
                 handle.seek(SeekFrom::Start(offset))?;
                 handle.write_all(bytes)?;

@@ -83,7 +83,7 @@ impl Drop for Disk {
 }
 
 fn run_disk(path: PathBuf, queue: &Mutex<Queue>, mut on_done: impl FnMut(Done)) {
-    let mut folder = Folder::new(path.clone()).with_overwrites().with_kept_matches();
+    let mut folder = Folder::new(path.clone());
     let mut handles = Handles::new(path);
     loop {
         for job in mem::take(&mut locked(queue).jobs) {
@@ -96,9 +96,7 @@ fn run_disk(path: PathBuf, queue: &Mutex<Queue>, mut on_done: impl FnMut(Done)) 
 
         let is_dropped = locked(queue).is_dropped;
         match operation {
-            Some(operation) => {
-                folder.complete(handles.perform(&operation, &|file| folder.name_of(file)))
-            }
+            Some(operation) => folder.complete(handles.perform(&operation)),
             None if is_dropped => return,
             None => park(),
         }

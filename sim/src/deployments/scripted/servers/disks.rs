@@ -110,7 +110,7 @@ impl ServerStage {
             ErrorKind::OutOfMemory,
         ]);
         let writes_log = |operation: &Operation| {
-            matches!(operation, Operation::Write { file: File::NewLog, .. })
+            matches!(operation, Operation::WriteAt { file: File::NewLog, .. })
         };
         let renames = |operation: &Operation| matches!(operation, Operation::Rename { .. });
         for refusal in [
