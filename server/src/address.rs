@@ -10,8 +10,8 @@ pub const MAX_FURTHER_ADDRESSES: usize = 15;
 
 /// The address of a [guest](crate::Settings::guest), which accepts no connections. It is never dialed.
 ///
-/// It has the form `host:port`, since players of earlier releases refuse an invitation with any other address. No
-/// name that ends with `.invalid` exists (RFC 6761, section 6.4).
+/// Logs and invitations store it, so it is fixed. No name
+/// that ends with `.invalid` exists (RFC 6761, section 6.4).
 pub const NO_ADDRESS: &str = "guest.invalid:0";
 
 /// Whether an address is `0.0.0.0` or `[::]` with a port. A server can listen there, but nobody can reach it.

@@ -12,8 +12,6 @@ pub struct Limits {
     pub overtaking_bytes: usize,
     /// The largest window of a stream.
     pub window_bytes: usize,
-    /// Without a stream, messages wait in their queue while the system has not taken this many bytes.
-    pub unsent_bytes: usize,
     /// The most connections without a completed handshake. Beyond it, the oldest one is closed.
     pub visits: usize,
     /// The most addresses whose targets are kept.
@@ -33,7 +31,6 @@ impl Limits {
         in_order_bytes: 16 << 20,
         overtaking_bytes: 2 << 20,
         window_bytes: 4 << 20,
-        unsent_bytes: 256 << 10,
         visits: 128,
         routes: 1024,
         part_bytes: 1 << 20,

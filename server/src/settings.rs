@@ -80,9 +80,6 @@ pub struct Settings {
     pub lobby_key: Option<LobbyKey>,
     /// The first limit of the [seats](hamok::manual::lobbies#seats) of a lobby. Only a [host](Settings::host) uses it.
     pub max_players: Option<usize>,
-    /// Whether a lobby never [switches](hamok::manual::lobbies#format-versions) to a later format version, so that
-    /// players of earlier releases can always join. Only a [host](Settings::host) uses it. Default false.
-    pub keeps_format_version: bool,
     /// Whether a lobby has [one voter instead of two](hamok::manual::lobbies#votes), so that only the crash of that
     /// player stops it. A recovery can then lose acknowledged writes. Only a [host](Settings::host) uses it.
     /// Default false.
@@ -149,7 +146,6 @@ impl Settings {
             further_addresses: Vec::new(),
             lobby_key: None,
             max_players: None,
-            keeps_format_version: false,
             avoids_two_voters: false,
             follows_recovery: false,
             ticket: None,

@@ -27,7 +27,7 @@ pub(crate) async fn open(
         return Err(StartError::GuestWithAddress);
     }
 
-    // A player of release 0.1.2 lists guests in its invitations.
+    // A saved invitation of release 0.1.2 may list guests.
     for seed in settings.seeds.iter().filter(|seed| *seed != NO_ADDRESS) {
         let address = shown(seed).to_owned();
         let Some((host, _)) = split(seed) else {

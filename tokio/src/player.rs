@@ -83,16 +83,6 @@ impl Builder {
         self
     }
 
-    /// Forbids a new lobby to [switch](hamok::manual::lobbies#format-versions) to a later format version, so that
-    /// players of earlier releases can always join.
-    ///
-    /// Calls that need a later version, such as `ask`, then fail with [`GroupTooOld`](hamok::NotExecuted::GroupTooOld).
-    /// Only a [host](Builder::host) uses it. The lobby stores it, so it also holds after the host has left.
-    pub fn keeps_format_version(mut self) -> Self {
-        self.settings.keeps_format_version = true;
-        self
-    }
-
     /// Gives a new lobby [one voter instead of two](hamok::manual::lobbies#votes), so that only the crash of that
     /// player stops it. **A recovery can then lose acknowledged writes.**
     ///

@@ -73,8 +73,7 @@ impl Transport {
     pub(crate) async fn connect(self, address: String, target: String) -> Result<Opened, Cause> {
         let stream = TcpStream::connect(target).await?;
         stream.set_nodelay(true)?;
-        // The system then closes the connection if its packets are lost for that long. Only this detects
-        // the outage of a connection without a stream. Some sandboxes lack the option.
+        // The system then closes the connection if its packets are lost for that long. Some sandboxes lack the option.
         #[cfg(target_os = "linux")]
         let _ = socket2::SockRef::from(&stream)
             .set_tcp_user_timeout(Some(hamok_server::os::LOSS_TIMEOUT));

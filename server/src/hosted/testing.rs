@@ -108,6 +108,12 @@ impl Party {
         Player { home, server, handle: None, inputs: Vec::new(), sent_bytes: 0 }
     }
 
+    /// Makes a player that has not run yet send the features of release 0.1.6, and accept those.
+    pub(crate) fn make_old(&mut self, player: usize) {
+        let server = self.players[player].server.as_mut().expect("it runs");
+        server.machine.endpoint.network.player_features = 1 << 3;
+    }
+
     pub(crate) fn crash(&mut self, player: usize) {
         self.players[player].server = None;
     }
@@ -130,6 +136,10 @@ impl Party {
         for player in players {
             self.change_address(*player);
         }
+    }
+
+    pub(crate) fn has_started(&self, player: usize) -> bool {
+        self.players[player].handle.is_some()
     }
 
     pub(crate) fn node(&self, player: usize) -> Handle {

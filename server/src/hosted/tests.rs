@@ -1,30 +1,27 @@
 //! The life of a lobby, through the handles of its players.
 
 mod frames;
+mod releases;
 mod setbacks;
 mod splits;
 mod stops;
-mod versions;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hamok::{
-    AdminRefusal, ChangeRefusal, Failure, Jobs, Lock, Map, MemberChange, NotExecuted, ProblemKind,
-    Service, Severity, Ticks, change_members, transfer_leadership,
+    AdminRefusal, ChangeRefusal, Failure, Lock, Map, MemberChange, NotExecuted, ProblemKind,
+    Severity, Ticks, change_members, transfer_leadership,
 };
 
 use super::testing::{GUEST, Party};
 use crate::{
-    Handle, LobbyError, LobbyKey, LobbyPhase, LobbyRefusal, LobbyStatus, Pending, Quit,
-    RecoverError, Server, Settings,
+    Handle, LobbyError, LobbyPhase, LobbyRefusal, LobbyStatus, Pending, Quit, RecoverError, Server,
+    Settings,
 };
 
 const ONLINE: Map<u64, ()> = Map::new("online").owned();
 const LAST_VOTER: Failure =
     Failure::NotExecuted(NotExecuted::Declined(AdminRefusal::Change(ChangeRefusal::NoVoterLeft)));
-const MOVES: Service<u8, ()> = Service::new(Jobs::new("moves"));
-const TOO_OLD: Failure = Failure::NotExecuted(NotExecuted::GroupTooOld { version: 4, needed: 5 });
 
 async fn appear(node: Handle) -> Result<(), Failure> {
     node.retry(ONLINE.set(node.status().identity.peer.id.get(), ())).await.map(drop)
@@ -50,16 +47,8 @@ async fn recover(node: Handle) -> Result<(), RecoverError> {
     node.recover().await.map(drop)
 }
 
-async fn ask(node: Handle) -> Result<(), Failure> {
-    node.retry(MOVES.ask(1)).await.map(drop)
-}
-
 async fn hand_over(node: Handle) -> Result<(), Failure> {
     node.call(transfer_leadership(None)).await
-}
-
-fn accept_only_version_4(settings: &mut Settings) {
-    settings.configure(|config| config.newest_version = 4);
 }
 
 fn version(party: &Party, player: usize) -> u8 {
@@ -435,17 +424,4 @@ fn the_entries_of_a_silent_player_end_within_the_time_in_the_manual() {
         party.run_for(seconds - 5);
         assert!(!is_online(&party, 1, silent));
     }
-}
-
-#[test]
-fn a_lobby_keeps_the_released_format_until_a_player_serves_clients() {
-    let mut party = Party::new(&["open"; 2]);
-    assert_eq!(party.call(0, leave), Ok(()));
-    party.run_for(2);
-    assert_eq!(party.node(1).status().version, 4);
-
-    party.start(GUEST, |settings| settings.clients = Some(Default::default()));
-    party.wait(|party| party.node(1).status().version > 4);
-    party.run_for(2);
-    assert_eq!(version(&party, 1), 5);
 }

@@ -9,7 +9,7 @@ use serde::Serialize;
 ///
 /// `Some(0)` means that no acknowledged change is missing. Any other number is approximate: it includes calls that were refused, repeated or not yet
 /// committed, and it is estimated for the entries that a snapshot has replaced. `None` means unknown, for example
-/// beside a player of an [earlier release](hamok::manual::upgrades#lobbies).
+/// if the other player has not replied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
 #[non_exhaustive]
 pub struct LobbyChanges {

@@ -149,6 +149,8 @@ pub enum LobbyRefusal {
     /// It has ended before the player has joined. Once its players have stopped, a new player only reports `Waiting`.
     Ended,
     /// It uses a later `schema_version` or format version than this game. A player with a later version is admitted.
+    ///
+    /// Or only one side uses hamok 0.1.6 or earlier. [That side](hamok::manual::lobbies#format-versions) needs an update.
     WrongVersion,
     /// The addresses of the invitation lead to other lobbies, or refuse its key, the certificate or the protocol. Or only
     /// one side uses TLS.

@@ -21,9 +21,9 @@ pub struct MemberReport {
     pub missing_for: Option<Duration>,
     /// Whether it replies, has a leader, has caught up since its start, and has a working disk.
     pub is_ready: bool,
-    /// The last entry that it has stored and applied. Servers of version 0.1.0 do not report it.
+    /// The last entry that it has stored and applied. `None` if it does not reply.
     pub index: Option<u64>,
-    /// The largest state that it accepts from a leader. Servers up to version 0.1.1 do not report it.
+    /// The largest state that it accepts from a leader. `None` if it does not reply.
     pub max_snapshot_bytes: Option<u64>,
     /// The number of its clients. `None` if it serves none, or does not reply.
     pub clients: Option<u64>,
@@ -45,7 +45,7 @@ pub(crate) fn reports<'a>(
     let report = |peer: Peer| {
         let is_match = |card: &&Card| card.is_of(peer) && !card.is_foreign_to(me);
         let card = Some(me).filter(is_match).or_else(|| replies.clone().find(is_match));
-        let progress = card.and_then(|card| card.profile.as_ref()?.progress);
+        let progress = card.and_then(|card| card.profile.progress);
         let condition = card.and_then(Card::condition);
         let since = own.missing_since.get(&peer).copied().unwrap_or(now);
         let address = card.map(|card| card.address.as_str()).or(me.address_of(peer.id));
@@ -58,9 +58,9 @@ pub(crate) fn reports<'a>(
             index: progress.map(|progress| progress.index),
             max_snapshot_bytes: condition.map(|condition| condition.max_snapshot_bytes),
             clients: condition.and_then(|condition| condition.clients),
-            release: card.and_then(|card| card.profile.as_ref()?.release.clone()),
+            release: card.and_then(|card| card.profile.release.clone()),
             findings: condition.map_or_else(Vec::new, |condition| condition.findings.clone()),
-            token_digest: card.and_then(|card| card.profile.as_ref()?.token_digest),
+            token_digest: card.and_then(|card| card.profile.token_digest),
         }
     };
     members.peers().map(report).collect()

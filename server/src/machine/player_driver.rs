@@ -16,8 +16,8 @@ use super::identity::seats::is_replaced;
 use super::identity::survey::Survey;
 use super::io::Output;
 use super::lobby::{
-    Absent, Action, CallFailure, Counter, Event, Member, Player, Recovery, RequestNumber, Role,
-    Rules, Shelf, Sighting, Timeouts, View, cost, group_to_join, last_entry_of, ranked_entry,
+    Action, CallFailure, Counter, Event, Member, Player, Recovery, RequestNumber, Role, Rules,
+    Shelf, Sighting, Timeouts, View, cost, group_to_join, last_entry_of, ranked_entry,
 };
 use super::network::Network;
 use super::slot::Slot;
@@ -60,7 +60,6 @@ pub(crate) struct PlayerDriver {
     applied: Option<Index>,
     /// The rules in the settings of a host. They hold until others are stored.
     first_rules: Rules,
-    serves_clients: bool,
     /// The requests of the player that have had no reply yet.
     requests: BTreeMap<RequestId, RequestNumber>,
     /// The policy that the node has.
@@ -119,11 +118,10 @@ impl PlayerDriver {
             election_timeout: timeouts.election,
             has_no_reply: false,
             actions: Vec::new(),
-            view: View { has_key: settings.lobby_key.is_some(), ..View::new(me) },
+            view: View::new(me),
             connections: 0,
             applied: None,
             first_rules,
-            serves_clients: settings.clients.is_some(),
             requests: BTreeMap::new(),
             policy: None,
         }
@@ -159,7 +157,7 @@ impl PlayerDriver {
                     network.context.outputs.push(Output::LobbyReply(id, result));
                 }
                 Action::WakeAt(time) => network.context.wake_at(time),
-                Action::SetPolicy(policy) => self.set_policy(slot, stepper, &status, policy),
+                Action::SetPolicy(policy) => self.set_policy(slot, stepper, policy),
                 Action::SetStatus { status: of_player, gets_no_vote } => {
                     network.own.history = self.history(&status);
                     self.status = self.with_matches(of_player, &network.own);
@@ -302,36 +300,24 @@ impl PlayerDriver {
         view.leads_with_latest_rules = status.fence.is_some_and(|it| it.index() <= status.applied);
         view.members_index = status.configuration_index;
         view.are_members_committed = status.configuration_index <= status.committed;
-        view.may_lack_rules =
-            status.applied == Index::ZERO && status.configuration_index > Index::ZERO;
 
         if has_changed {
             self.events.push(Event::ViewChanged);
         }
         if has_changed || network.context.now >= self.player.next_review {
             view.members = members(status, network);
-            view.absent = absent(status, network);
-            let mut conditions = network.own.survey.cards().filter_map(Card::condition);
-            view.has_clients =
-                self.serves_clients || conditions.any(|condition| condition.clients.is_some());
+            view.absent = status.configuration.absent().map(|peer| peer.id).collect();
         }
     }
 
-    fn set_policy(
-        &mut self,
-        slot: &mut impl Slot,
-        stepper: &mut Stepper,
-        status: &Status,
-        policy: LobbyPolicy,
-    ) {
+    fn set_policy(&mut self, slot: &mut impl Slot, stepper: &mut Stepper, policy: LobbyPolicy) {
         if self.policy.as_ref() == Some(&policy) {
             return;
         }
         slot.node_mut().set_lobby_policy(policy.clone());
 
         // A leader only begins a change in a step.
-        let raises_version = policy.index > Index::ZERO && policy.default_version > status.version;
-        if raises_version || !policy.promotable.is_empty() {
+        if !policy.promotable.is_empty() {
             stepper.push(Input::Tick(Ticks::ZERO));
         }
         self.policy = Some(policy);
@@ -339,18 +325,13 @@ impl PlayerDriver {
 }
 
 fn members(status: &Status, network: &Network) -> Vec<Member> {
-    let Network { players, own, .. } = network;
+    let players = &network.players;
     let configuration = &status.configuration;
 
     let mut members = Vec::new();
     for (peer, member) in configuration.members() {
-        let is_old = is_old(network, peer);
         let is_replaced = is_replaced(peer, configuration);
-        let responds = if is_old {
-            !own.missing_since.contains_key(&peer)
-        } else {
-            peer == status.identity.peer || players.contains(peer.id) && !is_replaced
-        };
+        let responds = peer == status.identity.peer || players.contains(peer.id) && !is_replaced;
 
         let is_missed_by_hidden_member = status.leader.is_some_and(|leader| {
             let mut hidden = players.hidden_without_way_to(peer.id, leader);
@@ -361,27 +342,11 @@ fn members(status: &Status, network: &Network) -> Vec<Member> {
             role: role_of(member.role),
             responds,
             is_replaced,
-            is_old,
-            newest_version: players.newest_version(peer.id),
             dialed: players.dialed_by(peer.id).collect(),
             is_missed_by_hidden_member,
         });
     }
     members
-}
-
-fn absent(status: &Status, network: &Network) -> Vec<Absent> {
-    let row = |peer: Peer| Absent {
-        id: peer.id,
-        is_old: is_old(network, peer),
-        was_met: network.players.has_met(peer.id),
-        newest_version: network.players.newest_version(peer.id),
-    };
-    status.configuration.absent().map(row).collect()
-}
-
-fn is_old(network: &Network, peer: Peer) -> bool {
-    network.addresses.lacks_trunks(peer.id) && !network.players.contains(peer.id)
 }
 
 fn role_of(role: MemberRole) -> Role {

@@ -221,7 +221,7 @@ impl Running {
     /// Whether its group is abandoned, and a new incarnation can take over its requests.
     pub(crate) fn must_give_up_group(&self) -> bool {
         // A server without other seeds would found yet another group.
-        self.watch.is_abandoned()
+        self.watch.is_abandoned
             && !matches!(self.config.bootstrap, Bootstrap::Found)
             && self.stepper.as_ref().is_some_and(|stepper| stepper.unsent.is_some())
     }
@@ -395,7 +395,7 @@ impl Running {
 
         let mut replaceable = Vec::new();
         for peer in members.peers() {
-            // Servers of the first release do not report it. All usually run the same program.
+            // It is unknown until a handshake reports it. All servers usually run the same program.
             let has_disk = addresses.has_disk(peer.id).unwrap_or(own.profile.has_disk);
             if self.lobby.is_some() && is_replaced(peer, members) {
                 replaceable.push((peer, Ticks::ZERO));

@@ -42,8 +42,6 @@ pub(crate) struct Claim {
     sets_log_aside: Option<File>,
     /// Whether this is the first start of a folder that an operator has restored or recovered.
     is_restored: bool,
-    /// Whether a survey has found a conflict.
-    had_conflict: bool,
     pub(crate) begun: Duration,
     stage: Stage,
 }
@@ -64,8 +62,8 @@ pub(crate) struct Contents {
     pub(crate) can_append: bool,
 }
 
-/// How long a server waits until a competing process that is also starting has given up, until a second survey
-/// confirms a conflict, or until a silent member replies whose id it would take.
+/// How long a server waits until a competing process that is also starting has given up, or until a silent member
+/// replies whose id it would take.
 const MAX_CONTEST: Duration = Duration::from_secs(10);
 const CONTEST_DELAY: Duration = Duration::from_millis(50);
 /// A longer tick counts as a year, so that no deadline overflows.
@@ -172,7 +170,6 @@ impl Claim {
             None => Node::new(config.clone()).map_err(Error::Config)?,
         };
         folder.describe(&node);
-        folder.network.own.newest_version = Some(config.newest_version);
         folder.network.release = folder.settings.shows_release.then(|| Release::own(&config));
 
         let seeds = Seeds {
@@ -197,7 +194,6 @@ impl Claim {
             stored_id,
             sets_log_aside,
             is_restored,
-            had_conflict: false,
             begun,
             stage,
         })
@@ -241,17 +237,11 @@ impl Claim {
         let second_group =
             if self.is_restored { diagnosis::of_restored(&me, &survey) } else { None };
         if let Some(problem) = claims::conflict(&me, &survey).or(second_group) {
-            // Up to release 0.1.2, a handshake has no checksum. So one flipped bit can look like a conflict.
-            if self.had_conflict {
-                return Err(Error::Conflict(problem));
-            }
-            self.had_conflict = true;
-            return Ok(Stage::Waiting(now));
+            return Err(Error::Conflict(problem));
         }
 
-        // A competitor may have completed its survey before this process listened, or missed this survey.
-        let is_contested =
-            self.had_conflict || survey.cards().any(|other| claims::competes(&me, other));
+        // A competitor may have completed its survey before this process listened.
+        let is_contested = survey.cards().any(|other| claims::competes(&me, other));
         let inherited =
             if self.is_new { inherited_id(&me, &survey, &self.config.admission) } else { None };
         let is_doubtful = inherited.is_some_and(|id| may_still_run(id, &me, &survey));
@@ -439,7 +429,6 @@ impl Folder<'_> {
             seeds: seeds.iter().map(|seed| fingerprint(seed)).collect(),
             last_entry: settings.lobby.map(|_| last_entry_of(&status)),
             client_address: settings.client_address.clone(),
-            has_trunks: settings.lobby.is_some(),
             ..Profile::default()
         };
 

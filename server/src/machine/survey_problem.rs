@@ -17,7 +17,8 @@ impl SurveyProblem {
         let lasts = |problem: &Problem| {
             status.leader.is_none()
                 || !ends_with_leader(problem)
-                || !status.ready && problem.kind() == ProblemKind::Waiting
+                || !status.ready
+                    && matches!(problem.kind(), ProblemKind::Waiting | ProblemKind::WrongVersion)
         };
         let found = self.0.clone().filter(lasts);
         status.problem = most_useful(status.problem.take(), found);
@@ -95,13 +96,15 @@ mod tests {
 
     #[test]
     fn a_leader_ends_the_problems_that_it_disproves() {
-        use ProblemKind::{MajorityLost, SecondGroup, Waiting};
+        use ProblemKind::{MajorityLost, SecondGroup, Waiting, WrongVersion};
 
         for (kind, leader, is_ready, is_shown) in [
             (MajorityLost, None, false, true),
             (MajorityLost, Some('b'), false, false),
             (Waiting, Some('b'), false, true),
             (Waiting, Some('b'), true, false),
+            (WrongVersion, Some('b'), false, true),
+            (WrongVersion, Some('b'), true, false),
             (SecondGroup, Some('b'), true, true),
         ] {
             let mut problem = SurveyProblem(Some(Problem::new(kind, "")));

@@ -76,16 +76,14 @@ pub(crate) fn card(text: &str) -> Card {
         address: letter.into(),
         has_group: false,
         members: Vec::new(),
-        profile: None,
+        profile: Profile::default(),
     };
 
-    let mut is_first_release = false;
     for word in text.split(' ').skip(1) {
         let (name, value) = word.split_once('=').unwrap_or((word, ""));
         let number = || value.parse::<u64>().expect("it is a number");
         let letters = value.chars();
         match name {
-            "old" => is_first_release = true,
             "address" => card.address = value.into(),
             "members" => card.members = letters.map(|letter| (id(letter), letter.into())).collect(),
             "group" => profile.group = Some(GroupId::new(number())),
@@ -116,7 +114,7 @@ pub(crate) fn card(text: &str) -> Card {
     }
 
     card.has_group = profile.group.is_some();
-    card.profile = (!is_first_release).then_some(profile);
+    card.profile = profile;
     card
 }
 
@@ -126,7 +124,7 @@ pub(crate) fn card(text: &str) -> Card {
 /// |---|---|
 /// | `CARD` | a reply at the address in the card |
 /// | `n: CARD` | a reply at the address `n` |
-/// | `n: own`, `n: closed`, `n: unreachable`, `n: foreign` | another result at that address |
+/// | `n: own`, `n: closed`, `n: unreachable`, `n: foreign`, `n: old` | another result at that address |
 /// | `visitor: CARD` | a server that has connected |
 pub(crate) fn survey(seeds: &str, results: &str) -> Survey {
     let mut survey =
@@ -144,6 +142,7 @@ pub(crate) fn survey(seeds: &str, results: &str) -> Survey {
             (_, "closed") => fail(Reason::Closed),
             (_, "unreachable") => fail(Reason::Unreachable),
             (_, "foreign") => fail(Reason::OtherCluster),
+            (_, "old") => fail(Reason::OldRelease),
             _ => survey.record(at.into(), card(text)),
         }
     }
@@ -154,7 +153,7 @@ pub(crate) fn survey(seeds: &str, results: &str) -> Survey {
 pub(crate) fn network(text: &str) -> Network {
     let me = card(text);
     let mut network = Network::new(me.address, "hamok".into(), [0; 32]);
-    network.own = Own::new(me.id, me.profile.expect("it is a current server"));
+    network.own = Own::new(me.id, me.profile);
     network
 }
 

@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use hamok::{Jobs, NotExecuted, Service};
+use hamok::{Jobs, Service};
 use hamok_tokio::admin::Client;
 use hamok_tokio::{
-    AskError, Failure, LobbyError, LobbyLoop, LobbyPhase, Map, Node, ProblemKind, Quit,
-    RecoverError, StartError,
+    Failure, LobbyError, LobbyLoop, LobbyPhase, Map, Node, ProblemKind, Quit, RecoverError,
+    StartError,
 };
 use tempfile::TempDir;
 use tokio::time::sleep;
@@ -113,23 +113,16 @@ fn an_address_and_a_folder_serve_one_match_after_another() -> Result<(), Box<dyn
 }
 
 #[tokio::test]
-async fn a_guest_asks_unless_the_host_keeps_the_format_version()
--> Result<(), Box<dyn std::error::Error>> {
+async fn a_guest_asks_the_host() -> Result<(), Box<dyn std::error::Error>> {
     const DOUBLE: Service<u32, u32> = Service::new(Jobs::new("double"));
 
-    let host = || Node::builder("127.0.0.1:0").host().in_memory();
-    let too_old = Failure::NotExecuted(NotExecuted::GroupTooOld { version: 4, needed: 5 });
-    for (host, expected) in
-        [(host(), Ok(42)), (host().keeps_format_version(), Err(AskError::Push(too_old)))]
-    {
-        let host = host.start().await?;
-        let guest = Node::guest(host.invitation().ok_or("no lobby")?).in_memory().start().await?;
-        guest.ready().await?;
+    let host = Node::builder("127.0.0.1:0").host().in_memory().start().await?;
+    let guest = Node::guest(host.invitation().ok_or("no lobby")?).in_memory().start().await?;
+    guest.ready().await?;
 
-        tokio::select! {
-            answer = guest.ask(&DOUBLE, 21) => assert_eq!(answer, expected),
-            ended = host.serve(&DOUBLE, async |job| Ok::<_, String>(2 * job.value)) => panic!("{ended:?}"),
-        }
+    tokio::select! {
+        answer = guest.ask(&DOUBLE, 21) => assert_eq!(answer, Ok(42)),
+        ended = host.serve(&DOUBLE, async |job| Ok::<_, String>(2 * job.value)) => panic!("{ended:?}"),
     }
     Ok(())
 }

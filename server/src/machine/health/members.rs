@@ -166,7 +166,7 @@ fn absence(member: &MemberReport, network: &Network) -> Absence {
     }
 
     let has_connected = own.visitors(network.context.now).any(|card| card.address == *address)
-        || survey.cards().any(|card| card.reports(|profile| profile.contacts.contains(address)));
+        || survey.cards().any(|card| card.profile.contacts.contains(address));
     if has_connected { Absence::Unclear } else { Absence::Silent }
 }
 

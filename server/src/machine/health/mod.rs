@@ -42,7 +42,7 @@ pub(crate) struct Checks {
     due: Duration,
     log: Log,
     services: Services,
-    /// Release 0.1.2 cannot compare tokens, but its status shows what other members send. So this is sent, too.
+    /// It is sent with the problems of this server, so that the status of every member shows it.
     different_tokens: Option<Finding>,
 }
 

@@ -26,7 +26,7 @@ pub(super) fn cases(facts: &Facts, network: &Network) -> Vec<Case> {
     let is_outside = |card: &&Card| {
         // The pages of a relay have no seeds.
         let is_deployed = survey.at_seeds(&me).any(|seed| seed == *card)
-            || card.reports(|profile| !profile.seeds.is_empty())
+            || !card.profile.seeds.is_empty()
                 && (card.is_in_group_of(&me) || card.is_deployed_with(&me));
         is_deployed
             && network.own.outsiders.get(&card.address).is_some_and(|age| *age >= GRACE)

@@ -88,10 +88,8 @@ fn near_limit(facts: &Facts, bytes: u64, limit: u64, remedy: &str) -> Case {
 fn of_limit(facts: &Facts, accepted: u64) -> Option<Case> {
     let set = |verb| facts.advice(&format!("{verb} with `hamok limit ADDRESS BYTES`"), verb);
     let Some(limit) = facts.status.load.state_limit else {
-        let is_old = facts.status.version < LIMIT_VERSION;
         let text = format!(
-            "the state has no limit, so a bug can fill the memory of all servers; {}{}",
-            if is_old { "upgrade all servers, and then " } else { "" },
+            "the state has no limit, so a bug can fill the memory of all servers; {}",
             set("set one")
         );
         return Some(Case::new(ProblemKind::NoStateLimit, text));
@@ -125,5 +123,3 @@ fn remove_data(facts: &Facts) -> String {
 }
 
 const RAISE_ACCEPTED: &str = "raise `max_snapshot_bytes` on all servers";
-/// The first format version with a limit.
-const LIMIT_VERSION: u8 = 4;

@@ -182,17 +182,11 @@ fn the_state_is_compared_with_its_limit_and_with_the_smallest_snapshot_that_a_me
     ] {
         let Scene { mut facts, mut members, .. } = Scene::healthy();
         members[1].max_snapshot_bytes = Some(1_100);
-        facts.status.version = 4;
         facts.status.load.state_limit = limit;
         facts.status.load.data_bytes = bytes;
         facts.status.load.state_bytes = facts.max_snapshot_bytes;
         assert_cases(state::cases(&facts, &members), expected, &bytes.to_string());
     }
-
-    let mut facts = Scene::healthy().facts;
-    facts.status.load.state_limit = None;
-    facts.status.version = 3;
-    assert_cases(state::cases(&facts, &[]), "upgrade all servers, and then set one", "");
 }
 
 #[test]

@@ -20,9 +20,9 @@ pub(crate) struct Card {
     pub(crate) has_group: bool,
     /// The addresses of the members of its group.
     pub(crate) members: Vec<(NodeId, String)>,
-    /// Follows at the end of the frame. Servers of the first release send none.
+    /// Follows at the end of the frame.
     #[serde(skip)]
-    pub(crate) profile: Option<Profile>,
+    pub(crate) profile: Profile,
 }
 
 /// The process, data and group of a server. Further fields must follow at the end of the frame.
@@ -60,33 +60,29 @@ pub(crate) struct Profile {
     /// lower one. Follows after the progress.
     #[serde(skip)]
     pub(crate) last_entry: Option<LastEntry>,
-    /// In a reply. Follows after the last entry. Releases up to 0.1.1 send none.
+    /// In a reply. Follows after the last entry.
     #[serde(skip)]
     pub(crate) condition: Option<Condition>,
-    /// What it advertises to clients. Follows after the condition. Releases up to 0.1.2 send none.
+    /// What it advertises to clients. Follows after the condition.
     #[serde(skip)]
     pub(crate) client_address: Option<String>,
-    /// Whether it is a player that supports trunks. It is sent among the features.
-    #[serde(skip)]
-    pub(crate) has_trunks: bool,
-    /// In the reply of such a player: the members that it has reached at their addresses, and to which no trunk
+    /// In the reply of a player: the members that it has reached at their addresses, and to which no trunk
     /// leads now. Follows after the address for clients.
     #[serde(skip)]
     pub(crate) vacated: Vec<NodeId>,
-    /// In a reply of `hamok serve`: the digest of its tokens. Follows after `vacated`. Releases up to 0.1.2 send none.
+    /// In a reply of `hamok serve`: the digest of its tokens. Follows after `vacated`.
     #[serde(skip)]
     pub(crate) token_digest: Option<u32>,
-    /// In a lobby: the recoveries that have led to its group. Follows after the digest. Releases up to 0.1.4 send none.
+    /// In a lobby: the recoveries that have led to its group. Follows after the digest.
     #[serde(skip)]
     pub(crate) cuts: Vec<Cut>,
     /// In a lobby: the last entry of its log. Unlike `last_entry`, it is never lowered. Follows after the cuts.
-    /// Releases up to 0.1.4 send none.
     #[serde(skip)]
     pub(crate) log_end: Option<LastEntry>,
-    /// In a reply. Follows after `log_end`. Releases up to 0.1.4 send none.
+    /// In a reply. Follows after `log_end`.
     #[serde(skip)]
     pub(crate) release: Option<Release>,
-    /// In the reply of a player with a group. Follows after the release. Releases up to 0.1.5 send none.
+    /// In the reply of a player with a group. Follows after the release.
     #[serde(skip)]
     pub(crate) history: Option<Box<History>>,
 }
@@ -132,35 +128,32 @@ impl Release {
     }
 }
 
+impl Profile {
+    pub(crate) fn is_in_lobby(&self) -> bool {
+        self.last_entry.is_some()
+    }
+}
+
 impl Card {
     /// Whether it has the seat and the data of a member.
     pub(crate) fn is_of(&self, peer: Peer) -> bool {
-        let has_data = |profile: &Profile| profile.data == Some(peer.incarnation);
-        self.id == peer.id && self.profile.as_ref().map_or(self.has_group, has_data)
+        self.id == peer.id && self.profile.data == Some(peer.incarnation)
     }
 
     pub(crate) fn group(&self) -> Option<GroupId> {
-        self.profile.as_ref()?.group
+        self.profile.group
     }
 
-    pub(crate) fn process(&self) -> Option<u64> {
-        self.profile.as_ref().map(|profile| profile.process)
+    pub(crate) fn process(&self) -> u64 {
+        self.profile.process
     }
 
     pub(crate) fn is_same_process(&self, other: &Self) -> bool {
-        match (self.process(), other.process()) {
-            (None, None) => self.id == other.id && self.address == other.address,
-            (ours, theirs) => ours == theirs,
-        }
+        self.process() == other.process()
     }
 
     pub(crate) fn is_running(&self) -> bool {
-        self.profile.as_ref().is_none_or(|profile| profile.is_running)
-    }
-
-    /// Whether it has a profile for which `holds` is true.
-    pub(crate) fn reports(&self, holds: impl FnOnce(&Profile) -> bool) -> bool {
-        self.profile.as_ref().is_some_and(holds)
+        self.profile.is_running
     }
 
     pub(crate) fn has_member(&self, id: NodeId) -> bool {
@@ -175,32 +168,12 @@ impl Card {
 
     /// Returns another process that runs in the seat of the server that has received this card.
     pub(crate) fn rival(&self) -> Option<&str> {
-        self.profile.as_ref()?.rival.as_deref()
+        self.profile.rival.as_deref()
     }
 
     /// Whether both have a group, and not the same one.
     pub(crate) fn is_foreign_to(&self, other: &Self) -> bool {
-        if !self.has_group || !other.has_group {
-            return false;
-        }
-        if let (Some(ours), Some(theirs)) = (&self.profile, &other.profile) {
-            return ours.group != theirs.group;
-        }
-
-        // The first release does not name its group, and derives ids from addresses. So two groups
-        // have one id in common if one has reused an address of the other.
-        let common = self.members.iter().filter(|(id, _)| other.has_member(*id)).count();
-        let is_listed = |card: &Self| card.has_member(card.id);
-        let most = self.members.len().max(other.members.len());
-        is_listed(self) && is_listed(other) && common < most.min(2)
-    }
-
-    /// Whether it names no group, and one of the two lists all members of the other. They may then be in one
-    /// group, whose only voter has lost the entry that admitted a server.
-    pub(crate) fn may_be_in_group_of(&self, other: &Self) -> bool {
-        let contains =
-            |all: &Self, part: &Self| part.members.iter().all(|(id, _)| all.has_member(*id));
-        self.profile.is_none() && (contains(self, other) || contains(other, self))
+        self.has_group && other.has_group && self.group() != other.group()
     }
 
     pub(crate) fn is_in_group_of(&self, other: &Self) -> bool {
@@ -208,19 +181,15 @@ impl Card {
     }
 
     pub(crate) fn condition(&self) -> Option<&Condition> {
-        self.profile.as_ref()?.condition.as_ref()
+        self.profile.condition.as_ref()
     }
 
     pub(crate) fn history(&self) -> Option<&History> {
-        self.profile.as_ref()?.history.as_deref()
-    }
-
-    pub(crate) fn has_trunks(&self) -> bool {
-        self.reports(|profile| profile.has_trunks)
+        self.profile.history.as_deref()
     }
 
     pub(crate) fn is_in_lobby(&self) -> bool {
-        self.reports(|profile| profile.last_entry.is_some())
+        self.profile.is_in_lobby()
     }
 
     /// Whether both list the same seeds, and are therefore meant to be in one group. For a lobby, its random
@@ -230,8 +199,7 @@ impl Card {
             return true;
         }
 
-        let Some(ours) = &self.profile else { return false };
-        !ours.seeds.is_empty() && other.reports(|theirs| theirs.seeds == ours.seeds)
+        !self.profile.seeds.is_empty() && self.profile.seeds == other.profile.seeds
     }
 
     /// Whether it has the seeds of `other`, or is in a group that knows two of them. Seeds change over time,
@@ -242,10 +210,10 @@ impl Card {
         }
 
         let knows = |seed: &&u64| {
-            self.reports(|profile| profile.seeds.contains(seed))
+            self.profile.seeds.contains(seed)
                 || self.members.iter().any(|(_, address)| fingerprint(address) == **seed)
         };
-        self.has_group && other.reports(|profile| profile.seeds.iter().filter(knows).count() >= 2)
+        self.has_group && other.profile.seeds.iter().filter(knows).count() >= 2
     }
 
     /// Returns its address for messages, or its id if it has none.
@@ -270,10 +238,7 @@ impl Card {
 
 impl fmt::Display for Card {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.profile {
-            Some(profile) => write!(f, "process {} at {}", profile.pid, self.name()),
-            None => write!(f, "the process at {}", self.address),
-        }
+        write!(f, "process {} at {}", self.profile.pid, self.name())
     }
 }
 
@@ -301,22 +266,6 @@ mod tests {
     }
 
     #[test]
-    fn groups_without_a_name_are_compared_by_their_members() {
-        let card = |id, members: &[u64]| Card {
-            id: NodeId::new(id),
-            address: String::new(),
-            has_group: true,
-            members: members.iter().map(|id| (NodeId::new(*id), String::new())).collect(),
-            profile: None,
-        };
-        let me = card(1, &[1, 2, 3]);
-        assert!(card(2, &[1, 2, 4]).is_in_group_of(&me));
-        assert!(card(4, &[]).is_in_group_of(&me), "it has not received the log yet");
-        assert!(card(3, &[3]).is_foreign_to(&me));
-        assert!(card(3, &[3, 8, 9]).is_foreign_to(&me));
-    }
-
-    #[test]
     fn each_relation_of_two_cards_follows_its_table() {
         let check = |relation: fn(&Card, &Card) -> bool, table: &[(&str, &str, bool)]| {
             for (one, other, expected) in table {
@@ -324,17 +273,7 @@ mod tests {
             }
         };
 
-        check(
-            Card::is_same_process,
-            &[
-                ("a", "b process=1", true),
-                ("a", "a process=9", false),
-                ("a", "a old", false),
-                ("a old", "a old", true),
-                ("a old", "a old address=b", false),
-                ("a old", "b old address=a", false),
-            ],
-        );
+        check(Card::is_same_process, &[("a", "b process=1", true), ("a", "a process=9", false)]);
         check(
             Card::is_foreign_to,
             &[
@@ -342,9 +281,6 @@ mod tests {
                 ("a group=1", "b group=1", false),
                 ("a group=1", "b", false),
                 ("a", "b group=1", false),
-                ("a old group=1 members=a", "b group=1 members=b", true),
-                ("a old group=1 members=a", "a group=1 members=a", false),
-                ("a old group=1 members=a", "b group=1", false),
             ],
         );
         check(
@@ -357,21 +293,11 @@ mod tests {
             ],
         );
         check(
-            Card::may_be_in_group_of,
-            &[
-                ("a old members=a", "b members=ab", true),
-                ("a old members=ab", "b members=b", true),
-                ("a old members=ac", "b members=ab", false),
-                ("a members=a", "b members=ab", false),
-            ],
-        );
-        check(
             Card::has_seeds_of,
             &[
                 ("a seeds=ab", "b seeds=ab", true),
                 ("a seeds=ab", "b seeds=abc", false),
                 ("a", "b", false),
-                ("a old", "b", false),
                 ("a lobby=1", "b lobby=2", true),
                 ("a lobby=1", "b", false),
             ],
@@ -390,8 +316,6 @@ mod tests {
     #[test]
     fn messages_name_a_process_and_its_group() {
         assert_eq!(card("a").to_string(), "process 0 at a");
-        assert_eq!(card("a old").to_string(), "the process at a");
         assert_eq!(card("a group=7").group_name(), format!("group {}", GroupId::new(7)));
-        assert_eq!(card("a old group=7").group_name(), "the group of a");
     }
 }

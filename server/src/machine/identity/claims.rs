@@ -27,14 +27,12 @@ pub(crate) fn conflict(me: &Card, survey: &Survey) -> Option<Problem> {
 /// Whether another process claims the seat or the address of this one.
 pub(crate) fn competes(me: &Card, other: &Card) -> bool {
     // Players in different homes may have the same address. Tunnels tell them apart.
-    let has_address = other.address == me.address && !(me.has_trunks() && other.has_trunks());
+    let has_address = other.address == me.address && !(me.is_in_lobby() && other.is_in_lobby());
     !other.is_same_process(me) && (has_seat_of(other, me) || has_address)
 }
 
 pub(crate) fn has_seat_of(other: &Card, me: &Card) -> bool {
-    // In the first release, a new server has the id of the first server at its address.
-    let is_derived = other.profile.is_none() && !other.has_group;
-    other.id == me.id && !other.is_foreign_to(me) && !is_derived
+    other.id == me.id && !other.is_foreign_to(me)
 }
 
 pub(super) fn same_address(me: &Card, other: impl Display) -> Problem {
@@ -64,14 +62,14 @@ fn copied(me: &Card, other: impl Display) -> Problem {
 }
 
 /// Of two competing processes, the one with the higher rank continues.
-fn rank(card: &Card) -> Option<Rank> {
-    let profile = card.profile.as_ref()?;
-    Some(Rank {
+fn rank(card: &Card) -> Rank {
+    let profile = &card.profile;
+    Rank {
         is_running: profile.is_running,
         starts: profile.starts,
         is_at_stored_address: profile.is_at_stored_address,
         process: profile.process,
-    })
+    }
 }
 
 /// Ranks are compared in the order of the fields.
@@ -105,8 +103,6 @@ mod tests {
             ("a", "n: a process=9", shared),
             ("a group=1", "n: b address=a", shared),
             ("a group=1", "a process=9 address=b group=2", ""),
-            ("a", "a old address=b", ""),
-            ("a", "a old address=b group=1", "CopiedData: the process at b"),
             ("a lobby=0", "b rival=x", "CopiedData: x also plays … the same ticket"),
             ("a", "b rival=x", "CopiedData: x also runs"),
         ] {

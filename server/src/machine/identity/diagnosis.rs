@@ -42,6 +42,17 @@ pub(crate) fn of_member(
     second_group.or_else(|| Some(no_leader(me, voters, survey)))
 }
 
+/// Returns a problem if a server has too few others to work with, and has found one whose release is too old.
+pub(crate) fn of_old_release(me: &Card, status: &Status, survey: &Survey) -> Option<Problem> {
+    let has_enough_others = if me.has_group {
+        let replies = |peer| peer == status.identity.peer || is_present(peer, survey);
+        has_leader(me, survey) || status.configuration.is_quorum(replies)
+    } else {
+        survey.cards().any(|card| card.has_group)
+    };
+    if has_enough_others { None } else { survey.old_release() }
+}
+
 /// Returns what a member waits for, if its group has a majority.
 pub(crate) fn delay(me: &Card, status: &Status, survey: &Survey) -> Option<Problem> {
     if status.leader.is_some() {
@@ -62,9 +73,7 @@ pub(crate) fn addresses(me: &Card, peers: impl Iterator<Item = Peer>) -> String 
 
 /// Returns why the group of `member` has not admitted this server.
 pub(crate) fn of_applicant(me: &Card, member: &Card, survey: &Survey) -> Problem {
-    let is_survivor = |card: &&Card| {
-        card.is_in_group_of(member) && card.reports(|profile| profile.has_lost_majority)
-    };
+    let is_survivor = |card: &&Card| card.is_in_group_of(member) && card.profile.has_lost_majority;
     match survey.cards().find(is_survivor) {
         Some(survivor) if !has_leader(member, survey) => {
             majority_lost("a majority of the voters has lost its data", survivor)
@@ -96,9 +105,7 @@ pub(crate) fn of_restored(me: &Card, survey: &Survey) -> Option<Problem> {
 }
 
 pub(crate) fn has_leader(member: &Card, survey: &Survey) -> bool {
-    survey
-        .cards()
-        .any(|card| card.is_in_group_of(member) && card.reports(|profile| profile.has_leader))
+    survey.cards().any(|card| card.is_in_group_of(member) && card.profile.has_leader)
 }
 
 fn is_present(peer: Peer, survey: &Survey) -> bool {
@@ -127,7 +134,7 @@ fn is_lost(peer: Peer, me: &Card, voters: &Configuration, survey: &Survey) -> bo
         return true;
     }
 
-    let has_no_disk = me.reports(|profile| profile.disks.contains(&(peer.id, false)));
+    let has_no_disk = me.profile.disks.contains(&(peer.id, false));
     has_no_disk && !survey.is_silent_at(address) && survey.cards().any(|card| !card.has_group)
 }
 
@@ -187,9 +194,9 @@ fn not_caught_up(me: &Card, status: &Status) -> Problem {
 }
 
 fn not_contacted(me: &Card, member: &Card) -> Problem {
-    if me.has_trunks() {
-        let text = "waiting for the leader of the lobby; if this lasts, check the network to the host; a \
-            leader of hamok 0.1.2 must be able to connect to this player";
+    if me.is_in_lobby() {
+        let text =
+            "waiting for the leader of the lobby; if this lasts, check the network to the host";
         return Problem::new(ProblemKind::Waiting, text);
     }
 
@@ -205,9 +212,7 @@ fn not_contacted(me: &Card, member: &Card) -> Problem {
 /// Returns how to continue with the data of one server.
 fn recovery(survivor: &Card) -> String {
     let address = &survivor.address;
-    let with_disk = survivor.profile.as_ref().filter(|profile| profile.has_disk);
-
-    match with_disk.and_then(|profile| profile.group) {
+    match survivor.group().filter(|_| survivor.profile.has_disk) {
         Some(group) => format!(
             "stop all servers and run `hamok recover` once with all surviving folders, or restart \
              one server that has data, such as {address}, with `recover(GroupId::new({:#018x}))`; \
@@ -259,13 +264,28 @@ mod tests {
     #[test]
     fn founders_without_stored_addresses_are_lost_once_all_seeds_reply_without_their_data() {
         for (seeds, results, expected) in [
-            ("abc", "b: x old", WAITING),
-            ("ab", "b: x old", WAITING),
-            ("abc", "b: x old, c old group=1", WAITING),
-            ("abc", "b: x old, c: y old", LOST),
+            ("abc", "b: x", WAITING),
+            ("ab", "b: x", WAITING),
+            ("abc", "b: x, c group=1", WAITING),
+            ("abc", "b: x, c: y", LOST),
         ] {
-            let found =
-                of_member(&card("a old group=1"), &status(None), &survey(seeds, results), &[]);
+            let found = of_member(&card("a group=1"), &status(None), &survey(seeds, results), &[]);
+            assert_problems(found, expected, results);
+        }
+    }
+
+    #[test]
+    fn an_old_release_is_a_problem_only_without_enough_other_servers() {
+        let old = "WrongVersion: cannot form a group with c: old";
+        for (me, results, expected) in [
+            (MEMBER, "b: closed, c: old", old),
+            (MEMBER, "b: closed, c: foreign", ""),
+            (MEMBER, "b group=1, c: old", ""),
+            (MEMBER, "x group=1 led, c: old", ""),
+            ("a", "b, c: old", old),
+            ("a", "b group=1, c: old", ""),
+        ] {
+            let found = of_old_release(&card(me), &status(None), &survey("abc", results));
             assert_problems(found, expected, results);
         }
     }
@@ -276,7 +296,7 @@ mod tests {
         for (durable, expected) in [(0, "Waiting: waiting for the disk"), (1, "MajorityLost")] {
             status.durable = hamok::Index::new(durable);
             for claimants in [vec![], vec![card("a"), card("a")]] {
-                let survey = survey("abc", "b old, c old");
+                let survey = survey("abc", "b data=99, c data=99");
                 let found = of_member(&card(MEMBER), &status, &survey, &claimants);
                 assert_problems(found, expected, "");
             }

@@ -19,6 +19,10 @@ pub(crate) fn founders(
     max_servers: Option<usize>,
 ) -> Result<BTreeSet<NodeId>, Problem> {
     require_all_seeds(me, survey)?;
+    // One name may lead to new servers, and to old ones with a group.
+    if let Some(problem) = survey.old_release() {
+        return Err(problem);
+    }
     if let Some(member) = survey.unreached(me).find(|card| card.has_group) {
         let text = format!(
             "waiting for {}, which has connected as a member of {}, but does not reply",
@@ -36,9 +40,7 @@ pub(crate) fn founders(
     };
 
     let is_named = |id: &NodeId| {
-        direct
-            .iter()
-            .any(|card| card.id == *id || card.reports(|profile| profile.founders.contains(id)))
+        direct.iter().any(|card| card.id == *id || card.profile.founders.contains(id))
     };
     let others = survey.cards().filter(|card| !card.has_group).map(|card| card.id).filter(is_named);
     let founders: BTreeSet<NodeId> = others.chain([me.id]).collect();
@@ -66,8 +68,7 @@ pub(crate) fn is_abandoned(me: &Card, status: &Status, survey: &Survey) -> bool 
 
     // Another deployment may have the same ids, but not the same incarnations.
     let founders = &status.configuration;
-    let is_founder =
-        |card: &Card| card.profile.is_some() && founders.peers().any(|peer| card.is_of(peer));
+    let is_founder = |card: &Card| founders.peers().any(|peer| card.is_of(peer));
 
     survey.cards().filter(|card| card.is_foreign_to(me) && is_founder(card)).any(|card| {
         let remains =
@@ -81,9 +82,7 @@ pub(crate) fn require_agreement(
     founders: &BTreeSet<NodeId>,
     survey: &Survey,
 ) -> Result<(), Problem> {
-    let differs = |card: &&Card| {
-        founders.contains(&card.id) && card.reports(|profile| profile.founders != *founders)
-    };
+    let differs = |card: &&Card| founders.contains(&card.id) && card.profile.founders != *founders;
     let Some(card) = survey.cards().find(differs) else { return Ok(()) };
 
     let text = format!("waiting for {} to reach all servers that found the group", card.address);
@@ -165,6 +164,7 @@ mod tests {
             ("ab", "b, visitor: d seeds=ab group=1", None, "Waiting: waiting for d, which"),
             ("n", "n: b", Some(4), "2 found, and a new group needs 3"),
             ("n", "n: own", Some(7), "1 found, and a new group needs 4"),
+            ("n", "n: b, n: c, n: old", Some(5), "WrongVersion: cannot form a group with n"),
             ("n", "n: own", None, "UnknownSize"),
             ("n", "n: b seeds=n", None, "UnknownSize"),
             ("bn", "b, n: c, n: own", None, "UnknownSize … the seed n may"),
@@ -176,11 +176,9 @@ mod tests {
 
     #[test]
     fn all_founders_must_publish_the_same_list() {
-        for (results, expected) in [
-            ("b founders=ab, c founders=abc", ""),
-            ("b old", ""),
-            ("b founders=abc", "waiting for b to"),
-        ] {
+        for (results, expected) in
+            [("b founders=ab, c founders=abc", ""), ("b founders=abc", "waiting for b to")]
+        {
             let agreement = require_agreement(&[id('a'), id('b')].into(), &survey("", results));
             assert_problems(agreement.err(), expected, results);
         }

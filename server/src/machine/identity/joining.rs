@@ -49,14 +49,14 @@ pub(crate) fn is_established(member: &Card, survey: &Survey) -> bool {
             || profile.has_lost_majority
             || profile.progress.is_some_and(|progress| progress.index > 0)
     };
-    survey.cards().any(|card| card.is_in_group_of(member) && card.reports(has_proof))
+    survey.cards().any(|card| card.is_in_group_of(member) && has_proof(&card.profile))
 }
 
 /// Returns a problem if `member` may have reused an address that an outdated name still contains: it has neither
 /// seeds nor other members, and the right group may be at the silent targets of that name.
 pub(crate) fn doubt(me: &Card, member: &Card, survey: &Survey) -> Option<Problem> {
     let is_alone = member.members.iter().all(|(id, _)| *id == member.id);
-    if !is_alone || !member.reports(|profile| profile.seeds.is_empty()) {
+    if !is_alone || !member.profile.seeds.is_empty() {
         return None;
     }
 
@@ -77,7 +77,7 @@ pub(crate) fn doubt(me: &Card, member: &Card, survey: &Survey) -> Option<Problem
 ///
 /// One common address proves nothing, since it may have been reused. A second one confirms the group.
 fn objection(me: &Card, member: &Card, survey: &Survey) -> Option<ProblemKind> {
-    let theirs = &member.profile.as_ref()?.seeds;
+    let theirs = &member.profile.seeds;
     let lists = |address: &str| theirs.contains(&fingerprint(address));
     let is_known = |address: &str| {
         lists(address)
@@ -117,7 +117,6 @@ mod tests {
         for (seeds, results, expected) in [
             ("bc", "b group=1, c group=2", "WrongGroup: the seeds lead to different"),
             ("bc", "b group=1", ""),
-            ("bc", "b group=1 old", ""),
             ("bc", "b group=1 seeds=bx members=b", wrong),
             ("bc", "b group=1 seeds=ax", ""),
             ("bc", "b group=1 seeds=cx", ""),

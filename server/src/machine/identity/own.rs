@@ -14,8 +14,6 @@ pub(crate) struct Own {
     /// The seat. It is final once the process runs.
     pub(crate) id: NodeId,
     pub(crate) profile: Profile,
-    /// The latest format version that its node supports.
-    pub(crate) newest_version: Option<u8>,
     /// The processes that have claimed this seat or address since this node last had a leader.
     pub(crate) claimants: Vec<Card>,
     /// What it sends in its replies.
@@ -52,7 +50,6 @@ impl Own {
         Self {
             id,
             profile,
-            newest_version: None,
             claimants: Vec::new(),
             condition: None,
             history: None,
@@ -134,12 +131,9 @@ impl Own {
 
 /// Whether a process has made progress towards a group between two of its cards.
 fn has_advanced(before: &Card, after: &Card) -> bool {
-    let Some(before) = &before.profile else { return false };
-    after.reports(|after| {
-        after.is_running != before.is_running
-            || after.group != before.group
-            || after.founders != before.founders
-    })
+    after.is_running() != before.is_running()
+        || after.group() != before.group()
+        || after.profile.founders != before.profile.founders
 }
 
 #[cfg(test)]
@@ -157,8 +151,8 @@ mod tests {
             let is_new = !plain.iter().take(MAX_VISITORS).any(|known| *known == address);
             plain.retain(|known| *known != address);
             plain.insert(0, address.clone());
-            let card =
-                Card { id: own.id, address, has_group: false, members: Vec::new(), profile: None };
+            let profile = Profile { process: step * step % 199, ..Profile::default() };
+            let card = Card { id: own.id, address, has_group: false, members: Vec::new(), profile };
             assert_eq!(own.record_visit(&card, now), is_new);
             own.record_claim(&card);
             let latest = plain.iter().take(MAX_VISITORS);

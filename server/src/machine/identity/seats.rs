@@ -20,28 +20,23 @@ pub(crate) fn inherited_id(me: &Card, survey: &Survey, admission: &Admission) ->
     let Ok(Some(member)) = group_to_join(me, survey) else { return listed };
 
     let group: Vec<&Card> = survey.cards().filter(|card| card.is_in_group_of(member)).collect();
-    // A leader of the first release only replaces a member by a server with the same id.
-    let needs_same_id = group.iter().any(|card| card.profile.is_none());
-    let has_ended = |id: NodeId| !me.reports(|profile| profile.has_disk) && lacks_disk(id, &group);
+    let has_ended = |id: NodeId| !me.profile.has_disk && lacks_disk(id, &group);
 
     // A player in another home may have the address of this one, and replies to no direct connection.
     let may_have_vacated = |id: NodeId| {
-        let mut players = group.iter().filter(|card| card.has_trunks()).peekable();
+        let mut players = group.iter().filter(|card| card.is_in_lobby()).peekable();
         players.peek().is_none() && me.address != NO_ADDRESS
-            || players.any(|card| {
-                has_same_view(me, card, survey)
-                    && card.reports(|profile| profile.vacated.contains(&id))
-            })
+            || players
+                .any(|card| has_same_view(me, card, survey) && card.profile.vacated.contains(&id))
     };
     let is_silent = |id: NodeId| {
         may_have_vacated(id)
             && !survey.cards().any(|card| card.id == id && !card.is_foreign_to(member))
     };
-    let mut silent = member.members.iter().filter(|(id, _)| is_silent(*id));
-    let predecessor = match silent.clone().find(|(_, address)| *address == me.address) {
-        Some((id, _)) => (needs_same_id || listed.is_some() || has_ended(*id)).then_some(*id),
-        None => silent.find(|(id, _)| needs_same_id && has_ended(*id)).map(|(id, _)| *id),
-    };
+    let at_my_address =
+        member.members.iter().find(|(id, address)| *address == me.address && is_silent(*id));
+    let predecessor =
+        at_my_address.map(|(id, _)| *id).filter(|id| listed.is_some() || has_ended(*id));
 
     predecessor.or(listed.filter(|id| !member.has_member(*id)))
 }
@@ -55,7 +50,7 @@ fn has_same_view(me: &Card, other: &Card, survey: &Survey) -> bool {
 
 /// Whether a member has no disk, according to the servers of its group. If none reports it, it is like them.
 fn lacks_disk(id: NodeId, group: &[&Card]) -> bool {
-    let profiles = || group.iter().filter_map(|card| card.profile.as_ref());
+    let profiles = || group.iter().map(|card| &card.profile);
     if profiles().any(|profile| profile.disks.contains(&(id, true))) {
         return false;
     }
@@ -142,9 +137,6 @@ mod tests {
             ("x address=a", "b group=1 members=ab disk diskless=a", Some('a')),
             ("x address=a", "b group=1 members=ab, a address=d group=1", None),
             ("x address=a", "b group=1 members=ab, a address=d group=2", Some('a')),
-            ("x address=a disk", "b group=1 members=ab old", Some('a')),
-            ("x", "b group=1 members=bc old", Some('c')),
-            ("x disk", "b group=1 members=bc old", None),
             ("x", "b group=1 members=bc", None),
         ] {
             let found = inherited_id(&card(me), &survey("b", results), &Admission::Open);
@@ -201,9 +193,7 @@ mod tests {
         let me = card("a address=192.168.1.2:7 lobby=0");
         let mut host = card("b group=1 led lobby=5 members=b diskless=c");
         host.members.push((id('c'), me.address.clone()));
-        let profile = host.profile.as_mut().unwrap();
-        profile.has_trunks = true;
-        profile.vacated = vec![id('c')];
+        host.profile.vacated = vec![id('c')];
 
         for (address, expected) in [("192.168.1.3:7", Some(id('c'))), ("198.51.100.1:7", None)] {
             let mut survey = Survey::default();

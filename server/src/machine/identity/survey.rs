@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use hamok::NodeId;
+use hamok::{NodeId, Problem, ProblemKind};
 
 use super::card::Card;
 
@@ -47,6 +47,8 @@ pub(crate) enum Reason {
     OtherCluster,
     /// It uses another protocol or other certificates.
     Incompatible,
+    /// It runs a release with which this one forms no group.
+    OldRelease,
 }
 
 impl Survey {
@@ -109,11 +111,19 @@ impl Survey {
     pub(crate) fn reason(&self, address: &str) -> Option<Reason> {
         self.failures.get(address).map(|failure| failure.reason)
     }
+
+    /// Returns a problem that names the first address with a release that is too old.
+    pub(crate) fn old_release(&self) -> Option<Problem> {
+        let (address, failure) =
+            self.failures.iter().find(|(_, failure)| failure.reason == Reason::OldRelease)?;
+        let text = format!("cannot form a group with {address}: {}", failure.text);
+        Some(Problem::new(ProblemKind::WrongVersion, text))
+    }
 }
 
 impl Reason {
     /// Whether a process has replied, and one side does not accept the other.
     pub(crate) fn is_refusal(self) -> bool {
-        matches!(self, Self::OtherCluster | Self::Incompatible)
+        matches!(self, Self::OtherCluster | Self::Incompatible | Self::OldRelease)
     }
 }

@@ -91,11 +91,11 @@ impl Connectivity {
     }
 }
 
-/// Returns how many of the others have dialed this player. `None` if no other one reports its connections.
+/// Returns how many of the others have dialed this player. `None` if no other one responds.
 fn current_reach(view: &View) -> Option<Reach> {
     let mut players = 0;
     let mut dialers = 0;
-    for other in view.others().filter(|other| other.peer.id != view.me.id && !other.is_old) {
+    for other in view.others().filter(|other| other.peer.id != view.me.id) {
         players += 1;
         dialers += usize::from(other.has_dialed(view.me));
     }
@@ -123,7 +123,7 @@ mod tests {
             (3_000, "a, b dialed=c, c", Reach::Some),
             (9_000, "a, b silent, c silent", Reach::Some),
             (12_000, "a, b dialed=, c dialed=", Reach::Nobody),
-            (12_001, "a, b, c dialed= old", Reach::All),
+            (12_001, "a, b, c dialed= silent", Reach::All),
             (14_000, "a, b dialed=c, c", Reach::All),
             (15_001, "a, b dialed=c, c silent", Reach::Some),
             (18_001, "a, b dialed=c, c silent", Reach::Nobody),

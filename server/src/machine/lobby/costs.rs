@@ -48,13 +48,13 @@ mod tests {
     use super::*;
     use crate::machine::testing::survey;
 
-    /// Returns by how many changes a founder at move 5 reads that these players are ahead. `None` stands for an earlier release.
+    /// Returns by how many changes a founder at move 5 reads that these players are ahead. `None` stands for a reply without a history.
     fn lead_of(moves: &[Option<u64>]) -> Option<u64> {
         let replies = ["b group=1", "c group=1"][..moves.len()].join(", ");
         let mut survey = survey("", &replies);
         for (reply, moves) in survey.replies.iter_mut().zip(moves) {
             let history = moves.map(|moves| Box::new(History::of(&[(1, moves)])));
-            reply.card.profile.as_mut().expect("it has replied").history = history;
+            reply.card.profile.history = history;
         }
 
         let cost = cost(Some(&History::of(&[(1, 5)])), Source::Own, &survey);

@@ -30,8 +30,8 @@ pub(crate) fn group_to_join<'a>(
 /// The member that has replied checks the seat of the player, and reports a [rival](Card::rival). The player waits
 /// only for the addresses at which it could detect a further conflict.
 pub(crate) fn may_ignore(me: &Card, survey: &Survey, silent: &BTreeSet<&str>) -> bool {
-    let mut led = survey.cards().filter(|card| has_leader(card) && !card.is_foreign_to(me));
-    let Some(member) = led.find(|card| card.has_trunks()) else { return false };
+    let is_led = |card: &&Card| has_leader(card) && !card.is_foreign_to(me);
+    let Some(member) = survey.cards().find(is_led) else { return false };
 
     // The player may inherit the seat of a member with its address. That depends on all replies.
     let has_my_address = |(id, address): &(NodeId, String)| *id != me.id && *address == me.address;
@@ -42,7 +42,7 @@ pub(crate) fn may_ignore(me: &Card, survey: &Survey, silent: &BTreeSet<&str>) ->
     // A copy of the player may be joining, too.
     let is_listed = |address: &String| member.members.iter().any(|(_, listed)| listed == address);
     let is_applicant = |address: &String| silent.contains(address.as_str()) && !is_listed(address);
-    if member.reports(|profile| profile.contacts.iter().any(is_applicant)) {
+    if member.profile.contacts.iter().any(is_applicant) {
         return false;
     }
 
@@ -54,7 +54,7 @@ pub(crate) fn may_ignore(me: &Card, survey: &Survey, silent: &BTreeSet<&str>) ->
 }
 
 fn nothing_to_join(me: &Card, survey: &Survey) -> Problem {
-    if survey.cards().any(|card| card.reports(|profile| profile.has_lost_majority)) {
+    if survey.cards().any(|card| card.profile.has_lost_majority) {
         let text =
             "the lobby has lost its majority; this player joins once the others call `recover`";
         return Problem::new(ProblemKind::MajorityLost, text);
@@ -117,14 +117,8 @@ mod tests {
             ("a", "b group=1 led members=abc, n: c group=1", true),
             ("c address=x", "b group=1 led members=bc", false),
         ] {
-            let mut survey = survey("bc", results);
+            let survey = survey("bc", results);
             let silent = BTreeSet::from(["c"]);
-            assert!(
-                !may_ignore(&card(me), &survey, &silent),
-                "an old player reaches too few others"
-            );
-
-            survey.replies[0].card.profile.as_mut().unwrap().has_trunks = true;
             assert_eq!(may_ignore(&card(me), &survey, &silent), expected, "{me}: {results}");
         }
     }

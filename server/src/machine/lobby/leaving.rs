@@ -14,8 +14,8 @@
 use hamok::{AdminRefusal, ChangeRefusal, Membership};
 
 use super::phase::{Exit, Phase};
+use super::policy;
 use super::view::{Member, Role, View};
-use super::{legacy, policy};
 
 /// Whether the others could rely on the vote of this player.
 pub(super) fn must_announce(view: &View) -> bool {
@@ -67,10 +67,6 @@ pub(super) fn way_out(view: &View, phase: Phase, is_alone: bool) -> Result<Exit,
     let stays = |voter: &Member| !gives_way || !view.rules.leaves_before(voter.peer.id, view.me.id);
     if !view.other_voters().any(stays) {
         return Err(AdminRefusal::Change(ChangeRefusal::NoVoterLeft));
-    }
-
-    if legacy::lacks_majority_without_me(view) {
-        return Err(AdminRefusal::NoResponsiveMajority);
     }
     Ok(Exit::Removal)
 }

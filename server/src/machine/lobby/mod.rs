@@ -9,15 +9,14 @@
 //! | `view.rs`, `io.rs` | what it reads, and its events and actions |
 //! | `calls.rs` | leaving, ending, limiting and closing, as sequences of requests |
 //! | `leaving.rs` | when a player may leave |
-//! | `policy.rs`, `versions.rs` | who gets a vote and a seat, who can take over, and the format version |
+//! | `policy.rs`, `refusals.rs` | who gets a vote and a seat, and who can take over; the codes of refusals |
 //! | `connectivity.rs` | what follows from the connections of this player over time |
 //! | `rules.rs` | what the lobby stores about itself |
 //! | `joining.rs`, `sighting.rs` | what a survey shows to a player without a group, and to one with a group |
-//! | `sides.rs`, `recovery.rs` | which of two groups counts; who recovers, and who joins whom |
+//! | `sides.rs`, `ranking.rs`, `recovery.rs` | which of two groups counts; who recovers, and who joins whom |
 //! | `counter.rs`, `costs.rs` | the changes in the log of this player; what a press would cost |
 //! | `shelf.rs` | which displaced matches a folder keeps |
 //! | `routine.rs` | which players a regular survey need not ask |
-//! | `legacy.rs` | players of release 0.1.2, and the encodings that were borrowed for them |
 
 mod calls;
 mod connectivity;
@@ -26,11 +25,12 @@ mod counter;
 mod io;
 mod joining;
 mod leaving;
-mod legacy;
 mod phase;
 mod player;
 mod policy;
+mod ranking;
 mod recovery;
+mod refusals;
 mod routine;
 mod rules;
 mod shelf;
@@ -40,19 +40,18 @@ mod sighting;
 mod testing;
 #[cfg(test)]
 mod tests;
-mod versions;
 mod view;
 
 pub(crate) use self::costs::cost;
 pub(crate) use self::counter::Counter;
 pub(crate) use self::io::{Action, CallFailure, Event, Press, Recovery, RequestNumber};
 pub(crate) use self::joining::{group_to_join, may_ignore};
-pub(crate) use self::legacy::{last_entry_of, ranked_entry};
 pub(crate) use self::player::{Player, Timeouts};
+pub(crate) use self::ranking::{last_entry_of, ranked_entry};
 pub(crate) use self::recovery::check_press;
 pub(crate) use self::routine::lasting_replies;
 pub(crate) use self::rules::Rules;
 pub(crate) use self::shelf::{Exchange, Shelf};
 pub(crate) use self::sides::{history_of_group, rank_of_kept};
 pub(crate) use self::sighting::Sighting;
-pub(crate) use self::view::{Absent, Member, Role, View};
+pub(crate) use self::view::{Member, Role, View};

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use hamok::{JoinRefusal, Problem, ProblemKind, Status, Ticks};
 
-use super::legacy::{CLOSED, ENDED, FULL, SUPERSEDED};
+use super::refusals::{CLOSED, ENDED, FULL, SUPERSEDED};
 use super::view::View;
 use crate::lobby::{LobbyPhase, LobbyRefusal};
 

@@ -12,7 +12,7 @@ use super::io::{Action, CallFailure, Event, Recovery, Request, RequestNumber};
 use super::phase::{Ending, Exit, Phase, Step};
 use super::recovery::Observer;
 use super::view::View;
-use super::{leaving, legacy, policy};
+use super::{leaving, policy, refusals};
 use crate::lobby::{LobbyPhase, LobbyStatus};
 use crate::machine::io::LobbyCall;
 
@@ -333,7 +333,7 @@ impl Player {
         let mut policy = policy::policy(view, self.phase, reach, self.decides);
         // The other group decides whether there is a seat, so this refusal takes precedence.
         if self.decides && self.observer.stranded == LobbyPhase::Superseded {
-            policy.refusal = Some(legacy::SUPERSEDED);
+            policy.refusal = Some(refusals::SUPERSEDED);
         }
 
         actions.push(Action::SetStatus { status, gets_no_vote });
@@ -344,7 +344,7 @@ impl Player {
     fn review_phase(&mut self, now: Duration, view: &View) {
         match self.phase {
             Phase::Refused { reason, at } => {
-                let has_expired = reason != JoinRefusal::Change(legacy::ENDED)
+                let has_expired = reason != JoinRefusal::Change(refusals::ENDED)
                     && now - at >= self.timeouts.election * REFUSAL_TIME;
                 if view.leader.is_some() || has_expired {
                     self.resume(view);

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{ChangeRefusal, Index, LobbyPolicy, NodeId};
+use hamok::{ChangeRefusal, Config, Index, LobbyPolicy, NodeId};
 
 use super::connectivity::Reach;
 use super::phase::Phase;
+use super::refusals;
 use super::view::{Member, Role, View};
-use super::{legacy, versions};
 
 /// Returns the instructions for the node. Unless the player `decides`, the node admits and promotes nobody.
 pub(super) fn policy(view: &View, phase: Phase, reach: Reach, decides: bool) -> LobbyPolicy {
@@ -17,10 +17,10 @@ pub(super) fn policy(view: &View, phase: Phase, reach: Reach, decides: bool) -> 
         refusal: None,
         replaced: None,
         demoted: None,
-        default_version: versions::default_version(view, decides),
-        max_version: versions::max_version(view, decides),
-        announced: versions::announced(view, decides),
-        hides_later_versions: versions::hides_later_versions(view),
+        default_version: Config::LATEST_VERSION,
+        max_version: Config::LATEST_VERSION,
+        announced: Vec::new(),
+        hides_later_versions: false,
     };
     if !decides {
         return policy;
@@ -62,7 +62,7 @@ pub(super) fn policy(view: &View, phase: Phase, reach: Reach, decides: bool) -> 
 pub(super) fn heir(view: &View) -> Option<&Member> {
     let me = view.own_row().filter(|me| me.votes() && view.voters().count() == 1)?;
     let dialers = |player: &Member| view.others().filter(|it| it.has_dialed(player.peer)).count();
-    if dialers(me) > 0 || legacy::has_old_player(view) {
+    if dialers(me) > 0 {
         return None;
     }
 
@@ -76,9 +76,8 @@ fn standby(view: &View) -> Option<&Member> {
         return None;
     }
 
-    // The `ready` of an old player waits for its vote.
     match promotable(view)[..] {
-        [learner] if !learner.is_old => Some(learner),
+        [learner] => Some(learner),
         _ => None,
     }
 }
@@ -88,7 +87,7 @@ fn second_voter(view: &View) -> Option<&Member> {
     if !view.rules.avoids_two_voters || view.voters().count() != 2 {
         return None;
     }
-    view.other_voters().find(|voter| !voter.is_old && !view.is_leaving(voter))
+    view.other_voters().find(|voter| !view.is_leaving(voter))
 }
 
 /// Whether `ready` need not wait for a promotion. `had_dial_time` if the voters have had the time to dial this player.
@@ -102,9 +101,6 @@ pub(super) fn gets_no_vote(view: &View, had_dial_time: bool) -> bool {
 
 /// Whether the connections of a learner allow its promotion.
 fn may_vote(view: &View, learner: &Member) -> bool {
-    if learner.is_old || legacy::has_old_player(view) {
-        return legacy::may_vote(view, learner);
-    }
     view.voters().filter(|voter| voter.responds).all(|voter| are_connected(voter, learner))
 }
 
@@ -125,14 +121,14 @@ pub(super) fn successors(view: &View) -> Vec<NodeId> {
 /// Returns the reply to a player without a seat, unless it is admitted.
 fn refusal(view: &View, has_ended: bool) -> Option<ChangeRefusal> {
     let members = view.members.iter().map(|member| member.peer.id);
-    let seats: BTreeSet<NodeId> = members.chain(view.absent.iter().map(|it| it.id)).collect();
+    let seats: BTreeSet<NodeId> = members.chain(view.absent.iter().copied()).collect();
 
     if has_ended {
-        Some(legacy::ENDED)
+        Some(refusals::ENDED)
     } else if view.rules.is_closed {
-        Some(legacy::CLOSED)
+        Some(refusals::CLOSED)
     } else if view.rules.max_players.is_some_and(|limit| seats.len() >= limit) {
-        Some(legacy::FULL)
+        Some(refusals::FULL)
     } else {
         None
     }
@@ -140,16 +136,13 @@ fn refusal(view: &View, has_ended: bool) -> Option<ChangeRefusal> {
 
 /// Returns learners that may become voters together. It finds two of them whenever there are two.
 pub(super) fn promotable(view: &View) -> Vec<&Member> {
-    let has_old_player = legacy::has_old_player(view);
     let mut candidates = Vec::from_iter(&view.members);
     candidates.retain(|learner| wants_vote(view, learner) && may_vote(view, learner));
 
     for first in 0..candidates.len() {
         let mut chosen: Vec<&Member> = Vec::new();
         for learner in &candidates[first..] {
-            let fits =
-                |other: &&Member| has_old_player || other.is_old || are_connected(other, learner);
-            if chosen.iter().all(fits) {
+            if chosen.iter().all(|other| are_connected(other, learner)) {
                 chosen.push(learner);
             }
         }
@@ -167,9 +160,6 @@ fn wants_vote(view: &View, member: &Member) -> bool {
 }
 
 fn reaches(player: &Member, voter: &Member) -> bool {
-    if player.is_old || voter.is_old {
-        return legacy::reaches_voter(player);
-    }
     player.peer.id == voter.peer.id || player.has_dialed(voter.peer)
 }
 
@@ -180,7 +170,6 @@ fn are_connected(one: &Member, other: &Member) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::lobby::Absent;
     use crate::machine::lobby::phase::Step;
     use crate::machine::lobby::testing::{letters, view};
     use crate::machine::testing::id;
@@ -197,9 +186,6 @@ mod tests {
             ("a, b dialed= silent, c learner", "c"),
             ("a, b learner, c learner", "bc"),
             ("a, b learner dialed=a, c learner", "b"),
-            ("a dialed=, b learner old", "b"),
-            ("a, b old, c learner dialed=", "c"),
-            ("a dialed=, b old, c learner", ""),
         ] {
             let promotable = policy(&view(members), Phase::Playing, Reach::All, true).promotable;
             assert_eq!(letters(promotable.iter().map(|peer| peer.id)), expected, "{members}");
@@ -215,20 +201,18 @@ mod tests {
     }
 
     #[test]
-    fn a_lobby_that_avoids_two_voters_has_them_only_for_a_handover_or_an_old_player() {
+    fn a_lobby_that_avoids_two_voters_has_them_only_for_a_handover() {
         let leaving = Phase::Leaving(Step::Checking);
         for (members, phase, promotable, demoted) in [
             ("a, b learner", Phase::Playing, "", ""),
             ("a, b learner", leaving, "b", ""),
             ("a, b learner, c learner", Phase::Playing, "bc", ""),
             ("a, b learner dialed=a, c learner, d learner", Phase::Playing, "cd", ""),
-            ("a, b learner old", Phase::Playing, "b", ""),
             ("a, b, c guest", Phase::Playing, "", "b"),
             ("a, b, c learner", Phase::Playing, "c", ""),
             ("a, b, c", Phase::Playing, "", ""),
             ("a, b", leaving, "", ""),
             ("a, b leaving", Phase::Playing, "", ""),
-            ("a, b old", Phase::Playing, "", ""),
         ] {
             let mut view = view(members);
             view.rules.avoids_two_voters = true;
@@ -267,8 +251,6 @@ mod tests {
             ("a, b, c, d guest dialed=ab", "b"),
             ("a, b, c guest dialed= silent", "b"),
             ("a, b missed", ""),
-            ("a, b old, c guest", ""),
-            ("a, b, c guest dialed= old", "b"),
         ] {
             assert_eq!(letters(successors(&view(members))), expected, "{members}");
         }
@@ -280,15 +262,10 @@ mod tests {
         view.rules.max_players = Some(3);
         assert_eq!(refusal(&view, false), None);
 
-        view.absent.push(Absent {
-            id: id('c'),
-            is_old: false,
-            was_met: true,
-            newest_version: None,
-        });
-        assert_eq!(refusal(&view, false), Some(legacy::FULL));
+        view.absent.push(id('c'));
+        assert_eq!(refusal(&view, false), Some(refusals::FULL));
         view.rules.is_closed = true;
-        assert_eq!(refusal(&view, false), Some(legacy::CLOSED));
-        assert_eq!(refusal(&view, true), Some(legacy::ENDED));
+        assert_eq!(refusal(&view, false), Some(refusals::CLOSED));
+        assert_eq!(refusal(&view, true), Some(refusals::ENDED));
     }
 }

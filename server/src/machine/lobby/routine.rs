@@ -17,15 +17,12 @@ pub(crate) fn lasting_replies(status: &Status, survey: &Survey) -> Vec<Card> {
         return replies;
     }
 
-    for card in survey.cards().filter(|card| card.has_trunks() && is_healthy(card)) {
+    for card in survey.cards().filter(|card| is_healthy(card)) {
         let is_learner = status.configuration.learners().any(|learner| card.is_of(learner));
-        let mut card = card.clone();
-        if let Some(profile) = &mut card.profile
-            && profile.group == status.group
-            && is_learner
-        {
+        if is_learner && card.group() == status.group {
+            let mut card = card.clone();
             // Its index would be outdated.
-            profile.progress = None;
+            card.profile.progress = None;
             replies.push(card);
         }
     }
@@ -34,8 +31,7 @@ pub(crate) fn lasting_replies(status: &Status, survey: &Survey) -> Vec<Card> {
 
 fn is_healthy(card: &Card) -> bool {
     let mut findings = card.condition().into_iter().flat_map(|condition| &condition.findings);
-    let is_ready = card.reports(|profile| {
-        profile.has_leader && profile.progress.is_none_or(|progress| progress.is_ready)
-    });
+    let profile = &card.profile;
+    let is_ready = profile.has_leader && profile.progress.is_none_or(|progress| progress.is_ready);
     is_ready && card.rival().is_none() && findings.all(|it| it.severity == Severity::Notice)
 }

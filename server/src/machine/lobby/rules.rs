@@ -14,8 +14,6 @@ pub(crate) struct Rules {
     pub(super) max_players: Option<usize>,
     pub(super) is_closed: bool,
     pub(super) has_ended: bool,
-    /// Whether the host has forbidden a later format version.
-    pub(super) keeps_version: bool,
     /// Whether the host wants one voter instead of two.
     pub(super) avoids_two_voters: bool,
     /// The players that are about to leave, in the order of their announcements.
@@ -35,7 +33,6 @@ const RULES: Map<String, u64> = Map::new(RULES_NAME);
 const MAX_PLAYERS: &str = "max_players";
 const CLOSED: &str = "closed";
 const ENDED: &str = "ended";
-const KEEPS_VERSION: &str = "keeps_version";
 const AVOIDS_TWO_VOTERS: &str = "avoids_two_voters";
 /// The id of the player follows, and is also the value.
 const LEAVING: &str = "leaving/";
@@ -55,7 +52,6 @@ impl Rules {
         }
         Self {
             max_players: settings.max_players,
-            keeps_version: settings.keeps_format_version,
             avoids_two_voters: settings.avoids_two_voters,
             ..Self::default()
         }
@@ -66,9 +62,6 @@ impl Rules {
         let mut writes = Vec::new();
         if self.max_players.is_some() {
             writes.push(set_max_players(self.max_players));
-        }
-        if self.keeps_version {
-            writes.push(RULES.set(KEEPS_VERSION, 1));
         }
         if self.avoids_two_voters {
             writes.push(RULES.set(AVOIDS_TWO_VOTERS, 1));
@@ -91,7 +84,6 @@ impl Rules {
                 MAX_PLAYERS => rules.max_players = value.try_into().ok(),
                 CLOSED => rules.is_closed = value != 0,
                 ENDED => rules.has_ended = true,
-                KEEPS_VERSION => rules.keeps_version = true,
                 AVOIDS_TWO_VOTERS => rules.avoids_two_voters = true,
                 key if key.starts_with(LEAVING) => rules.leaving.push(NodeId::new(value)),
                 key if key.starts_with(FORK) => rules.forks.extend(parse_fork(key)),

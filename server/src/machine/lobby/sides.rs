@@ -20,7 +20,7 @@ use std::cmp::Reverse;
 
 use hamok::{GroupId, Stored};
 
-use super::legacy;
+use super::ranking;
 use crate::machine::identity::card::{Card, Cut};
 use crate::machine::identity::history::{History, LastEntry};
 use crate::machine::identity::survey::Survey;
@@ -137,9 +137,9 @@ impl Side {
     }
 
     fn add(&mut self, card: &Card) {
-        let Some(profile) = &card.profile else { return };
+        let profile = &card.profile;
         self.players += 1;
-        self.index = self.index.max(profile.last_entry.map_or(0, legacy::log_length));
+        self.index = self.index.max(profile.last_entry.map_or(0, ranking::log_length));
         self.index = self.index.max(profile.progress.map_or(0, |progress| progress.index));
         for cut in &profile.cuts {
             if !self.cuts.contains(cut) {
@@ -201,7 +201,7 @@ pub(crate) fn rank_of_kept(
 }
 
 pub(super) fn has_leader(card: &Card) -> bool {
-    card.has_group && card.reports(|profile| profile.has_leader)
+    card.has_group && card.profile.has_leader
 }
 
 #[cfg(test)]

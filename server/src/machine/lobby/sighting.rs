@@ -6,7 +6,7 @@ use std::time::Duration;
 use hamok::{NodeId, Peer, Problem, ProblemKind, Status};
 
 use super::joining::incompatible_seed;
-use super::legacy;
+use super::ranking;
 use super::sides::{Side, sides};
 use crate::address::{can_be_dialed, is_private};
 use crate::machine::identity::card::Card;
@@ -97,8 +97,8 @@ impl Sighting {
 
 fn newest_entry(me: &Card, status: &Status, survey: &Survey) -> LastEntry {
     let group = survey.cards().filter(|card| card.group() == me.group());
-    let ends = group.filter_map(|card| card.profile.as_ref()?.log_end);
-    ends.fold(legacy::last_entry_of(status), LastEntry::max)
+    let ends = group.filter_map(|card| card.profile.log_end);
+    ends.fold(ranking::last_entry_of(status), LastEntry::max)
 }
 
 fn majority(me: &Card, status: &Status, survey: &Survey) -> Majority {
@@ -115,7 +115,7 @@ fn majority(me: &Card, status: &Status, survey: &Survey) -> Majority {
     }
 }
 
-/// Returns the player with the highest [ranked entry](legacy::ranked_entry).
+/// Returns the player with the highest [ranked entry](ranking::ranked_entry).
 ///
 /// A later group without a leader comes first if it ranks higher, or if its recovery may just have begun. No other group
 /// counts: its data would take the match back.
@@ -123,7 +123,7 @@ fn first_survivor(me: &Card, own: &Side, others: &[Side], survey: &Survey) -> Su
     let is_stranded = |side: &Side| {
         survey
             .cards()
-            .any(|card| card.group() == Some(side.group) && card.reports(|it| it.has_lost_majority))
+            .any(|card| card.group() == Some(side.group) && card.profile.has_lost_majority)
     };
     let is_awaited = |side: &&Side| {
         side.led_at.is_none()
@@ -132,14 +132,14 @@ fn first_survivor(me: &Card, own: &Side, others: &[Side], survey: &Survey) -> Su
     };
     let side = others.iter().filter(is_awaited).max_by_key(|side| side.recoveries()).unwrap_or(own);
 
-    let entry = |card: &Card| card.profile.as_ref().and_then(|profile| profile.last_entry);
     let cards = survey.cards().chain([me]).filter(|card| card.group() == Some(side.group));
-    let card = cards.max_by_key(|card| (entry(card), card.id)).expect("a side has a player");
+    let card =
+        cards.max_by_key(|card| (card.profile.last_entry, card.id)).expect("a side has a player");
     Survivor {
         id: card.id,
         name: card.name(),
-        has_data: entry(card).is_some_and(|last| last.index > 0),
-        has_lost_majority: card.reports(|profile| profile.has_lost_majority),
+        has_data: card.profile.last_entry.is_some_and(|last| last.index > 0),
+        has_lost_majority: card.profile.has_lost_majority,
     }
 }
 
@@ -182,8 +182,8 @@ fn missing_voters(me: &Card, status: &Status, survey: &Survey, is_outdated: bool
 ///
 /// Only a longer log counts, so that two players do not keep each other's reports alive.
 fn disputes_majority(card: &Card, status: &Status) -> bool {
-    let is_longer = |last: LastEntry| legacy::log_length(last) > status.last.index.get();
-    card.reports(|profile| profile.has_lost_majority && profile.last_entry.is_some_and(is_longer))
+    let is_longer = |last: LastEntry| ranking::log_length(last) > status.last.index.get();
+    card.profile.has_lost_majority && card.profile.last_entry.is_some_and(is_longer)
 }
 
 /// The core only reports a round trip at which elections fail.

@@ -48,7 +48,6 @@ pub(super) fn view(members: &str) -> View {
                 "learner" | "guest" => member.role = Role::Learner { wants_vote: true },
                 "outgoing" => member.role = Role::Outgoing,
                 "silent" => member.responds = false,
-                "old" => member.is_old = true,
                 "missed" => member.is_missed_by_hidden_member = true,
                 "dialed" => member.dialed = value.chars().map(id).collect(),
                 "leaving" => view.rules.leaving.push(id(letter)),
@@ -73,8 +72,6 @@ pub(super) fn member(letter: char, role: Role, dialed: &str) -> Member {
         role,
         responds: true,
         is_replaced: false,
-        is_old: false,
-        newest_version: None,
         dialed: dialed.chars().map(id).collect(),
         is_missed_by_hidden_member: false,
     }

@@ -12,7 +12,6 @@ use crate::lobby::LobbyPlayer;
 pub(crate) struct View {
     pub(crate) me: Peer,
     pub(crate) has_address: bool,
-    pub(crate) has_key: bool,
     /// Whether it has that setting, and neither quits nor was removed.
     pub(crate) follows_recovery: bool,
     /// Whether its folder would have to evict a match in order to keep another one.
@@ -26,16 +25,13 @@ pub(crate) struct View {
     pub(crate) leads_with_latest_rules: bool,
     /// The members in the latest configuration of the log, ordered by id.
     pub(crate) members: Vec<Member>,
-    pub(crate) absent: Vec<Absent>,
+    /// The players that were removed for their silence, and keep their seats.
+    pub(crate) absent: Vec<NodeId>,
     /// The index of that configuration.
     pub(crate) members_index: Index,
     pub(crate) are_members_committed: bool,
     /// The rules that the node has applied.
     pub(crate) rules: Rules,
-    /// Whether the node has restarted, and has applied nothing of its log yet.
-    pub(crate) may_lack_rules: bool,
-    /// Whether any player serves clients.
-    pub(crate) has_clients: bool,
 }
 
 /// A member and its connections.
@@ -47,10 +43,6 @@ pub(crate) struct Member {
     pub(crate) responds: bool,
     /// Whether it has returned without its data, as another member.
     pub(crate) is_replaced: bool,
-    /// Whether it runs a release up to 0.1.2, which does not report its connections.
-    pub(crate) is_old: bool,
-    /// The latest format version that it supports, if it has announced one to the viewer.
-    pub(crate) newest_version: Option<u8>,
     /// The players to which it has opened a connection that responds.
     pub(crate) dialed: BTreeSet<NodeId>,
     /// Whether a member that is two relays away from the viewer has not dialed this one.
@@ -68,23 +60,12 @@ pub(crate) enum Role {
     },
 }
 
-/// A player that was removed for its silence, and keeps its seat.
-#[derive(Clone, Debug)]
-pub(crate) struct Absent {
-    pub(crate) id: NodeId,
-    pub(crate) is_old: bool,
-    /// Whether the viewer has had a connection with it.
-    pub(crate) was_met: bool,
-    pub(crate) newest_version: Option<u8>,
-}
-
 impl View {
     /// Returns the view of a node without a group.
     pub(crate) fn new(me: Peer) -> Self {
         Self {
             me,
             has_address: true,
-            has_key: false,
             follows_recovery: false,
             is_shelf_full: false,
             uptime: Ticks::ZERO,
@@ -97,14 +78,12 @@ impl View {
             members_index: Index::ZERO,
             are_members_committed: true,
             rules: Rules::default(),
-            may_lack_rules: false,
-            has_clients: false,
         }
     }
 
     /// A player that has returned without its data is two members for a while.
     pub(super) fn players(&self) -> Vec<LobbyPlayer> {
-        let mut seats = BTreeMap::from_iter(self.absent.iter().map(|absent| (absent.id, false)));
+        let mut seats = BTreeMap::from_iter(self.absent.iter().map(|id| (*id, false)));
         for member in &self.members {
             *seats.entry(member.peer.id).or_default() |= member.responds;
         }
@@ -113,10 +92,6 @@ impl View {
 
     pub(super) fn own_row(&self) -> Option<&Member> {
         self.members.iter().find(|member| member.peer == self.me)
-    }
-
-    pub(super) fn leader_row(&self) -> Option<&Member> {
-        self.members.iter().find(|member| Some(member.peer.id) == self.leader)
     }
 
     /// Returns the old and the new voters.

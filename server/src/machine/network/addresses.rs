@@ -16,11 +16,9 @@ pub(crate) struct Addresses {
     /// The members, and the addresses that they have published in the latest configuration.
     members: BTreeMap<NodeId, Option<String>>,
     /// The process that was last accepted in each seat.
-    processes: BTreeMap<NodeId, Option<u64>>,
+    processes: BTreeMap<NodeId, u64>,
     /// Whether each node has a disk.
     disks: BTreeMap<NodeId, bool>,
-    /// Whether each node supports trunks, from its own handshake.
-    trunks: BTreeMap<NodeId, bool>,
     /// What each node advertises to clients, from its own handshake.
     for_clients: BTreeMap<NodeId, Option<String>>,
     /// Whether the list for clients may have changed since it was last taken.
@@ -41,13 +39,12 @@ impl Addresses {
     pub(crate) fn learn(&mut self, card: &Card) {
         self.set(card.id, card.address.clone());
         self.processes.insert(card.id, card.process());
-        self.trunks.insert(card.id, card.has_trunks());
         self.learn_for_clients(card);
         for (id, address) in &card.members {
             self.add(*id, address.clone());
         }
 
-        let Some(profile) = &card.profile else { return };
+        let profile = &card.profile;
         self.disks.insert(card.id, profile.has_disk);
         for (id, has_disk) in &profile.disks {
             if self.known.contains_key(id) {
@@ -58,8 +55,7 @@ impl Addresses {
 
     /// Records what a process advertises to clients, or that it advertises nothing.
     pub(crate) fn learn_for_clients(&mut self, card: &Card) {
-        let address = card.profile.as_ref().and_then(|profile| profile.client_address.clone());
-        self.for_clients.insert(card.id, address);
+        self.for_clients.insert(card.id, card.profile.client_address.clone());
         self.has_news_for_clients = true;
     }
 
@@ -84,20 +80,6 @@ impl Addresses {
         Some(addresses)
     }
 
-    /// Takes the address from a later handshake of the process that was accepted in a seat. Up to release 0.1.2,
-    /// a handshake has no checksum, so a bit of the earlier address may have flipped.
-    ///
-    /// The processes of the first release look alike, so a member only gets the address that it has published.
-    pub(super) fn correct(&mut self, card: &Card) {
-        let is_accepted = self.processes.get(&card.id) == Some(&card.process());
-        let published = self.members.get(&card.id).and_then(Option::as_ref);
-        let is_plausible = published.is_none_or(|address| *address == card.address);
-
-        if is_accepted && is_plausible && self.get(card.id) != Some(&card.address) {
-            self.set(card.id, card.address.clone());
-        }
-    }
-
     /// Returns the address at which another process may run in the seat of this one.
     pub(super) fn other_holder(&self, card: &Card) -> Option<String> {
         let address = self.known.get(&card.id)?;
@@ -109,17 +91,7 @@ impl Addresses {
 
     /// Returns the process that was last accepted in a seat.
     pub(super) fn process(&self, id: NodeId) -> Option<u64> {
-        *self.processes.get(&id)?
-    }
-
-    /// In a lobby: whether a player runs a release up to 0.1.2.
-    pub(crate) fn lacks_trunks(&self, id: NodeId) -> bool {
-        self.has_trunks(id) == Some(false)
-    }
-
-    /// Returns `None` before a handshake of that node.
-    pub(super) fn has_trunks(&self, id: NodeId) -> Option<bool> {
-        self.trunks.get(&id).copied()
+        self.processes.get(&id).copied()
     }
 
     pub(super) fn is_member(&self, id: NodeId) -> bool {
@@ -148,7 +120,6 @@ impl Addresses {
             self.known.retain(|id, _| is_kept(id));
             self.processes.retain(|id, _| is_kept(id));
             self.disks.retain(|id, _| is_kept(id));
-            self.trunks.retain(|id, _| is_kept(id));
             self.for_clients.retain(|id, _| is_kept(id));
         }
         debug_assert!(self.known.contains_key(&id), "the latest address is kept");
@@ -241,22 +212,6 @@ mod tests {
         }
         assert_eq!(addresses.get(member), Some("a:1"));
         assert!(addresses.known.len() <= MAX_STRANGERS + 1);
-    }
-
-    #[test]
-    fn only_the_accepted_process_corrects_its_address_and_not_against_the_published_one() {
-        for (published, visitor, expected) in [
-            ("", "a address=x", "x"),
-            ("x", "a address=x", "x"),
-            ("y", "a address=x", "a"),
-            ("", "a address=x process=9", "a"),
-        ] {
-            let mut addresses = Addresses::default();
-            addresses.members_changed(&configuration(published));
-            addresses.learn(&card("a"));
-            addresses.correct(&card(visitor));
-            assert_eq!(addresses.get(id('a')), Some(expected), "{published}, {visitor}");
-        }
     }
 
     #[test]

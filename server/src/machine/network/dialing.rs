@@ -6,7 +6,7 @@ use std::time::Duration;
 use hamok::NodeId;
 
 use super::backoff::Backoff;
-use super::handshake::{self, HandshakeError, Purpose, Welcome};
+use super::handshake::{self, HandshakeError, Purpose};
 use super::routes::Route;
 use super::shared::Network;
 use super::sockets::{Query, Socket, Sought, timed_out};
@@ -27,8 +27,6 @@ pub(super) struct Attempt {
 pub(crate) struct Greeted {
     pub(super) socket: Socket,
     pub(super) card: Card,
-    /// The features of the transport that the other side supports.
-    pub(super) features: u64,
     /// The duration of the handshake.
     pub(super) round_trip: Duration,
 }
@@ -109,10 +107,9 @@ impl Attempt {
         if let Some(begun) = self.introduced_at
             && let Some(frame) = network.sockets.take_frame(socket)?
         {
-            let Welcome { card, features } =
-                handshake::read_welcome(network, &frame, self.purpose)?;
+            let card = handshake::read_welcome(network, &frame, self.purpose)?;
             let round_trip = network.context.now - begun;
-            return Ok(Some(Greeted { socket: socket.clone(), card, features, round_trip }));
+            return Ok(Some(Greeted { socket: socket.clone(), card, round_trip }));
         }
 
         network.sockets.check(socket)?;

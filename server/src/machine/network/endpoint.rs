@@ -122,7 +122,6 @@ impl Endpoint {
 
     /// Writes the queued messages. Returns the nodes whose processes were found to have ended.
     pub(crate) fn flush(&mut self) -> Vec<NodeId> {
-        self.hold_displaced();
         self.links.retain(|id, _| !self.network.bypass.local.contains(id));
 
         let mut ended = Vec::new();
@@ -131,24 +130,6 @@ impl Endpoint {
         }
         self.links.retain(|_, link| link.is_needed(&self.network));
         ended
-    }
-
-    /// Keeps refused links from dialing an address that another link uses, as when a server has replaced a
-    /// member. A server without streams would close the connection of that link at each handshake.
-    fn hold_displaced(&mut self) {
-        if !self.links.values().any(Link::is_refused) {
-            return;
-        }
-
-        let context = &self.network.context;
-        let used = self.links.iter().filter(|(_, link)| link.is_in_use(context.now));
-        let used: Vec<_> = used.map(|(id, _)| self.network.way_to(*id)).collect();
-
-        for (id, link) in &mut self.links {
-            if link.is_refused() && used.contains(&self.network.way_to(*id)) {
-                link.hold(context.now);
-            }
-        }
     }
 
     /// Returns the arguments for [`hamok::Node::report_backlog`].
@@ -163,7 +144,7 @@ impl Endpoint {
 
     /// Whether no message waits or is on its way.
     pub(crate) fn is_drained(&self) -> bool {
-        self.links.values().all(|link| link.is_drained(&self.network.sockets))
+        self.links.values().all(Link::is_drained)
     }
 
     /// Whether it has no connection, lookup or queue.

@@ -49,21 +49,22 @@ impl Gate {
 
     /// Returns the verdict, unless it depends on the former process of the seat.
     fn check_identity(&self, network: &mut Network) -> Option<Verdict> {
+        if self.hello.is_old_player {
+            // It gets no seat, since its messages never reach the node.
+            return Some(Ok(()));
+        }
+
         let me = network.card();
         let Hello { card: visitor, purpose, .. } = &self.hello;
         if visitor.is_foreign_to(&me) {
             // The deployment may have two groups. Surveys then reach the other one, and report it.
-            if me.reports(|profile| !profile.seeds.is_empty()) {
+            if !me.profile.seeds.is_empty() {
                 network.has_news |= network.own.record_visit(visitor, network.context.now);
             }
             return Some(Err(HandshakeError::OtherGroup));
         }
 
-        network.addresses.correct(visitor);
-
-        // In the first release, a node that searches for its group may not have its final id.
-        let is_anonymous = visitor.profile.is_none() && *purpose == Purpose::Search;
-        if purpose.is_probe() || is_anonymous || visitor.is_same_process(&me) {
+        if purpose.is_probe() || visitor.is_same_process(&me) {
             return Some(Ok(()));
         }
 
@@ -110,7 +111,7 @@ mod tests {
     use crate::machine::testing::{card, id};
 
     fn is_admitted(adapter: &mut Adapter, visitor: &str, purpose: Purpose) -> bool {
-        let mut gate = Gate::new(Hello { card: card(visitor), purpose, features: 0 });
+        let mut gate = Gate::new(Hello { card: card(visitor), purpose, is_old_player: false });
         adapter.run(1_000, |network| gate.poll(network)).expect("it decides in a second").is_ok()
     }
 
@@ -146,8 +147,6 @@ mod tests {
             ("a", "b", Messages, "admitted address visit news"),
             ("a", "b", Search, "admitted visit news"),
             ("a", "b", Probe, "admitted"),
-            ("a", "b old", Search, "admitted"),
-            ("a", "b old", Messages, "admitted address visit news"),
             ("a", "a", Search, "admitted"),
             ("a group=1", "b group=1", Search, "admitted address visit"),
             ("a group=1", "b group=1 starting", Search, "admitted visit"),

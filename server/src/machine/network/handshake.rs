@@ -1,15 +1,13 @@
 //! The first frame in each direction. It identifies both nodes and their cluster.
 //!
-//! Each frame ends with the features of the transport, an [`Extension`] and the progress of the server.
-//! Its last entry in a lobby, its condition, its address for clients, the fields of a player and a checksum follow. Servers of the
-//! first release send none of them, and ignore them. Releases up to 0.1.2 neither send nor read the last three.
+//! Each frame ends with its features, an [`Extension`], the further fields of the profile, and a checksum.
+//! [The manual](hamok::manual::protocol#the-handshake) lists them.
 
 use std::fmt;
 
 use hamok::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::link::FEATURES;
 use super::shared::Network;
 use super::sockets::{Socket, TooLong, write_frame};
 use crate::address::MAX_ADDRESS_BYTES;
@@ -21,21 +19,30 @@ use crate::machine::io::Cause;
 const VERSION: u8 = 1;
 /// The first bytes of each handshake, in all versions. The version follows.
 const MAGIC: &[u8] = b"hamok";
-/// The first bytes of the handshake of an operator. Its purpose is in the place of the version, since servers
-/// of the first release reply to an unknown version, but not to an unknown purpose.
+/// The first bytes of the handshake of an operator. Its purpose is in the place of the version.
 pub const FOR_OPERATORS: &[u8] = b"hamok\x81";
 /// The last bytes of a frame with a checksum. They are found without decoding what may be damaged. No other frame
 /// ends with 0xff, since no text and no number does.
 const CHECKSUM_MARK: &[u8] = b"sum\xff";
+/// The features that announce [streams](super::link) and bundles. Release 0.1.6 uses neither without them.
+const HAS_STREAMS: u64 = 1;
+const HAS_BUNDLES: u64 = 2;
 /// The feature that announces a checksum. It reveals a frame whose end is missing or damaged.
 const HAS_CHECKSUM: u64 = 4;
-/// The feature of a player that supports [trunks](super::trunks).
+/// The feature of a player, which has [trunks](super::trunks).
 const HAS_TRUNKS: u64 = 8;
 /// The sender of an introduction asks for a trunk.
 const WANTS_TRUNK: u64 = 16;
+/// The feature of a player whose lobby takes its format version like any group. Releases up to 0.1.6 lack it.
+const IS_CURRENT_PLAYER: u64 = 32;
+pub(super) const PLAYER_FEATURES: u64 = HAS_TRUNKS | IS_CURRENT_PLAYER;
+/// The only release before 0.1.6 that sends its number.
+const OLD_RELEASE: &str = "0.1.5";
+/// The reply to the introduction of an old release. That one reports it as another version of the protocol.
+const TO_OLD_RELEASE: &[u8] = b"hamok\x02";
 /// The reply to an operator has the release of each member, and its size is limited.
 const MAX_RELEASE_BYTES: usize = 64;
-/// Stands in the place of a missing release if a field follows. Its name is no text, so release 0.1.5 ignores it.
+/// Stands in the place of a missing release if a field follows. Its name is no text.
 const NO_RELEASE: [u8; 3] = [1, 0xff, 0];
 
 /// What the node that opened the connection sends.
@@ -52,8 +59,8 @@ struct Introduction {
 pub(super) struct Hello {
     pub(super) card: Card,
     pub(super) purpose: Purpose,
-    /// The features of the transport that the other side supports.
-    pub(super) features: u64,
+    /// Whether it is an [old player](super::old_players), whose connections only serve to refuse it.
+    pub(super) is_old_player: bool,
 }
 
 /// Why a node opens a connection.
@@ -69,22 +76,16 @@ pub(super) enum Purpose {
     /// To carry tunnels, each of which has its own handshake. It is sent as a probe with [`WANTS_TRUNK`].
     #[serde(skip)]
     Trunk,
+    /// To send refusals to an [old player](super::old_players). It is sent as `Messages`.
+    #[serde(skip)]
+    Refusals,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Extension {
+    /// `None` in a refusal, and in a frame without a checksum.
     profile: Option<Profile>,
     is_probe: bool,
-    /// It is sent among the features.
-    #[serde(skip)]
-    wants_trunk: bool,
-}
-
-/// What the other node replies.
-pub(super) struct Welcome {
-    pub(super) card: Card,
-    /// The features of the transport that it supports.
-    pub(super) features: u64,
 }
 
 /// The parts of a frame.
@@ -116,6 +117,10 @@ pub(super) enum HandshakeError {
     OtherVersion {
         found: u8,
     },
+    /// The other side is a server of a release before 0.1.6.
+    OldServer,
+    /// The other side is a player of release 0.1.6 or an earlier one.
+    OldPlayer,
     /// The address belongs to another node than before.
     OtherNode {
         expected: NodeId,
@@ -136,13 +141,8 @@ pub(super) enum HandshakeError {
 
 /// Introduces this node to the one that accepted the connection.
 pub(super) fn introduce(network: &mut Network, socket: &Socket, purpose: Purpose) {
-    let Card { id, address, profile, .. } = network.card();
-    let is_probe = purpose.is_probe();
-    let wants_trunk = purpose == Purpose::Trunk;
-    let purpose = if is_probe { Purpose::Search } else { purpose };
-
-    let introduction = Introduction { cluster: network.cluster.clone(), id, address, purpose };
-    send(network, socket, &introduction, Extension { profile, is_probe, wants_trunk });
+    let frame = encode_introduction(network, purpose);
+    send(network, socket, &frame);
 }
 
 /// Reads the reply to an introduction.
@@ -150,30 +150,34 @@ pub(super) fn read_welcome(
     network: &Network,
     frame: &[u8],
     purpose: Purpose,
-) -> Result<Welcome, HandshakeError> {
+) -> Result<Card, HandshakeError> {
     let Decoded { message, features, extension } = decode::<Result<Card, Refusal>>(frame)?;
     let mut card = message.map_err(HandshakeError::Refused)?;
-    card.profile = extension.profile;
+    card.profile = extension.profile.ok_or_else(|| too_old(network))?;
 
+    if card.profile.release.as_ref().is_some_and(|release| release.name == OLD_RELEASE) {
+        return Err(too_old(network));
+    }
+    if is_old_player(network, &card, features) && purpose != Purpose::Refusals {
+        return Err(HandshakeError::OldPlayer);
+    }
     if card.address.len() > MAX_ADDRESS_BYTES {
         return Err(HandshakeError::NotHamok);
     }
     card.members.retain(|(_, address)| address.len() <= MAX_ADDRESS_BYTES);
 
     if purpose == Purpose::Messages {
-        // If the cards leave a doubt, the node decides: each message names its group.
-        let me = network.card();
-        if card.is_foreign_to(&me) && !card.may_be_in_group_of(&me) {
+        if card.is_foreign_to(&network.card()) {
             return Err(HandshakeError::OtherGroup);
         }
         if let Some(by) = card.rival() {
             return Err(HandshakeError::SeatTaken { by: by.to_owned() });
         }
     }
-    Ok(Welcome { card, features })
+    Ok(card)
 }
 
-/// Reads the first frame of a connection, and refuses other versions and clusters.
+/// Reads the first frame of a connection, and refuses other versions, other clusters and old releases.
 pub(super) fn read_hello(
     network: &mut Network,
     socket: &Socket,
@@ -182,10 +186,9 @@ pub(super) fn read_hello(
     let decoded = decode::<Introduction>(frame);
     if let Err(HandshakeError::OtherVersion { .. }) = decoded {
         // The start of each handshake contains the version.
-        send(network, socket, &(), Extension::default());
+        send(network, socket, &encode(&(), 0, Extension::default()));
     } else if let Err(HandshakeError::Damaged) = decoded {
-        let refusal = Refusal::Damaged { at: network.address.clone() };
-        send(network, socket, &Err::<Card, _>(refusal), Extension::default());
+        refuse(network, socket, &Refusal::Damaged { at: network.address.clone() });
     }
     let Decoded { message, features, extension } = decoded?;
     let Introduction { cluster, id, address, purpose } = message;
@@ -195,21 +198,31 @@ pub(super) fn read_hello(
     }
     if cluster != network.cluster {
         let refusal = Refusal::OtherCluster { expected: network.cluster.clone(), found: cluster };
-        send(network, socket, &Err::<Card, _>(&refusal), Extension::default());
+        refuse(network, socket, &refusal);
         return Err(HandshakeError::Refused(refusal));
     }
 
-    let Extension { profile, is_probe, wants_trunk } = extension;
-    let has_group = profile.as_ref().is_some_and(|profile| profile.group.is_some());
+    let Some(profile) = extension.profile else {
+        send(network, socket, TO_OLD_RELEASE);
+        return Err(too_old(network));
+    };
+    let has_group = profile.group.is_some();
     let card = Card { id, address, has_group, members: Vec::new(), profile };
-    let purpose = if wants_trunk {
+
+    let is_old_player = is_old_player(network, &card, features);
+    if is_old_player && !network.own.profile.has_leader {
+        send(network, socket, TO_OLD_RELEASE);
+        return Err(HandshakeError::OldPlayer);
+    }
+
+    let purpose = if features & WANTS_TRUNK != 0 {
         Purpose::Trunk
-    } else if is_probe {
+    } else if extension.is_probe {
         Purpose::Probe
     } else {
         purpose
     };
-    Ok(Hello { card, purpose, features })
+    Ok(Hello { card, purpose, is_old_player })
 }
 
 /// Replies with the card of this server. A server that the gate refuses finds the reason there.
@@ -220,34 +233,63 @@ pub(super) fn welcome(
     refusal: Option<&HandshakeError>,
 ) {
     let mut card = network.card_with(progress);
-    let mut profile = card.profile.take();
-    if let Some(HandshakeError::SeatTaken { by }) = refusal
-        && let Some(profile) = &mut profile
-    {
-        profile.rival = Some(by.clone());
+    if let Some(HandshakeError::SeatTaken { by }) = refusal {
+        card.profile.rival = Some(by.clone());
+    }
+    let frame = encode_reply(&card, network.player_features);
+    send(network, socket, &frame);
+}
+
+fn is_old_player(network: &Network, card: &Card, features: u64) -> bool {
+    card.is_in_lobby() && features & network.player_features != network.player_features
+}
+
+/// Returns the error for an old release in this cluster. The cluster of a lobby contains only players.
+fn too_old(network: &Network) -> HandshakeError {
+    if network.own.profile.is_in_lobby() {
+        HandshakeError::OldPlayer
+    } else {
+        HandshakeError::OldServer
+    }
+}
+
+fn refuse(network: &mut Network, socket: &Socket, refusal: &Refusal) {
+    send(network, socket, &encode(&Err::<Card, _>(refusal), 0, Extension::default()));
+}
+
+fn send(network: &mut Network, socket: &Socket, frame: &[u8]) {
+    network.sockets.send(&mut network.context, socket, |output| write_frame(frame, output));
+}
+
+pub(super) fn encode_introduction(network: &Network, purpose: Purpose) -> Vec<u8> {
+    let Card { id, address, profile, .. } = network.card();
+    let mut features = if profile.is_in_lobby() { network.player_features } else { 0 };
+    if purpose == Purpose::Trunk {
+        features |= WANTS_TRUNK;
     }
 
-    send(network, socket, &Ok::<_, Refusal>(card), Extension { profile, ..Extension::default() });
+    let is_probe = purpose.is_probe();
+    let purpose = match purpose {
+        Purpose::Messages | Purpose::Refusals => Purpose::Messages,
+        Purpose::Search | Purpose::Probe | Purpose::Trunk => Purpose::Search,
+    };
+    let introduction = Introduction { cluster: network.cluster.clone(), id, address, purpose };
+    encode(&introduction, features, Extension { profile: Some(profile), is_probe })
 }
 
-fn send<T: Serialize>(network: &mut Network, socket: &Socket, message: &T, extension: Extension) {
-    let frame = encode(message, extension);
-    network.sockets.send(&mut network.context, socket, |output| write_frame(&frame, output));
+pub(super) fn encode_reply(card: &Card, player_features: u64) -> Vec<u8> {
+    let features = if card.is_in_lobby() { player_features } else { 0 };
+    let extension = Extension { profile: Some(card.profile.clone()), is_probe: false };
+    encode(&Ok::<_, Refusal>(card), features, extension)
 }
 
-fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
+/// Returns a frame with the features of every server, and these further ones.
+fn encode<T: Serialize>(message: &T, further_features: u64, extension: Extension) -> Vec<u8> {
+    let features = HAS_STREAMS | HAS_BUNDLES | HAS_CHECKSUM | further_features;
     let profile = extension.profile.as_ref();
     let progress = profile.and_then(|profile| profile.progress);
     let last_entry = profile.and_then(|profile| profile.last_entry);
     let condition = profile.and_then(|profile| profile.condition.as_ref());
-
-    let mut features = FEATURES | HAS_CHECKSUM;
-    if profile.is_some_and(|profile| profile.has_trunks) {
-        features |= HAS_TRUNKS;
-    }
-    if extension.wants_trunk {
-        features |= WANTS_TRUNK;
-    }
 
     // Nodes ignore the bytes after those that they can decode.
     let fields = (message, features, &extension, progress, last_entry, condition);
@@ -259,7 +301,7 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
         let sends_log_end = profile.log_end.is_some() || sends_release;
         let sends_cuts = !profile.cuts.is_empty() || sends_log_end;
         let sends_digest = profile.token_digest.is_some() || sends_cuts;
-        let sends_vacated = profile.has_trunks || sends_digest;
+        let sends_vacated = profile.is_in_lobby() || sends_digest;
         if profile.client_address.is_some() || sends_vacated {
             postcard::to_extend(&profile.client_address, &mut frame).expect("it is plain data");
         }
@@ -311,49 +353,47 @@ fn decode<T: for<'a> Deserialize<'a>>(frame: &[u8]) -> Result<Decoded<T>, Handsh
 
     let (message, rest) = postcard::take_from_bytes(body).map_err(|_| HandshakeError::NotHamok)?;
     let (features, rest) = postcard::take_from_bytes(rest).unwrap_or((0, &[]));
-    if features & HAS_CHECKSUM != 0 && verified.is_none() {
-        return Err(HandshakeError::Damaged);
-    }
-    if rest.is_empty() {
+    if verified.is_none() {
+        if features & HAS_CHECKSUM != 0 {
+            return Err(HandshakeError::Damaged);
+        }
+        // Releases up to 0.1.2 send no checksum. Their frames are only read as far as a refusal needs.
         return Ok(Decoded { message, features, extension: Extension::default() });
     }
 
     let (mut extension, rest): (Extension, _) =
         postcard::take_from_bytes(rest).map_err(|_| HandshakeError::NotHamok)?;
     if let Some(profile) = &mut extension.profile {
-        let (progress, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
-        let (last_entry, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
-        let (condition, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
-        profile.progress = progress;
-        profile.last_entry = last_entry;
-        profile.condition = condition;
-
-        // This address receives tokens. Without a checksum, it could be a damaged part of another field.
-        if verified.is_some() {
-            let (address, rest): (Option<String>, _) =
-                postcard::take_from_bytes(rest).unwrap_or((None, &[]));
-            profile.client_address = address.filter(|address| address.len() <= MAX_ADDRESS_BYTES);
-
-            let (vacated, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-            profile.vacated = vacated;
-            let (token_digest, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-            profile.token_digest = token_digest;
-            let (cuts, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-            profile.cuts = cuts;
-            let (log_end, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-            profile.log_end = log_end;
-            let (release, rest) = match postcard::take_from_bytes::<Release>(rest) {
-                Ok((release, rest)) => (Some(release), rest),
-                Err(_) => (None, rest.strip_prefix(&NO_RELEASE).unwrap_or_default()),
-            };
-            profile.history = postcard::from_bytes(rest).ok().map(Box::new);
-            profile.release = release.filter(|release| release.name.len() <= MAX_RELEASE_BYTES);
-
-            profile.has_trunks = features & HAS_TRUNKS != 0;
-            extension.wants_trunk = features & WANTS_TRUNK != 0;
-        }
+        decode_further_fields(profile, rest);
     }
     Ok(Decoded { message, features, extension })
+}
+
+/// A frame ends after its last field that is not empty.
+fn decode_further_fields(profile: &mut Profile, mut rest: &[u8]) {
+    profile.progress = take_field(&mut rest);
+    profile.last_entry = take_field(&mut rest);
+    profile.condition = take_field(&mut rest);
+    profile.client_address = take_field(&mut rest);
+    profile.client_address.take_if(|address| address.len() > MAX_ADDRESS_BYTES);
+    profile.vacated = take_field(&mut rest);
+    profile.token_digest = take_field(&mut rest);
+    profile.cuts = take_field(&mut rest);
+    profile.log_end = take_field(&mut rest);
+
+    let (release, rest) = match postcard::take_from_bytes::<Release>(rest) {
+        Ok((release, rest)) => (Some(release), rest),
+        Err(_) => (None, rest.strip_prefix(&NO_RELEASE).unwrap_or_default()),
+    };
+    profile.release = release.filter(|release| release.name.len() <= MAX_RELEASE_BYTES);
+    profile.history = postcard::from_bytes(rest).ok().map(Box::new);
+}
+
+/// Returns the next field, or an empty one if it is missing. No further field is read then.
+fn take_field<T: for<'a> Deserialize<'a> + Default>(bytes: &mut &[u8]) -> T {
+    let (field, rest) = postcard::take_from_bytes(bytes).unwrap_or_default();
+    *bytes = rest;
+    field
 }
 
 impl Purpose {
@@ -371,6 +411,7 @@ impl HandshakeError {
             | Self::Damaged
             | Self::Refused(Refusal::Damaged { .. }) => Reason::Unreachable,
             Self::Refused(Refusal::OtherCluster { .. }) => Reason::OtherCluster,
+            Self::OldServer | Self::OldPlayer => Reason::OldRelease,
             Self::Io(Cause::Incompatible(_))
             | Self::NotHamok
             | Self::TooLong
@@ -419,6 +460,13 @@ impl fmt::Display for HandshakeError {
             Self::OtherVersion { found } => {
                 write!(f, "it uses version {found} of the protocol, expected {VERSION}")
             }
+            Self::OldServer => f.write_str(
+                "it runs a release of hamok before 0.1.6; upgrade the group to 0.1.6 first, or stop all servers \
+                 and upgrade them together",
+            ),
+            Self::OldPlayer => {
+                f.write_str("its game uses hamok 0.1.6 or earlier; that player must update the game")
+            }
             Self::OtherNode { expected, found } => {
                 write!(f, "the address belongs to {found}, not to {expected}")
             }
@@ -439,215 +487,4 @@ impl fmt::Display for HandshakeError {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::machine::finding::Finding;
-    use crate::machine::identity::card::Condition;
-    use crate::machine::identity::history::{History, LastEntry};
-    use crate::machine::io::{Connection, Output};
-    use crate::machine::network::testing::reply;
-    use crate::machine::testing::{card, network};
-
-    fn hex(frame: &[u8]) -> String {
-        frame.iter().map(|byte| format!("{byte:02x}")).collect()
-    }
-
-    #[test]
-    fn an_introduction_has_the_bytes_in_the_manual() {
-        let cluster = "c".to_owned();
-        let address = "a:1".to_owned();
-        let hello = Introduction { cluster, id: NodeId::new(7), address, purpose: Purpose::Search };
-        let mut frame = bytes::BytesMut::new();
-        write_frame(&encode(&hello, Extension::default()), &mut frame);
-        let manual = include_str!("../../../../docs/protocol.md").replace(' ', "");
-        assert!(manual.lines().any(|line| line == hex(&frame)), "{}", hex(&frame));
-        let Decoded { features, extension, .. } =
-            decode::<Introduction>(&frame[4..18]).expect("0.1.0 sends it");
-        assert!(features == 0 && extension.profile.is_none());
-    }
-
-    #[test]
-    fn a_condition_arrives_with_and_without_a_lobby() {
-        let problem = hamok::Problem::new(hamok::ProblemKind::DiskSlow, "slow");
-        let findings = vec![Finding::new(&problem, Some("a"))];
-        let condition = Some(Condition { max_snapshot_bytes: 9, findings, clients: Some(3) });
-        for last_entry in [None, Some(LastEntry { term: 1, index: 2 })] {
-            let sent = Profile { last_entry, condition: condition.clone(), ..Profile::default() };
-            let frame =
-                encode(&(), Extension { profile: Some(sent.clone()), ..Extension::default() });
-            assert_eq!(decode::<()>(&frame).expect("it is valid").extension.profile, Some(sent));
-        }
-    }
-
-    #[test]
-    fn an_address_for_clients_follows_the_released_fields_and_has_at_most_255_bytes() {
-        let frame_with = |client_address| {
-            let profile = Some(Profile { client_address, ..Profile::default() });
-            encode(&(), Extension { profile, ..Extension::default() })
-        };
-        let without = frame_with(None);
-        let released = verify(&without).expect("it is valid").expect("it has a checksum");
-
-        for (bytes, arrives) in [(255, true), (256, false)] {
-            let frame = frame_with(Some("a".repeat(bytes)));
-            assert!(frame.starts_with(released));
-            let profile = decode::<()>(&frame).expect("it is valid").extension.profile;
-            assert_eq!(profile.expect("it was sent").client_address.is_some(), arrives);
-        }
-    }
-
-    #[test]
-    fn a_history_arrives_with_a_release_and_without_one() {
-        for release in [Some(Release { name: "0.1.6".into(), newest_version: 7 }), None] {
-            let history = Some(Box::new(History::of(&[(1, 5), (2, 3)])));
-            let profile = Some(Profile { release, history, ..Profile::default() });
-            let frame = encode(&(), Extension { profile: profile.clone(), ..Extension::default() });
-            assert_eq!(decode::<()>(&frame).expect("it is valid").extension.profile, profile);
-        }
-    }
-
-    #[test]
-    fn a_release_arrives_without_the_fields_before_it_unless_its_name_is_too_long() {
-        for (name, arrives) in [("0.1.5".to_owned(), true), ("1".repeat(65), false)] {
-            let release = Some(Release { name, newest_version: 7 });
-            let profile = Some(Profile { release: release.clone(), ..Profile::default() });
-            let frame = encode(&(), Extension { profile, ..Extension::default() });
-            let expected = Profile { release: release.filter(|_| arrives), ..Profile::default() };
-            assert_eq!(
-                decode::<()>(&frame).expect("it is valid").extension.profile,
-                Some(expected)
-            );
-        }
-    }
-
-    #[test]
-    fn the_digest_of_the_tokens_arrives_with_and_without_an_address_for_clients() {
-        for client_address in [None, Some("a:1".to_owned())] {
-            let sent = Profile { client_address, token_digest: Some(7), ..Profile::default() };
-            let frame =
-                encode(&(), Extension { profile: Some(sent.clone()), ..Extension::default() });
-            assert_eq!(decode::<()>(&frame).expect("it is valid").extension.profile, Some(sent));
-        }
-    }
-
-    #[test]
-    fn a_reply_keeps_its_released_bytes() {
-        let id = NodeId::new(7);
-        let address = "a".to_owned();
-        let profile = Profile {
-            process: 1,
-            pid: 2,
-            is_running: true,
-            data: Some(hamok::Incarnation::new(3)),
-            starts: 4,
-            has_disk: true,
-            group: Some(hamok::GroupId::new(5)),
-            has_lost_majority: true,
-            seeds: [0x60].into(),
-            founders: [id].into(),
-            contacts: vec![address.clone()],
-            disks: vec![(id, false)],
-            rival: Some("r".into()),
-            progress: Some(Progress { index: 9, is_ready: true }),
-            ..Profile::default()
-        };
-        let members = vec![(id, address.clone())];
-        let card = Card { id, address, has_group: true, members, profile: None };
-        let frame = encode(
-            &Ok::<_, Refusal>(card),
-            Extension { profile: Some(profile), ..Extension::default() },
-        );
-        let expected = "68616d6f6b 01 00 07 0161 01 01070161 07 01 01 02 01 0103 04 00 01 0105 00 01 \
-            0160 0107 010161 010700 010172 00 010901 00 00";
-        let covered = verify(&frame).expect("it is valid").expect("it has a checksum");
-        assert_eq!(hex(covered), expected.replace(' ', ""));
-    }
-
-    #[test]
-    fn every_flipped_bit_and_a_missing_checksum_are_detected() {
-        let card = card("b group=1 members=abc lobby=7");
-        let frame =
-            encode(&card, Extension { profile: card.profile.clone(), ..Extension::default() });
-        let is_damaged =
-            |frame: &[u8]| matches!(decode::<Card>(frame), Err(HandshakeError::Damaged));
-        assert!(decode::<Card>(&frame).is_ok());
-
-        for bit in 0..8 * frame.len() {
-            let mut flipped = frame.clone();
-            flipped[bit / 8] ^= 1 << (bit % 8);
-            assert!(is_damaged(&flipped), "{bit}");
-        }
-        for missing in 1..20 {
-            assert!(is_damaged(&frame[..frame.len() - missing]), "{missing}");
-        }
-        assert!(!HandshakeError::Damaged.is_refusal(), "the next attempt may succeed");
-    }
-
-    #[test]
-    fn only_a_connection_for_messages_is_refused_for_its_group_or_its_seat() {
-        for (other, expected) in [
-            ("b group=1", ""),
-            ("b group=2", "it belongs to another group"),
-            ("b rival=x", "x already runs as the same member"),
-        ] {
-            let read =
-                |purpose| read_welcome(&network("a group=1"), &reply(&card(other), 0), purpose);
-            assert!(read(Purpose::Search).is_ok());
-            let error = read(Purpose::Messages).err();
-            assert_eq!(error.map(|error| error.to_string()).unwrap_or_default(), expected);
-        }
-    }
-
-    #[test]
-    fn an_address_in_a_reply_has_at_most_255_bytes() {
-        for (own, of_member, expected) in [(255, 255, Some(1)), (1, 256, Some(0)), (256, 1, None)] {
-            let members = vec![(NodeId::new(3), "c".repeat(of_member))];
-            let frame = reply(&Card { address: "b".repeat(own), members, ..card("b") }, 0);
-            let welcome = read_welcome(&network("a"), &frame, Purpose::Search).ok();
-            assert_eq!(welcome.map(|welcome| welcome.card.members.len()), expected);
-        }
-    }
-
-    #[test]
-    fn another_version_or_cluster_gets_a_reply_and_another_protocol_none() {
-        let hello = |cluster: &str, bytes| {
-            let introduction = Introduction {
-                cluster: cluster.into(),
-                id: NodeId::new(2),
-                address: "b".repeat(bytes),
-                purpose: Purpose::Search,
-            };
-            encode(&introduction, Extension::default())
-        };
-        for (frame, expected, replies) in [
-            (hello("hamok", 255), "", 0),
-            (hello("hamok", 256), "it does not speak this protocol", 0),
-            (hello("other", 1), "the cluster is \"hamok\", not \"other\"", 1),
-            (b"hamok\x02".to_vec(), "it uses version 2 of the protocol, expected 1", 1),
-            (CHECKSUM_MARK.to_vec(), "its handshake was damaged on its way", 1),
-            (b"hamok\x01".to_vec(), "it does not speak this protocol", 0),
-        ] {
-            let network = &mut network("a");
-            let socket = network.sockets.adopt(Connection(1));
-            let error = read_hello(network, &socket, &frame).err();
-            assert_eq!(error.map(|error| error.to_string()).unwrap_or_default(), expected);
-            assert_eq!(network.context.outputs.len(), replies, "{expected}");
-        }
-    }
-
-    #[test]
-    fn each_purpose_and_the_last_entry_of_a_player_arrive() {
-        for purpose in [Purpose::Messages, Purpose::Search, Purpose::Probe] {
-            let network = &mut network("a group=1 lobby=7");
-            let socket = network.sockets.adopt(Connection(1));
-            introduce(network, &socket, purpose);
-            let Some(Output::Send(_, frame)) = network.context.outputs.pop() else {
-                panic!("nothing was sent")
-            };
-
-            let hello = read_hello(network, &socket, &frame[4..]).expect("it is valid");
-            assert_eq!(hello.purpose, purpose);
-            assert_eq!(hello.card, network.card());
-        }
-    }
-}
+mod tests;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use hamok::{Bundle, Envelope, NodeId};
 
-use super::link::plain;
 use super::link::receiver::{Receiver, Stream};
+use super::old_players::OldPlayers;
 use super::shared::Network;
 use super::sockets::MAX_STALL;
 use crate::machine::identity::card::Card;
@@ -19,6 +19,7 @@ pub(super) struct Incoming {
     /// The ids of the latest streams whose positions are forgotten. A sender that has received no
     /// acknowledgement would continue one from its start, and repeat its messages.
     ended: VecDeque<u64>,
+    pub(super) old_players: OldPlayers,
 }
 
 struct Sender {
@@ -28,7 +29,7 @@ struct Sender {
 }
 
 enum State {
-    Connected(Source),
+    Connected(Receiver),
     /// The connection has ended. Until this time, a replacement may continue the stream.
     Interrupted {
         until: Duration,
@@ -37,21 +38,13 @@ enum State {
     Ended,
 }
 
-/// A connection on which messages arrive.
-pub(super) enum Source {
-    Stream(Receiver),
-    Plain(plain::Receiver),
-}
-
 /// The most connections that have completed the handshake.
 const MAX_CONNECTIONS: usize = 256;
 
 impl Incoming {
     /// Receives the messages of a node on this connection, in place of the former one.
-    pub(super) fn admit(&mut self, network: &mut Network, card: &Card, source: Source) {
-        if let Source::Stream(receiver) = &source
-            && self.ended.contains(&receiver.id)
-        {
+    pub(super) fn admit(&mut self, network: &mut Network, card: &Card, receiver: Receiver) {
+        if self.ended.contains(&receiver.id) {
             return;
         }
 
@@ -60,12 +53,14 @@ impl Incoming {
             let address = card.address.clone();
             network.context.log(Level::Debug, format!("accepted a connection peer={address}"));
             self.senders
-                .insert(card.id, Sender { address, state: State::Connected(source), stream });
+                .insert(card.id, Sender { address, state: State::Connected(receiver), stream });
         }
     }
 
     /// Passes the messages that have arrived to `deliver`.
     pub(super) fn poll(&mut self, network: &mut Network, deliver: &mut dyn FnMut(Envelope)) {
+        self.old_players.poll(network);
+
         for (id, sender) in &mut self.senders {
             sender.poll(network, *id, deliver);
             if sender.has_ended() {
@@ -93,7 +88,7 @@ impl Sender {
 
     /// Delivers the messages of the node `id`.
     fn poll(&mut self, network: &mut Network, id: NodeId, deliver: &mut dyn FnMut(Envelope)) {
-        let Network { context, sockets, reconnected_at, .. } = network;
+        let Network { context, sockets, .. } = network;
         let mut on_message = |bytes: &[u8]| {
             for envelope in decode(bytes, id)? {
                 deliver(envelope);
@@ -102,11 +97,8 @@ impl Sender {
         };
 
         let result = match &mut self.state {
-            State::Connected(Source::Stream(receiver)) => {
+            State::Connected(receiver) => {
                 receiver.poll(context, sockets, &mut self.stream, &mut on_message)
-            }
-            State::Connected(Source::Plain(receiver)) => {
-                receiver.poll(context, sockets, *reconnected_at, &mut on_message)
             }
             State::Interrupted { until } if context.is_due(*until) => {
                 self.state = State::Ended;
@@ -143,12 +135,17 @@ fn decode(bytes: &[u8], id: NodeId) -> Result<impl IntoIterator<Item = Envelope>
 mod tests {
     use super::*;
     use crate::machine::io::{Connection, Output};
+    use crate::machine::network::testing::start_of_stream;
 
     /// Admits a connection of this node. Returns the connections that the server then closes.
     fn admit(incoming: &mut Incoming, network: &mut Network, node: u64, number: u64) -> Vec<u64> {
         let card = Card { id: NodeId::new(node), ..network.card() };
         let socket = network.sockets.adopt(Connection::new(number));
-        incoming.admit(network, &card, Source::Plain(plain::Receiver::new(socket, Duration::ZERO)));
+        network.sockets.on_received(socket.id, &start_of_stream(number));
+        let Network { context, sockets, .. } = network;
+        let receiver = Receiver::start(context, sockets, &socket).expect("it is valid");
+        incoming.admit(network, &card, receiver.expect("the frame is complete"));
+        drop(socket);
         network.end_step(Duration::ZERO);
         let closed = |output| if let Output::Close(id) = output { Some(id.get()) } else { None };
         network.context.outputs.drain(..).filter_map(closed).collect()

@@ -15,6 +15,7 @@
 //! | `handshake.rs` | the first two frames of a connection |
 //! | `link/` | keeps messages flowing on slow and failing networks |
 //! | `trunks/`, `players.rs` | how the players of a lobby reach each other behind routers, and who reaches whom |
+//! | `old_players.rs` | shows the players of earlier releases that they need an update |
 //! | `seeds.rs` | asks the seeds and the members who they are |
 //! | `watch.rs` | acts on the replies: founds, joins, finds moved members, reports problems |
 //! | `addresses.rs` | where the other nodes are |
@@ -29,6 +30,7 @@ mod gate;
 mod handshake;
 mod incoming;
 mod link;
+mod old_players;
 mod outgoing;
 mod players;
 mod routes;

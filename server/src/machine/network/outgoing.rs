@@ -8,10 +8,8 @@ use super::backoff::Backoff;
 use super::dialing::{Greeted, Redial};
 use super::link::queue::Queue;
 use super::link::sender::Sender;
-use super::link::{BUNDLES, STREAMS, plain};
 use super::routes::ATTEMPT_DELAY;
 use super::shared::Network;
-use super::sockets::{Socket, Sockets};
 use crate::machine::io::{Cause, Level};
 
 /// The messages for one node, and their connection.
@@ -31,10 +29,8 @@ enum State {
     /// Opens a connection at this time.
     Paused(Duration),
     Opening(Redial),
-    Plain(Socket),
     Stream {
         sender: Box<Sender>,
-        features: u64,
         replacement: Replacement,
     },
 }
@@ -84,31 +80,18 @@ impl Link {
         matches!(&self.state, State::Stream { sender, .. } if sender.is_distant())
     }
 
-    /// Whether all messages have arrived, as far as the connection shows that.
-    pub(super) fn is_drained(&self, sockets: &Sockets) -> bool {
+    /// Whether no message waits for the connection, or for its acknowledgement.
+    pub(super) fn is_drained(&self) -> bool {
         self.queue.is_empty()
             && match &self.state {
                 State::Paused(_) | State::Opening(_) => true,
-                State::Plain(socket) => sockets.unsent(socket) == 0,
                 State::Stream { sender, .. } => sender.is_acknowledged(),
             }
     }
 
     /// Whether the server at its address has refused it since its last connection.
-    pub(super) fn is_refused(&self) -> bool {
+    fn is_refused(&self) -> bool {
         !self.refusal.is_empty()
-    }
-
-    /// Whether it has reached its node, and has recent messages that would reveal another process.
-    pub(super) fn is_in_use(&self, now: Duration) -> bool {
-        let is_recent = now - self.queue.used_at < SHORT_CONNECTION;
-        self.connected_at.is_some() && !self.is_refused() && is_recent
-    }
-
-    /// Ends its attempts to connect for a moment, and drops its messages.
-    pub(super) fn hold(&mut self, now: Duration) {
-        self.state = State::Paused(now + ATTEMPT_DELAY);
-        self.queue.drop_older_than(now);
     }
 
     /// Sends what the connection allows. Adds the node to `ended` if its process has ended.
@@ -134,8 +117,8 @@ impl Link {
 
     /// Whether it was used recently, or its connection still has messages to deliver.
     pub(super) fn is_needed(&self, network: &Network) -> bool {
-        let is_connected = matches!(self.state, State::Plain(_) | State::Stream { .. });
-        let is_sending = is_connected && !self.is_drained(&network.sockets);
+        let is_connected = matches!(self.state, State::Stream { .. });
+        let is_sending = is_connected && !self.is_drained();
         network.context.now < self.idle_at() || is_sending
     }
 
@@ -177,9 +160,8 @@ impl Link {
             let problem = error.to_string();
             let is_new = error.is_refusal() && problem != self.refusal;
             // The private address of another home may lead to any computer in this one.
-            let is_stranger = network.own.profile.has_trunks
-                && !network.addresses.lacks_trunks(self.id)
-                && !network.players.contains(self.id);
+            let is_stranger =
+                network.own.profile.is_in_lobby() && !network.players.contains(self.id);
             let level = if is_new && !is_stranger { Level::Warn } else { Level::Debug };
             network.context.log(level, format!("cannot connect to {address}: {problem}"));
             if is_new {
@@ -199,44 +181,22 @@ impl Link {
 
     fn on_connected(&mut self, network: &mut Network, greeted: Greeted) {
         let now = network.context.now;
-        let features = greeted.features;
 
         // Messages from the time of an outage would only delay later ones. The handshakes of TCP, TLS and
         // the servers need three round trips.
         let age = 2 * ATTEMPT_DELAY + 5 * greeted.round_trip;
         self.queue.drop_older_than(now.saturating_sub(age));
 
-        self.queue.splits_bundles = features & BUNDLES == 0;
         self.connected_at = Some(now);
         self.refusal.clear();
 
-        self.state = if features & STREAMS == 0 {
-            network.reconnected_at = now;
-            State::Plain(greeted.socket)
-        } else {
-            let sender = Box::new(Sender::new(
-                &mut network.context,
-                &mut network.sockets,
-                greeted.socket,
-                greeted.round_trip,
-            ));
-            State::Stream { sender, features, replacement: Replacement::Unneeded }
-        };
+        let Network { context, sockets, .. } = network;
+        let sender = Box::new(Sender::new(context, sockets, greeted.socket, greeted.round_trip));
+        self.state = State::Stream { sender, replacement: Replacement::Unneeded };
     }
 
     fn send(&mut self, network: &mut Network) -> Result<(), Cause> {
-        let (sender, features, replacement) = match &mut self.state {
-            State::Paused(_) | State::Opening(_) => return Ok(()),
-            State::Plain(socket) => {
-                return plain::send(
-                    &mut network.context,
-                    &mut network.sockets,
-                    socket,
-                    &mut self.queue,
-                );
-            }
-            State::Stream { sender, features, replacement } => (sender, *features, replacement),
-        };
+        let State::Stream { sender, replacement } = &mut self.state else { return Ok(()) };
 
         let state = sender.poll(&mut network.context, &mut network.sockets, &mut self.queue)?;
         let is_detour = network.is_next_to(self.id) && network.sockets.is_relayed(&sender.socket);
@@ -264,11 +224,6 @@ impl Link {
         if let Replacement::Ready { greeted, at } = replacement
             && network.context.is_due(*at)
         {
-            if greeted.features != features {
-                return Err(Cause::Unreachable(
-                    "the node has restarted with another version".into(),
-                ));
-            }
             sender.continue_on(
                 &mut network.context,
                 &mut network.sockets,
@@ -343,21 +298,11 @@ mod tests {
         for (hosts, end, warnings, is_refused) in
             [("b: closed", 1_100, 0, false), ("b: foreign", 1_900, 1, true), ("b", 2_900, 1, false)]
         {
-            assert!(!scene.link.is_in_use(ms(end)));
             scene.adapter.hosts = hosts;
             scene.run_until(end);
             assert_eq!(scene.adapter.warnings.len(), warnings);
             assert_eq!(scene.link.is_refused(), is_refused);
         }
-        assert_eq!([2_999, 3_000].map(|now| scene.link.is_in_use(ms(now))), [true, false]);
-    }
-
-    #[test]
-    fn a_link_that_is_held_waits_before_it_dials() {
-        let mut scene = Scene::new("b");
-        scene.link.hold(ms(1_000));
-        scene.run_until(2_000);
-        assert_eq!(scene.adapter.dials, ["b@1200"]);
     }
 
     #[test]
@@ -375,42 +320,29 @@ mod tests {
             scene.run_until(end + 200);
 
             // Nothing is acknowledged.
-            assert_eq!(scene.link.is_drained(&scene.adapter.network.sockets), !is_sent, "{end}");
+            assert_eq!(scene.link.is_drained(), !is_sent, "{end}");
         }
     }
 
     #[test]
     fn a_link_ends_after_an_unused_minute_unless_a_message_is_on_its_way() {
-        for (hosts, features, remains) in
-            [("", STREAMS, false), ("b", 0, false), ("b", STREAMS, true)]
-        {
+        for (hosts, remains) in [("", false), ("b", true)] {
             let mut scene = Scene::new(hosts);
-            scene.adapter.features = features;
             scene.send();
             scene.run_until(1_000);
 
             for (now, expected) in [(60_999, true), (61_000, remains)] {
                 scene.adapter.network.context.now = ms(now);
-                assert_eq!(
-                    scene.link.is_needed(&scene.adapter.network),
-                    expected,
-                    "{hosts}, {features}"
-                );
+                assert_eq!(scene.link.is_needed(&scene.adapter.network), expected, "{hosts}");
             }
         }
     }
 
     #[test]
-    fn a_silent_stream_continues_on_a_new_connection_with_the_same_features() {
+    fn a_silent_stream_continues_on_a_new_connection() {
         let mut scene = Scene::new("b");
         scene.send();
         scene.run_until(2_000);
         assert_eq!(scene.adapter.dials, ["b@1000", "b@1300", "b@1930"]);
-        assert!(!scene.link.queue.splits_bundles);
-
-        scene.adapter.features = STREAMS;
-        scene.run_until(4_000);
-        assert!(scene.link.queue.splits_bundles);
-        assert!(scene.link.is_drained(&scene.adapter.network.sockets), "a new stream has begun");
     }
 }

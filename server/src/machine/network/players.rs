@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hamok::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// It is empty outside a lobby. Players of releases up to 0.1.2 never appear in it.
+/// It is empty outside a lobby.
 #[derive(Debug, Default)]
 pub(crate) struct Players {
     /// The processes that respond, including this one.
@@ -33,9 +33,6 @@ pub(super) struct Presence {
     pub(super) dialed_by: BTreeSet<NodeId>,
     /// The players that it reaches only through a relay.
     pub(super) distant: BTreeSet<NodeId>,
-    /// The latest format version that it supports. Releases up to 0.1.4 neither send nor relay it.
-    #[serde(skip)]
-    pub(super) newest_version: Option<u8>,
 }
 
 #[derive(Debug)]
@@ -46,7 +43,6 @@ struct Known {
     reached_at: Option<String>,
     /// The same for an earlier process with the same addresses.
     formerly_at: Option<String>,
-    newest_version: Option<u8>,
 }
 
 /// The most players that are remembered without being present or members.
@@ -112,16 +108,8 @@ impl Players {
     }
 
     /// Whether a player is or was present.
-    pub(crate) fn has_met(&self, id: NodeId) -> bool {
+    pub(super) fn has_met(&self, id: NodeId) -> bool {
         self.known.contains_key(&id)
-    }
-
-    /// Returns the latest format version that the last process of a player has announced. While two are in its seat, the
-    /// lower one counts.
-    pub(crate) fn newest_version(&self, id: NodeId) -> Option<u8> {
-        let known = self.known.get(&id)?;
-        let others = self.in_seat(id).filter(|other| other.process != known.process);
-        others.map(|other| other.newest_version).fold(known.newest_version, Option::min)
     }
 
     /// Whether a refusal at the address of a node concerns that node. A router refuses connections, too, and a private
@@ -140,7 +128,7 @@ impl Players {
             self.known.retain(|id, _| is_member(*id));
         }
 
-        for Presence { process, id, addresses, newest_version, .. } in present.values() {
+        for Presence { process, id, addresses, .. } in present.values() {
             if self.known.get(id).is_none_or(|known| !present.contains_key(&known.process)) {
                 let former = self.known.remove(id).filter(|former| former.addresses == *addresses);
                 let known = Known {
@@ -148,13 +136,8 @@ impl Players {
                     addresses: addresses.clone(),
                     reached_at: None,
                     formerly_at: former.and_then(|former| former.reached_at.or(former.formerly_at)),
-                    newest_version: None,
                 };
                 self.known.insert(*id, known);
-            }
-
-            if let Some(known) = self.known.get_mut(id).filter(|known| known.process == *process) {
-                known.newest_version = known.newest_version.or(*newest_version);
             }
         }
 
@@ -182,35 +165,5 @@ impl Presence {
     /// Whether the two have a trunk.
     pub(super) fn is_next_to(&self, other: &Self) -> bool {
         self.dialed.contains(&other.process) || other.dialed.contains(&self.process)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_lower_version_counts_while_two_processes_have_one_seat() {
-        let id = NodeId::new(1);
-        let presence = |process, newest_version| Presence {
-            process,
-            id,
-            addresses: Vec::new(),
-            dialed: BTreeSet::new(),
-            dialed_by: BTreeSet::new(),
-            distant: BTreeSet::new(),
-            newest_version,
-        };
-
-        for later in [Some(7), Some(6), None] {
-            let mut players = Players::default();
-            let mut present = BTreeMap::from([(1, presence(1, Some(7)))]);
-            players.set_present(present.clone(), |_| true);
-            assert_eq!(players.newest_version(id), Some(7));
-
-            present.insert(2, presence(2, later));
-            players.set_present(present, |_| true);
-            assert_eq!(players.newest_version(id), later);
-        }
     }
 }

@@ -56,8 +56,8 @@ impl Routes {
 }
 
 impl Route {
-    /// Returns the time after which another attempt begins. It includes a round trip, since a server
-    /// without streams closes a connection as soon as the handshake of the next one arrives.
+    /// Returns the time after which another attempt begins. It includes a round trip, so that a distant
+    /// server does not get a second handshake for each connection.
     pub(super) fn attempt_delay(&self) -> Duration {
         ATTEMPT_DELAY + self.round_trip
     }

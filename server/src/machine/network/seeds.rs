@@ -13,7 +13,7 @@ use super::shared::Network;
 use super::sockets::{Query, Sought, tunnel_to};
 use crate::address::NO_ADDRESS;
 use crate::machine::identity::card::Card;
-use crate::machine::identity::survey::{Failure, Survey};
+use crate::machine::identity::survey::{Failure, Reason, Survey};
 use crate::machine::lobby;
 
 /// How a server finds the others.
@@ -101,7 +101,7 @@ impl Round {
 
         round.ask_players(network, earlier);
         // The address of a player need not lead to it.
-        if seeds.is_forwarded && !me.has_trunks() {
+        if seeds.is_forwarded && !me.is_in_lobby() {
             round.ask(network, &me.address);
         } else {
             round.asked.insert(me.address.clone());
@@ -156,7 +156,7 @@ impl Round {
         let Network { players, .. } = network;
         players.surveyed.clear();
         for reply in &self.survey.replies {
-            if reply.card.has_trunks() && !players.contains(reply.card.id) {
+            if reply.card.is_in_lobby() && !players.contains(reply.card.id) {
                 players.surveyed.extend(reply.at.iter().cloned());
             }
         }
@@ -183,13 +183,12 @@ impl Round {
 
     /// Asks each player to which a trunk leads.
     fn ask_players(&mut self, network: &mut Network, earlier: &[Card]) {
-        let others =
-            network.players.present().filter(|other| Some(other.process) != self.me.process());
+        let others = network.players.present().filter(|other| other.process != self.me.process());
         self.players = others.cloned().collect();
 
         for player in &self.players {
             if !network.players.neighbours.contains(&player.process)
-                && let Some(card) = earlier.iter().find(|it| it.process() == Some(player.process))
+                && let Some(card) = earlier.iter().find(|it| it.process() == player.process)
             {
                 for address in &player.addresses {
                     self.survey.record(address.clone(), card.clone());
@@ -243,13 +242,17 @@ impl Round {
         }
 
         let is_blocked = self.me.is_running()
-            && !self.me.reports(|profile| profile.has_leader)
+            && !self.me.profile.has_leader
             && self.survey.silent_seeds(&self.me).any(|seed| self.survey.reason(seed).is_none())
             && !self.survey.cards().any(|card| card.has_group);
         if is_blocked { LONG_TIMEOUT } else { TIMEOUT }
     }
 
     fn on_failure(&mut self, address: String, error: &HandshakeError) {
+        // Another target of the same name must not hide an old server, which may have a group.
+        if self.survey.reason(&address) == Some(Reason::OldRelease) {
+            return;
+        }
         let failure = Failure { reason: error.reason(), text: error.to_string() };
         self.survey.failures.insert(address, failure);
     }
@@ -258,7 +261,7 @@ impl Round {
         let Question { address, attempt: Attempt { target, .. }, turn } = question;
         let is_seed = self.survey.seeds.contains(&address);
         let is_indirect =
-            is_seed && !card.has_trunks() && card.address != address && card.address != target;
+            is_seed && !card.is_in_lobby() && card.address != address && card.address != target;
         let is_claimed = address == self.me.address && !self.me.is_running();
         if turn == Turn::MayRepeat && (is_indirect || is_claimed) {
             for _ in 0..SAMPLES {
@@ -286,10 +289,8 @@ impl Round {
                 self.ask(network, &way);
             }
         }
-        if let Some(profile) = &card.profile {
-            for address in &profile.contacts {
-                self.ask_unless_present(network, address);
-            }
+        for address in &card.profile.contacts {
+            self.ask_unless_present(network, address);
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use hamok::{Configuration, Envelope, NodeId};
 
 use super::addresses::Addresses;
+use super::handshake::PLAYER_FEATURES;
 use super::players::Players;
 use super::routes::Routes;
 use super::sockets::{Sockets, tunnel_to};
@@ -27,6 +28,8 @@ pub(crate) struct Network {
     pub(crate) cluster: String,
     pub(crate) token_digest: Option<u32>,
     pub(crate) release: Option<Release>,
+    /// The features that it sends as a player, and that it requires of other players. Only tests change them.
+    pub(crate) player_features: u64,
     pub(crate) addresses: Addresses,
     pub(crate) players: Players,
     pub(crate) bypass: Bypass,
@@ -35,8 +38,6 @@ pub(crate) struct Network {
     pub(crate) has_news: bool,
     /// The number of completed handshakes of other servers. After each, failed links try again early.
     pub(super) arrivals: u64,
-    /// When a connection without a stream was last opened, so that an outage may have ended.
-    pub(super) reconnected_at: Duration,
 }
 
 /// What a server with [guests](crate::guest) does not use connections for. It is empty otherwise.
@@ -62,13 +63,13 @@ impl Network {
             cluster,
             token_digest: None,
             release: None,
+            player_features: PLAYER_FEATURES,
             addresses: Addresses::default(),
             players: Players::default(),
             bypass: Bypass::default(),
             routes: Routes::default(),
             has_news: false,
             arrivals: 0,
-            reconnected_at: Duration::ZERO,
         }
     }
 
@@ -91,20 +92,19 @@ impl Network {
 
         let address = self.address.clone();
         let has_group = profile.group.is_some();
-        Card { id: own.id, address, has_group, members, profile: Some(profile) }
+        Card { id: own.id, address, has_group, members, profile }
     }
 
     /// Returns how this server describes itself in a reply.
     pub(crate) fn card_with(&self, progress: Progress) -> Card {
         let mut card = self.card();
-        if let Some(profile) = &mut card.profile {
-            profile.progress = Some(progress);
-            profile.condition.clone_from(&self.own.condition);
-            profile.vacated = self.vacated();
-            profile.token_digest = self.token_digest;
-            profile.release.clone_from(&self.release);
-            profile.history = self.own.history.clone().map(Box::new);
-        }
+        let profile = &mut card.profile;
+        profile.progress = Some(progress);
+        profile.condition.clone_from(&self.own.condition);
+        profile.vacated = self.vacated();
+        profile.token_digest = self.token_digest;
+        profile.release.clone_from(&self.release);
+        profile.history = self.own.history.clone().map(Box::new);
         card
     }
 
@@ -174,16 +174,16 @@ impl Network {
         Some(if self.misses_trunk(id) { NO_ADDRESS } else { address })
     }
 
-    /// Whether both sides support trunks, and none leads to a node now.
+    /// Whether a node is a player that this one has met, and no trunk leads to it now.
     pub(super) fn misses_trunk(&self, id: NodeId) -> bool {
-        let has_trunks = self.addresses.has_trunks(id).unwrap_or(self.players.has_met(id));
-        has_trunks && self.own.profile.has_trunks && !self.players.contains(id)
+        let has_met = self.addresses.process(id).is_some() || self.players.has_met(id);
+        has_met && self.own.profile.is_in_lobby() && !self.players.contains(id)
     }
 
     /// Returns what to dial in order to reach another process that may run in the seat of this one.
     pub(super) fn way_to_other_holder(&self, card: &Card) -> Option<String> {
         let address = self.addresses.other_holder(card)?;
-        match self.players.in_seat(card.id).find(|other| Some(other.process) != card.process()) {
+        match self.players.in_seat(card.id).find(|other| other.process != card.process()) {
             Some(other) => Some(tunnel_to(other.process)),
             None => Some(address),
         }
@@ -201,10 +201,9 @@ impl Network {
     /// See [`Profile::vacated`].
     fn vacated(&self) -> Vec<NodeId> {
         let mut vacated = Vec::new();
-        if self.own.profile.has_trunks {
+        if self.own.profile.is_in_lobby() {
             for (id, address) in self.addresses.members() {
-                let was_there = self.addresses.lacks_trunks(id)
-                    || self.players.reached_at(id, address) == Some(address);
+                let was_there = self.players.reached_at(id, address) == Some(address);
                 if was_there && !self.players.contains(id) {
                     vacated.push(id);
                 }

@@ -281,10 +281,6 @@ impl Sockets {
         &mut self.state(socket).input
     }
 
-    pub(super) fn unsent(&self, socket: &Socket) -> usize {
-        self.connections.get(&socket.id).map_or(0, |state| state.unsent)
-    }
-
     /// Allows frames that are large enough for envelopes.
     pub(super) fn allow_envelopes(&mut self, socket: &Socket) {
         self.state(socket).has_envelopes = true;
@@ -451,7 +447,7 @@ mod tests {
                 sockets.send(context, &socket, |output| output.resize(5, 0));
             }
             sockets.on_sent(Connection(1), taken, ms(3_000));
-            assert_eq!(sockets.unsent(&socket), 10 - taken);
+            assert_eq!(sockets.state(&socket).unsent, 10 - taken);
 
             context.now = ms(now);
             sockets.end_step(context);

@@ -4,7 +4,7 @@ use std::mem;
 
 use bytes::BytesMut;
 
-use super::link::FEATURES;
+use super::handshake::{self, PLAYER_FEATURES};
 use super::shared::Network;
 use super::sockets::write_frame;
 use crate::machine::identity::card::Card;
@@ -18,7 +18,6 @@ pub(super) struct Adapter {
     pub(super) name: Option<&'static str>,
     /// What is at each target, as in [`survey`](crate::machine::testing::survey). Other targets are silent.
     pub(super) hosts: &'static str,
-    pub(super) features: u64,
     /// The addresses and the targets so far, each with its millisecond: `b@200`.
     pub(super) lookups: Vec<String>,
     pub(super) dials: Vec<String>,
@@ -32,7 +31,6 @@ impl Adapter {
             network: network(me),
             name: None,
             hosts,
-            features: FEATURES,
             lookups: Vec::new(),
             dials: Vec::new(),
             warnings: Vec::new(),
@@ -103,7 +101,7 @@ impl Adapter {
             "foreign" => sockets.on_closed(connection, Cause::Incompatible(text.into())),
             _ => {
                 let mut frame = BytesMut::new();
-                write_frame(&reply(&card(text), self.features), &mut frame);
+                write_frame(&reply(&card(text)), &mut frame);
                 sockets.on_opened(connection, Access::Member);
                 sockets.on_received(connection, &frame);
             }
@@ -112,9 +110,13 @@ impl Adapter {
 }
 
 /// Returns the reply to an introduction.
-pub(super) fn reply(card: &Card, features: u64) -> Vec<u8> {
-    let fields = (Ok::<_, ()>(card), features, &card.profile, false);
-    let mut frame = b"hamok\x01".to_vec();
-    postcard::to_extend(&fields, &mut frame).expect("it is plain data");
+pub(super) fn reply(card: &Card) -> Vec<u8> {
+    handshake::encode_reply(card, PLAYER_FEATURES)
+}
+
+/// Returns the first frame of a stream, at position 0.
+pub(super) fn start_of_stream(id: u64) -> Vec<u8> {
+    let mut frame = vec![0, 0, 0, 36, 0, !0, !36, !0];
+    frame.extend([id, !id, 0, !0].map(u64::to_be_bytes).concat());
     frame
 }

@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use super::gate::Gate;
 use super::handshake::{self, FOR_OPERATORS, HandshakeError, Purpose};
-use super::incoming::{Incoming, Source};
+use super::incoming::Incoming;
 use super::link::receiver::Receiver;
-use super::link::{STREAMS, plain};
 use super::shared::Network;
 use super::sockets::{MAX_STALL, Socket, timed_out};
 use super::trunks::Trunks;
@@ -137,7 +136,9 @@ impl Visit {
             && let Some(verdict) = gate.poll(network)
         {
             handshake::welcome(network, socket, progress(), verdict.as_ref().err());
-            if gate.hello.purpose == Purpose::Trunk {
+            if gate.hello.purpose == Purpose::Trunk && gate.hello.is_old_player {
+                trunks.add_old(network, socket.clone(), &gate.hello.card);
+            } else if gate.hello.purpose == Purpose::Trunk {
                 // Also with another group, so that surveys find a recovered lobby.
                 trunks.add(network, socket.clone(), &gate.hello.card, None);
             }
@@ -149,7 +150,7 @@ impl Visit {
             verdict?;
             // A player may have dialed the private address of another home, and reached itself or a neighbour.
             // If that hurried the next attempts, they would never pause.
-            if !gate.hello.card.has_trunks() {
+            if !gate.hello.card.is_in_lobby() {
                 network.arrivals += 1;
             }
             network.sockets.allow_envelopes(socket);
@@ -157,11 +158,17 @@ impl Visit {
             self.deadline = network.context.now + MAX_STALL;
         }
 
+        // The sender may open several connections, and starts its stream on only one.
         if self.is_welcome
             && let Some(Gate { hello, .. }) = &self.gate
-            && let Some(source) = source_of(network, socket, hello.features)?
+            && let Some(receiver) =
+                Receiver::start(&mut network.context, &mut network.sockets, socket)?
         {
-            incoming.admit(network, &hello.card, source);
+            if hello.is_old_player {
+                incoming.old_players.admit(network, hello.card.process(), receiver);
+            } else {
+                incoming.admit(network, &hello.card, receiver);
+            }
             return Ok(Outcome::Complete);
         }
 
@@ -172,19 +179,6 @@ impl Visit {
             Ok(Outcome::Pending)
         }
     }
-}
-
-/// Returns a connection for messages once it is in use. The sender of a stream may open several, and uses only one.
-fn source_of(
-    network: &mut Network,
-    socket: &Socket,
-    features: u64,
-) -> Result<Option<Source>, HandshakeError> {
-    let Network { context, sockets, .. } = network;
-    if features & STREAMS == 0 {
-        return Ok(Some(Source::Plain(plain::Receiver::new(socket.clone(), context.now))));
-    }
-    Ok(Receiver::start(context, sockets, socket)?.map(Source::Stream))
 }
 
 /// Logs each reason to refuse a host once as a warning, and then only for debugging.
@@ -214,7 +208,13 @@ fn report(
 mod tests {
     use super::*;
     use crate::machine::network::sockets::write_frame;
+    use crate::machine::network::testing::start_of_stream;
     use crate::machine::testing::{ms, network};
+
+    /// Returns the introduction of the node 2 at `b`, for messages.
+    fn hello() -> Vec<u8> {
+        handshake::encode_introduction(&network("b"), Purpose::Messages)
+    }
 
     #[test]
     fn a_stream_that_starts_closes_the_older_connections_of_its_process() {
@@ -222,18 +222,15 @@ mod tests {
         let mut visits = Visits::default();
         for (number, process) in [(0, 7), (1, 8), (2, 7), (3, 7)] {
             let mut card = network.card();
-            card.profile.get_or_insert_default().process = process;
-            let hello = handshake::Hello { card, purpose: Purpose::Messages, features: STREAMS };
+            card.profile.process = process;
+            let hello = handshake::Hello { card, purpose: Purpose::Messages, is_old_player: false };
             visits.accept(network, Connection::accepted(number), number.to_string());
             let visit = visits.open.last_mut().expect("it was accepted");
             visit.gate = Some(Gate::new(hello));
             visit.is_welcome = true;
         }
 
-        // The first frame of the stream 5, at position 0.
-        let mut start = vec![0, 0, 0, 36, 0, !0, !36, !0];
-        start.extend([5, !5, 0, !0].map(u64::to_be_bytes).concat());
-        network.sockets.on_received(Connection::accepted(2), &start);
+        network.sockets.on_received(Connection::accepted(2), &start_of_stream(5));
         visits.poll(network, &mut Incoming::default(), &mut Trunks::default(), &Progress::default);
 
         let open: Vec<&str> = visits.open.iter().map(|visit| visit.from.as_str()).collect();
@@ -279,8 +276,6 @@ mod tests {
 
     #[test]
     fn a_visitor_has_five_seconds_for_its_introduction_and_for_the_start_of_its_stream() {
-        // The introduction of the node 2 at `b`, for messages in a stream.
-        let hello = b"hamok\x01\x05hamok\x02\x01b\x00\x01";
         for (is_introduced, deadline) in [(false, 6_000), (true, 7_000)] {
             let network = &mut network("a");
             let mut visits = Visits::default();
@@ -288,7 +283,7 @@ mod tests {
             visits.accept(network, Connection(1), "b:1".into());
             network.sockets.on_opened(Connection(1), Access::Member);
             if is_introduced {
-                write_frame(hello, network.sockets.input(&visits.open[0].socket));
+                write_frame(&hello(), network.sockets.input(&visits.open[0].socket));
             }
 
             for (now, is_open) in [(2_000, true), (deadline - 1, true), (deadline, false)] {
@@ -308,7 +303,6 @@ mod tests {
 
     #[test]
     fn only_the_access_of_an_operator_is_blamed_on_a_certificate() {
-        let hello = b"hamok\x01\x05hamok\x02\x01b\x00\x01";
         for (access, cause) in [(None, "`Input::Opened`"), (Some(Access::Operator), "certificate")]
         {
             let network = &mut network("a");
@@ -317,7 +311,7 @@ mod tests {
             if let Some(access) = access {
                 network.sockets.on_opened(Connection(1), access);
             }
-            write_frame(hello, network.sockets.input(&visits.open[0].socket));
+            write_frame(&hello(), network.sockets.input(&visits.open[0].socket));
             visits.poll(
                 network,
                 &mut Incoming::default(),

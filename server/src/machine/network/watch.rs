@@ -36,8 +36,10 @@ pub(crate) struct Watch {
     pub(crate) has_begun_to_join: bool,
     /// When a survey first led to a [doubtful](joining::doubt) group.
     doubts_since: Option<Duration>,
-    /// How many surveys in a row have found that its group is [abandoned](founding::is_abandoned).
-    abandoned_in: u64,
+    /// Whether the last survey has found that its group is [abandoned](founding::is_abandoned).
+    pub(crate) is_abandoned: bool,
+    /// If so, its group works without the servers of old releases, and they only count as missing.
+    was_ready: bool,
     /// Why seeds refuse this node. Each reason is logged once.
     refusals: BTreeMap<String, String>,
 }
@@ -82,7 +84,8 @@ impl Watch {
             founders_since: now,
             has_begun_to_join: false,
             doubts_since: None,
-            abandoned_in: 0,
+            is_abandoned: false,
+            was_ready: false,
             refusals: BTreeMap::new(),
         }
     }
@@ -96,11 +99,6 @@ impl Watch {
         let survey = self.round.as_mut()?.poll(network)?;
         self.round = None;
         Some(survey)
-    }
-
-    /// One survey is not enough, since the handshakes of older servers have no checksum.
-    pub(crate) fn is_abandoned(&self) -> bool {
-        self.abandoned_in >= 2
     }
 
     /// Ends the connections of the current survey.
@@ -143,6 +141,7 @@ impl Watch {
     /// Logs the problem if that is due, and sets the time of the next check.
     fn plan_check(&mut self, network: &mut Network, mut status: Status) {
         let now = network.context.now;
+        self.was_ready |= status.ready;
         self.problem.complete(&mut status);
         network.context.outputs.extend(self.problems.line(unmeasured_problem(&status), now));
 
@@ -188,7 +187,9 @@ impl Watch {
             slot.node_mut().set_contacts(&contacts, plan.may_found);
         }
 
-        let problem = conflict.or(diagnosis).or(plan.problem);
+        let old_release =
+            if self.was_ready { None } else { diagnosis::of_old_release(&me, &status, survey) };
+        let problem = conflict.or(old_release).or(diagnosis).or(plan.problem);
         let profile = &mut network.own.profile;
         if profile.founders != plan.founders {
             profile.founders = plan.founders;
@@ -209,7 +210,7 @@ impl Watch {
         self.log_refusals(network, survey);
         self.surveyed_at = now;
         self.plan_check(network, status);
-        if me.reports(|profile| profile.has_leader) { Vec::new() } else { contacts }
+        if me.profile.has_leader { Vec::new() } else { contacts }
     }
 
     fn plan_as_member(
@@ -229,27 +230,16 @@ impl Watch {
         };
 
         // The players of a lobby decide themselves whether to join another group.
-        if !is_player && founding::is_abandoned(me, status, survey) {
-            self.abandoned_in += 1;
-            network.has_news |= !self.is_abandoned();
-        } else {
-            self.abandoned_in = 0;
-        }
+        self.is_abandoned = !is_player && founding::is_abandoned(me, status, survey);
 
         // A founder enters the group with its first message from another one.
         let is_invited = |card: &Card| {
             let is_listed = |incarnation| {
                 status.configuration.contains(hamok::Peer { id: card.id, incarnation })
             };
-            !card.has_group && card.reports(|profile| profile.data.is_some_and(is_listed))
+            !card.has_group && card.profile.data.is_some_and(is_listed)
         };
-        let mut contacts =
-            learn(network, survey, |card| card.is_in_group_of(me) || is_invited(card));
-
-        // Their addresses are not learned, since those may have been reused.
-        let uncertain =
-            survey.cards().filter(|card| card.is_foreign_to(me) && card.may_be_in_group_of(me));
-        contacts.extend(uncertain.map(|card| card.id));
+        let contacts = learn(network, survey, |card| card.is_in_group_of(me) || is_invited(card));
         Plan { contacts, problem, ..Plan::default() }
     }
 
@@ -319,7 +309,7 @@ impl Watch {
         let agreement = founding::require_agreement(&founders, survey);
         let is_complete = self.seeds.max_servers.is_none_or(|most| founders.len() >= most);
         let may_found = agreement.is_ok()
-            && me.reports(|profile| profile.founders == founders)
+            && me.profile.founders == founders
             && (is_complete || now - self.founders_since >= FOUNDING_DELAY);
 
         // The core would join any group that a contact founds with others.
@@ -354,7 +344,7 @@ fn plan_contact(network: &mut Network, me: &Card, member: &Card, survey: &Survey
     // The leader may not have replied in time.
     contacts.extend(member.members.iter().map(|(id, _)| *id));
     // A player that has gone to another group is still listed.
-    for card in survey.cards().filter(|card| card.has_trunks() && card.is_foreign_to(member)) {
+    for card in survey.cards().filter(|card| card.is_in_lobby() && card.is_foreign_to(member)) {
         contacts.remove(&card.id);
     }
 
@@ -447,7 +437,6 @@ mod tests {
             ("b group=2", false, false),
             ("b group=1 starting", false, false),
             ("b group=1, b group=1 process=9 address=x", true, false),
-            ("b old group=1 members=b", true, false),
         ] {
             let me = "a group=1 members=abc";
             let network = &mut network(me);

@@ -16,7 +16,7 @@ use crate::machine::identity::history::LastEntry;
 use crate::machine::lobby::sides::Side;
 use crate::machine::lobby::sighting::{Majority, Survivor};
 use crate::machine::lobby::testing::{history, member, membership, peer, player};
-use crate::machine::lobby::{Absent, Action, Event, Player, Press, Recovery, Role, Sighting, View};
+use crate::machine::lobby::{Action, Event, Player, Press, Recovery, Role, Sighting, View};
 use crate::machine::testing::status;
 
 #[derive(Clone, Debug, Hash)]
@@ -238,7 +238,7 @@ impl World {
         view.members.push(member(letter(n), role, ""));
         for other in (0..self.seats.len()).filter(|other| *other != n) {
             let id = peer(letter(other)).id;
-            view.absent.push(Absent { id, is_old: false, was_met: true, newest_version: None });
+            view.absent.push(id);
         }
         view.membership = membership(&view);
         view.has_address = !self.seats[n].is_guest;

@@ -8,7 +8,7 @@ use hamok::{
 use crate::machine::io::LobbyCall;
 use crate::machine::lobby::io::{Action, CallFailure, Event, Request, RequestNumber};
 use crate::machine::lobby::testing::{player, view};
-use crate::machine::lobby::{Player, View, legacy};
+use crate::machine::lobby::{Player, View, refusals};
 use crate::machine::testing::{id, ms};
 
 const ANNOUNCE: Request = Request::Announce(hamok::NodeId::new(1), Ticks::new(300));
@@ -155,8 +155,8 @@ fn a_rule_is_confirmed_once_the_pending_admission_is_complete() {
 #[test]
 fn a_refusal_ends_a_leave_and_expires_unless_the_lobby_has_ended() {
     for (refusal, kind, lasts) in [
-        (legacy::FULL, ProblemKind::LobbyFull, false),
-        (legacy::ENDED, ProblemKind::LobbyEnded, true),
+        (refusals::FULL, ProblemKind::LobbyFull, false),
+        (refusals::ENDED, ProblemKind::LobbyEnded, true),
     ] {
         let reason = JoinRefusal::Change(refusal);
         let mut bench = Bench::new("b");

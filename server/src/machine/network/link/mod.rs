@@ -10,8 +10,6 @@
 //! - It detects silence, and opens new connections until one works. The *stream* of frames continues
 //!   there after the last acknowledged one, so a needless replacement loses nothing.
 //!
-//! Both nodes must name [`STREAMS`] in the handshake. Otherwise each frame is a whole message.
-//!
 //! | file | content |
 //! |---|---|
 //! | `frame.rs` | the frames of a stream |
@@ -19,19 +17,10 @@
 //! | `sender.rs`, `receiver.rs` | the two ends of a stream |
 //! | `window.rs` | how many bytes may be on their way |
 //! | `distance.rs` | whether the round trip is long |
-//! | `plain.rs` | connections without a stream |
 
 mod distance;
 mod frame;
-pub(super) mod plain;
 pub(super) mod queue;
 pub(super) mod receiver;
 pub(super) mod sender;
 mod window;
-
-/// The features of the transport that this node supports, one per bit. Bits 2 to 4 belong to the handshake.
-pub(super) const FEATURES: u64 = STREAMS | BUNDLES;
-/// Messages are sent in acknowledged pieces.
-pub(super) const STREAMS: u64 = 1;
-/// A message may be a [`hamok::embedding::Bundle`].
-pub(super) const BUNDLES: u64 = 2;

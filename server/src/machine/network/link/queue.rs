@@ -19,8 +19,6 @@ pub(crate) struct Queue {
     bytes: Sizes,
     /// When the last message was added.
     pub(crate) used_at: Duration,
-    /// Whether the peer decodes only single envelopes.
-    pub(crate) splits_bundles: bool,
     /// The buffers of sent messages, for later ones.
     spare: Vec<Vec<u8>>,
 }
@@ -69,7 +67,6 @@ impl Queue {
             backlog: VecDeque::new(),
             bytes: Sizes::default(),
             used_at: now,
-            splits_bundles: false,
             spare: Vec::new(),
         }
     }
@@ -119,23 +116,7 @@ impl Queue {
 
     /// Returns the next message for the connection. Pass it to [`on_written`](Self::on_written) later.
     pub(super) fn take(&mut self) -> Option<Queued> {
-        let mut message = self.waiting.pop_front()?;
-        if self.splits_bundles
-            && message.bytes.len() <= Bundle::MAX_BYTES
-            && let Ok([first, later @ ..]) = Bundle::decode(&message.bytes).as_deref()
-            && !later.is_empty()
-        {
-            let total = self.bytes.of_mut(message.lane);
-            *total -= message.bytes.len();
-            message.bytes = first.encode();
-            *total += message.bytes.len();
-
-            for bytes in later.iter().rev().map(Envelope::encode) {
-                *total += bytes.len();
-                self.waiting.push_front(Queued { bytes, ..message });
-            }
-        }
-        Some(message)
+        self.waiting.pop_front()
     }
 
     /// Frees the room of a message, and keeps its memory.

@@ -77,7 +77,7 @@ impl Dialer {
             while let Some((_, result)) = take_ready(&mut call.dials, |dial| dial.poll(network)) {
                 // Surveys report the failures.
                 if let Ok(greeted) = result
-                    && greeted.card.has_trunks()
+                    && greeted.card.is_in_lobby()
                     && greeted.card.is_running()
                 {
                     call.dials.clear();
@@ -133,7 +133,7 @@ fn wanted(network: &Network) -> BTreeMap<&str, Duration> {
     }
 
     for (id, address) in addresses.members() {
-        if is_dialed(id) || addresses.lacks_trunks(id) {
+        if is_dialed(id) {
             continue;
         }
         for address in players.addresses(id, address) {

@@ -41,9 +41,6 @@ impl<'a> Frame<'a> {
     /// Appends the frame that follows `number` others.
     pub(super) fn write(&self, number: u64, output: &mut BytesMut) {
         let mut bytes = postcard::to_vec(self).expect("it is plain data");
-        if let Self::Present(presence) = self {
-            bytes.extend(presence.newest_version);
-        }
         bytes.extend(checksum(&bytes, number));
         write_frame(&bytes, output);
     }
@@ -52,11 +49,8 @@ impl<'a> Frame<'a> {
     pub(super) fn decode(bytes: &'a [u8], number: u64) -> Result<Self, Cause> {
         match bytes.split_last_chunk() {
             Some((content, found)) if *found == checksum(content, number) => {
-                let (mut frame, rest) =
-                    postcard::take_from_bytes(content).map_err(|_| damaged())?;
-                if let Self::Present(presence) = &mut frame {
-                    presence.newest_version = rest.first().copied();
-                }
+                // Further bytes are ignored.
+                let (frame, _) = postcard::take_from_bytes(content).map_err(|_| damaged())?;
                 Ok(frame)
             }
             Some(_) | None => Err(damaged()),

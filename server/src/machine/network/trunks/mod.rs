@@ -55,12 +55,22 @@ impl Trunks {
         card: &Card,
         dialed_at: Option<String>,
     ) {
-        if let Some(process) = card.process()
-            && process != network.own.profile.process
+        self.insert(network, Trunk::new(socket, card.process(), dialed_at, network.context.now));
+    }
+
+    /// Takes the trunk of an [old player](super::old_players).
+    pub(super) fn add_old(&mut self, network: &mut Network, socket: Socket, card: &Card) {
+        let mut trunk = Trunk::new(socket, card.process(), None, network.context.now);
+        trunk.is_old = true;
+        self.insert(network, trunk);
+    }
+
+    fn insert(&mut self, network: &mut Network, trunk: Trunk) {
+        if trunk.process != network.own.profile.process
             && keeps_trunks(network)
             && self.trunks.len() < MAX_TRUNKS
         {
-            self.trunks.push(Trunk::new(socket, process, dialed_at, network.context.now));
+            self.trunks.push(trunk);
             network.context.step_again();
         }
     }
@@ -72,7 +82,7 @@ impl Trunks {
         }
 
         for Answer { address, greeted } in self.dialer.take_answers(network) {
-            if !self.dialed().any(|trunk| Some(trunk.process) == greeted.card.process()) {
+            if !self.dialed().any(|trunk| trunk.process == greeted.card.process()) {
                 self.add(network, greeted.socket, &greeted.card, Some(address));
             }
         }
@@ -210,7 +220,6 @@ impl Trunks {
             dialed: self.dialed().filter_map(|trunk| Some(trunk.neighbour()?.process)).collect(),
             dialed_by: accepted.filter_map(|trunk| Some(trunk.neighbour()?.id)).collect(),
             distant: distant.map(|other| other.id).take(MAX_TRUNKS).collect(),
-            newest_version: network.own.newest_version,
         }
     }
 
@@ -266,8 +275,7 @@ impl Trunks {
 
     /// Returns the latest trunk to a process, or else to a player that relays to it.
     fn way_to(&mut self, process: u64) -> Option<&mut Trunk> {
-        let usable = self.trunks.iter_mut().filter(|trunk| trunk.neighbour().is_some());
-        let leading = usable.filter(|trunk| trunk.heard.contains_key(&process));
+        let leading = self.trunks.iter_mut().filter(|trunk| trunk.leads_to(process));
         leading.max_by_key(|trunk| trunk.process == process)
     }
 
@@ -279,7 +287,7 @@ impl Trunks {
 
 /// The id of a player is only final once it runs.
 fn keeps_trunks(network: &Network) -> bool {
-    network.own.profile.has_trunks && network.own.profile.is_running
+    network.own.profile.is_in_lobby() && network.own.profile.is_running
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use std::mem;
 use hamok::NodeId;
 
 use crate::machine::identity::card::Progress;
+use crate::machine::identity::history::LastEntry;
 use crate::machine::io::{Access, Cause, Connection, Input, Output};
 use crate::machine::network::{Endpoint, Round, Seeds};
 use crate::machine::testing::{card, id, ms, network, status};
@@ -35,7 +36,7 @@ impl Lobby {
         let mut players = BTreeMap::new();
         for (letter, card) in ('a'..).zip(cards) {
             let mut network = network(card);
-            network.own.profile.has_trunks = true;
+            network.own.profile.last_entry = Some(LastEntry { term: 0, index: 0 });
             network.invited = vec!["a".into()];
             players.insert(letter, Endpoint::new(network));
         }

@@ -17,6 +17,8 @@ pub(super) struct Trunk {
     socket: Socket,
     /// The process at the other end.
     pub(super) process: u64,
+    /// Whether the other end is an [old player](super::super::old_players). Its trunk only carries its refusal.
+    pub(super) is_old: bool,
     /// The address of the other end, if this player has opened the trunk.
     pub(super) dialed_at: Option<String>,
     /// The other end, and the processes to which it can relay.
@@ -64,6 +66,7 @@ impl Trunk {
         Self {
             socket,
             process,
+            is_old: false,
             next_tunnel: u64::from(dialed_at.is_none()),
             dialed_at,
             heard: BTreeMap::new(),
@@ -81,7 +84,16 @@ impl Trunk {
     /// Returns the other end, while the trunk can get new tunnels. A player may dial several times at once, and
     /// describes itself only on the connection that it keeps.
     pub(super) fn neighbour(&self) -> Option<&Presence> {
-        self.heard.get(&self.process).filter(|_| self.responds)
+        self.heard.get(&self.process).filter(|_| self.responds && !self.is_old)
+    }
+
+    /// Whether a new tunnel in it would reach this process.
+    pub(super) fn leads_to(&self, process: u64) -> bool {
+        if self.is_old {
+            self.responds && self.process == process
+        } else {
+            self.neighbour().is_some() && self.heard.contains_key(&process)
+        }
     }
 
     pub(super) fn has_tunnels(&self) -> bool {
