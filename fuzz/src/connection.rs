@@ -5,13 +5,13 @@
 //!
 //! | byte | meaning |
 //! |---|---|
-//! | 0 | the dialect (bits 0 and 1), the place (2 and 3), and whether lengths and checksums are corrected (4) |
+//! | 0 | the place (bits 2 and 3), and whether lengths and checksums are corrected (4) |
 //! | 1 | the number of earlier sends at that place |
 //! | 2 | the position at which the bytes are split |
 //! | 3 | whether the servers form a lobby (bit 0), and whether the run outlasts their timeouts (all other bits) |
 
 use crate::machine::{VALUES, read, request_of};
-use crate::servers::{Dialect, Fault, Network, Place, Setup, Trap};
+use crate::servers::{Fault, Network, Place, Setup, Trap};
 
 /// Runs the servers with the replaced bytes.
 ///
@@ -20,7 +20,7 @@ use crate::servers::{Dialect, Fault, Network, Place, Setup, Trap};
 pub fn run(input: &[u8]) {
     let Some((&[mode, skip, split, options], bytes)) = input.split_first_chunk() else { return };
 
-    let mut network = network(Dialect::ALL[usize::from(mode & 3)], options & 1 == 1);
+    let mut network = network(options & 1 == 1);
     network.traps.push(Trap {
         place: Place::ALL[usize::from(mode >> 2 & 3)],
         skip: skip % MAX_SKIP,
@@ -43,20 +43,12 @@ pub fn run(input: &[u8]) {
 /// Returns inputs that replace a send by itself, with their names: the first and the longest send at each place.
 #[must_use]
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
-    let mut seeds = Vec::new();
-    for (dialect_bits, dialect) in (0..).zip(Dialect::ALL) {
-        seeds.extend(seeds_of(&format!("{dialect:?}"), network(dialect, false), dialect_bits, 0));
-    }
-    seeds.extend(seeds_of("trunks", network(Dialect::ALL[0], true), 0, 1));
+    let mut seeds = seeds_of("streams", network(false), 0);
+    seeds.extend(seeds_of("trunks", network(true), 1));
     seeds
 }
 
-fn seeds_of(
-    kind: &str,
-    mut network: Network,
-    dialect_bits: u8,
-    options: u8,
-) -> Vec<(String, Vec<u8>)> {
+fn seeds_of(kind: &str, mut network: Network, options: u8) -> Vec<(String, Vec<u8>)> {
     exchange(&mut network);
 
     let mut seeds = Vec::new();
@@ -67,7 +59,7 @@ fn seeds_of(
 
         for (name, send) in [("first", sends.first()), ("longest", longest)] {
             let Some((skip, bytes)) = send else { continue };
-            let header = [dialect_bits | place_bits << 2 | REPAIRS, *skip, 0, options];
+            let header = [place_bits << 2 | REPAIRS, *skip, 0, options];
             let name = format!("{kind}-{place:?}-{name}").to_lowercase();
             seeds.push((name, [&header, &bytes[..]].concat()));
         }
@@ -75,8 +67,8 @@ fn seeds_of(
     seeds
 }
 
-fn network(dialect: Dialect, is_lobby: bool) -> Network {
-    Network::new(Setup { servers: 2, dialect, is_lobby, ..Setup::default() })
+fn network(is_lobby: bool) -> Network {
+    Network::new(Setup { servers: 2, is_lobby, ..Setup::default() })
 }
 
 /// Forms the group. Each server then makes small writes, which share a bundle, and one that needs several pieces.

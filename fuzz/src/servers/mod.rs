@@ -13,4 +13,4 @@ mod trap;
 pub(crate) use self::disk::DiskFault;
 pub(crate) use self::network::Network;
 pub(crate) use self::setup::{ADDRESSES, Setup};
-pub(crate) use self::trap::{Dialect, Fault, Place, Trap};
+pub(crate) use self::trap::{Fault, Place, Trap};

@@ -263,15 +263,13 @@ impl Network {
             route.frames += count_frames(bytes);
         }
 
-        let mut bytes = bytes.to_vec();
-        self.setup.dialect.restrict(place, &mut bytes);
-        if opens_trunk(place, &bytes) {
+        if opens_trunk(place, bytes) {
             for end in [(server, connection), (peer, other_end)] {
                 self.routes.entry(end).and_modify(|route| route.is_trunk = true);
             }
         }
 
-        let bytes = Bytes::from(bytes);
+        let bytes = Bytes::copy_from_slice(bytes);
         self.sent.push((place, bytes.clone()));
 
         let Some(trap) = self.take_trap(place) else {
@@ -282,8 +280,7 @@ impl Network {
         let count = if let Fault::Miscount(count) = trap.fault { count } else { bytes.len() };
         self.push(server, Input::Sent(connection, count));
 
-        let mut rest =
-            Bytes::from(trap.apply(&bytes, self.setup.dialect, is_trunk.then_some(frames)));
+        let mut rest = Bytes::from(trap.apply(&bytes, is_trunk.then_some(frames)));
         let first = rest.split_to(trap.split.min(rest.len()));
         self.push(peer, Input::Received(other_end, first));
         self.push(peer, Input::Wakeup);

@@ -5,13 +5,10 @@ use hamok::clients::GatewaySettings;
 use hamok::{Config, Ticks};
 use hamok_server::{Invitation, Settings};
 
-use super::trap::Dialect;
-
 /// What all servers of a run have in common.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Setup {
     pub servers: usize,
-    pub dialect: Dialect,
     pub is_lobby: bool,
     pub has_disk: bool,
     pub has_gateway: bool,
@@ -46,7 +43,6 @@ impl<'a> Arbitrary<'a> for Setup {
     fn arbitrary(u: &mut Unstructured<'a>) -> Result<Self> {
         Ok(Self {
             servers: *u.choose(&[3, 3, 2, 1])?,
-            dialect: *u.choose(&Dialect::ALL)?,
             is_lobby: u.arbitrary()?,
             has_disk: u.arbitrary()?,
             has_gateway: u.arbitrary()?,

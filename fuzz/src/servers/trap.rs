@@ -44,19 +44,9 @@ pub enum Fault {
     Close(Cause),
 }
 
-/// The features that the servers find in each other's handshakes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Dialect {
-    Plain = 0,
-    Streams = 1,
-    PlainBundles = 2,
-    #[default]
-    StreamBundles = 3,
-}
-
 impl Trap {
     /// Returns the bytes that arrive in place of `sent`. A trunk has a number of `earlier_frames`.
-    pub fn apply(&self, sent: &[u8], dialect: Dialect, earlier_frames: Option<u64>) -> Vec<u8> {
+    pub fn apply(&self, sent: &[u8], earlier_frames: Option<u64>) -> Vec<u8> {
         let mut bytes = sent.to_vec();
         match &self.fault {
             Fault::Replace(other) => bytes.clone_from(other),
@@ -69,7 +59,7 @@ impl Trap {
             match self.place {
                 Place::Introduction | Place::Welcome => repair_handshake(&mut bytes),
                 Place::Messages | Place::Acknowledgements => {
-                    repair_frames(&mut bytes, dialect, earlier_frames)
+                    repair_frames(&mut bytes, earlier_frames)
                 }
             }
         }
@@ -87,28 +77,6 @@ impl Place {
             Self::Introduction | Self::Messages => Self::Messages,
             Self::Welcome | Self::Acknowledgements => Self::Acknowledgements,
         }
-    }
-}
-
-impl Dialect {
-    pub const ALL: [Self; 4] =
-        [Self::StreamBundles, Self::Streams, Self::PlainBundles, Self::Plain];
-
-    /// Removes the other features from a handshake. Other bytes, and a refusal, remain unchanged.
-    pub fn restrict(self, place: Place, bytes: &mut [u8]) {
-        let Some(position) = position_of_features(place, bytes) else { return };
-        // Players only use trunks after a handshake with a checksum.
-        if self == Self::StreamBundles && bytes[position] & HAS_TRUNKS != 0 {
-            return;
-        }
-
-        bytes[position] &= self as u8;
-        // Without its mark, the checksum is ignored, and edited bytes reach the decoder.
-        bytes[bytes.len() - 1] = 0;
-    }
-
-    fn has_streams(self) -> bool {
-        matches!(self, Self::Streams | Self::StreamBundles)
     }
 }
 
@@ -160,7 +128,7 @@ fn repair_handshake(bytes: &mut [u8]) {
 }
 
 /// Shortens a frame that exceeds the bytes, and corrects what protects each frame against damage.
-fn repair_frames(mut bytes: &mut [u8], dialect: Dialect, mut earlier_frames: Option<u64>) {
+fn repair_frames(mut bytes: &mut [u8], mut earlier_frames: Option<u64>) {
     while let Some((header, rest)) = bytes.split_first_chunk_mut() {
         let length = u32::from_be_bytes(*header).min(rest.len() as u32);
         *header = length.to_be_bytes();
@@ -169,10 +137,8 @@ fn repair_frames(mut bytes: &mut [u8], dialect: Dialect, mut earlier_frames: Opt
         if let Some(number) = &mut earlier_frames {
             repair_checksum(frame, *number);
             *number += 1;
-        } else if dialect.has_streams() {
-            repair_frame_of_stream(frame);
         } else {
-            Envelope::update_checksum(frame);
+            repair_frame_of_stream(frame);
         }
         bytes = next;
     }
@@ -196,7 +162,6 @@ fn repair_frame_of_stream(frame: &mut [u8]) {
 
 /// The length, `hamok` and the version.
 const HANDSHAKE_HEADER: usize = 10;
-const HAS_TRUNKS: u8 = 8;
 const WANTS_TRUNK: u8 = 16;
 const START: u8 = 0;
 const WHOLE: u8 = 1;

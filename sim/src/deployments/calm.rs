@@ -12,7 +12,7 @@ use super::deployment::Deployment;
 use super::pid::Pid;
 use super::streams::large_value;
 use super::workload::VALUES;
-use crate::setup::servers::{Dialect, Seeds};
+use crate::setup::servers::Seeds;
 
 const FAR: RemoteMap<u64, u64> = RemoteMap::new("far");
 const NEWS: Emitter<u64, ()> = Emitter::new("news");
@@ -43,9 +43,8 @@ impl Deployment<'_> {
         self.check_store(pid);
         self.check_events(pid);
 
-        let has_plain_links = self.plan.dialect == Dialect::Current && self.plan.link.loss == 0;
         match self.rng.between(0, 3) {
-            0 if has_plain_links => self.check_slow_links(pid),
+            0 if self.plan.link.loss == 0 => self.check_slow_links(pid),
             1 => self.check_intruder(n),
             2 if self.plan.has_disks => self.check_slow_disks(pid),
             3 => self.check_failing_store(pid),

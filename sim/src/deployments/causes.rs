@@ -8,7 +8,7 @@ use hamok::{Problem, ProblemKind};
 use hamok_server::Level;
 
 use super::pid::Pid;
-use crate::setup::servers::{Dialect, Plan, Seeds};
+use crate::setup::servers::{Plan, Seeds};
 
 /// A logged problem of a kind that the status of a node can have.
 #[derive(Clone, Debug)]
@@ -25,8 +25,6 @@ pub(super) enum Cause {
     Fault,
     /// A founder may then be left with a group that never begins.
     FaultAtFounding,
-    /// The handshake of an older server has no checksum, so any of its fields may be wrong.
-    FlippedHandshake,
     /// A server is new, has moved or has lost its data. It may seem to succeed a voter, or list other seeds.
     Change,
     Leave,
@@ -85,19 +83,14 @@ impl Causes {
         let lasts = |cause: &Cause| self.0.get(cause).is_some_and(|until| line.at <= *until);
         let any = |causes: &[Cause]| causes.iter().any(lasts);
         let is_lobby = plan.seeds == Seeds::Invitation;
-        // The first release names neither its group nor its process.
-        let is_ambiguous = plan.dialect == Dialect::FirstRelease && any(&[Change, LostMajority]);
 
         match line.problem.kind() {
             ProblemKind::Waiting => true,
-            _ if any(&[FlippedHandshake]) && plan.dialect != Dialect::Current => true,
             ProblemKind::SlowNetwork => any(&[Fault, Copy, LostMajority]) || has_long_way(plan),
             ProblemKind::MessageTooLarge => any(&[Fault, Copy]),
             ProblemKind::Removed => any(&[Leave, Copy]) || any(&[Change]) && any(&[Fault]),
-            ProblemKind::CopiedData => any(&[Copy]) || is_ambiguous,
-            ProblemKind::SecondGroup => {
-                any(&[Stranger, LostMajority, FaultAtFounding]) || is_ambiguous
-            }
+            ProblemKind::CopiedData => any(&[Copy]),
+            ProblemKind::SecondGroup => any(&[Stranger, LostMajority, FaultAtFounding]),
             ProblemKind::WrongGroup => any(&[Stranger, LostMajority, FaultAtFounding, Change]),
             ProblemKind::MajorityLost => {
                 any(&[LostMajority, FaultAtFounding, Change, Copy]) || is_lobby && any(&[Fault])
@@ -119,8 +112,7 @@ mod tests {
 
     #[test]
     fn a_cause_explains_only_its_problems_and_ends() {
-        let drawn = Plan::draw(&mut Draws::new(1, &[]).rng(Stream::Plan, 0, 0));
-        let plan = Plan { dialect: Dialect::Current, ..drawn };
+        let plan = Plan::draw(&mut Draws::new(1, &[]).rng(Stream::Plan, 0, 0));
         let mut causes = Causes::default();
         causes.begin(Cause::Stranger);
         causes.end(Duration::ZERO);

@@ -191,9 +191,6 @@ impl Deployment<'_> {
         let kind_of_frame = self.rng.below(2);
         if let Some(address) = self.begin_on_host(injection) {
             self.world.host(&address).damage.flips[kind_of_frame] = Some(bit);
-            if kind_of_frame == 0 {
-                self.causes.begin(Cause::FlippedHandshake);
-            }
         }
     }
 

@@ -13,7 +13,7 @@ use super::pid::Pid;
 use super::spec::{FolderId, Spec};
 use super::world::World;
 use crate::setup::Rng;
-use crate::setup::servers::{Dialect, Plan, Seeds};
+use crate::setup::servers::{Plan, Seeds};
 
 pub(super) struct Deployment<'a> {
     pub(super) world: &'a mut World,
@@ -75,7 +75,6 @@ pub(super) struct Machine {
     pub(super) is_damaged: bool,
     /// Whether a copy of its folder has run in its seat.
     pub(super) is_forked: bool,
-    pub(super) dialect: Dialect,
     /// Whether the operator keeps its server stopped.
     pub(super) is_held: bool,
     /// The address that replaces the seeds of the plan.
@@ -151,7 +150,6 @@ impl<'a> Deployment<'a> {
             is_forked: false,
             is_held: false,
             only_seed: None,
-            dialect: *self.rng.pick(&[Dialect::Current, self.plan.dialect]),
         });
         self.machines.len() - 1
     }
@@ -218,7 +216,7 @@ impl<'a> Deployment<'a> {
         let plan = self.plan;
         let machine = &self.machines[n];
         let fleet = self.world.fleet.as_ref().map(|fleet| fleet.plan());
-        let mut spec = self.seeded_spec(&machine.address, &addresses).dialect(machine.dialect);
+        let mut spec = self.seeded_spec(&machine.address, &addresses);
         spec = spec.with_socket_of_address().configure(move |config| {
             if let Some(fleet) = fleet {
                 fleet.configure(config);

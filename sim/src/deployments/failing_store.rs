@@ -14,7 +14,7 @@ use hamok_app::Missed;
 use super::deployment::Deployment;
 use super::pid::Pid;
 use super::world::World;
-use crate::collections::{GIVE_UP_VERSION, PLAIN, WITH_ROW};
+use crate::collections::{PLAIN, WITH_ROW};
 use crate::observation::Invariant;
 use crate::setup::Stream;
 use crate::world::{BAD_KEY, KeyFault, OUTAGE, StoreOutage};
@@ -47,9 +47,7 @@ impl Deployment<'_> {
         let other = self.pids()[0];
 
         let world = &mut *self.world;
-        if world.status(pid).version < GIVE_UP_VERSION
-            || !world.happens(Stream::RemoteDown, 0, trouble)
-        {
+        if !world.happens(Stream::RemoteDown, 0, trouble) {
             return;
         }
         world.note(format_args!("the store of {:?} has a fault: {trouble:?}", map.name()));

@@ -30,7 +30,6 @@ pub(super) fn draw(rng: &mut Rng) -> Limits {
         in_order_bytes: between(200, 100_000, real.in_order_bytes),
         overtaking_bytes: between(100, 2_000, real.overtaking_bytes),
         window_bytes: between(500, 40_000, real.window_bytes),
-        unsent_bytes: between(100, 20_000, real.unsent_bytes),
         visits: between(3, 16, real.visits),
         routes: between(2, 6, real.routes),
         part_bytes: between(1_000, 50_000, real.part_bytes),

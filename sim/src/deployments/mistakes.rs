@@ -9,7 +9,7 @@ use super::checks::COPIES;
 use super::deployment::Deployment;
 use super::faults::Cut;
 use super::pid::Pid;
-use crate::setup::servers::{Dialect, Seeds};
+use crate::setup::servers::Seeds;
 
 impl Deployment<'_> {
     /// Starts a copy of a folder while its original is reachable. Other processes may pause.
@@ -64,8 +64,7 @@ impl Deployment<'_> {
 
     fn launch_copy(&mut self, n: usize) -> Option<Pid> {
         let folder = self.machines[n].folder?;
-        let is_detectable = self.plan.dialect != Dialect::FirstRelease
-            && self.plan.link.round_trip < Duration::from_millis(150);
+        let is_detectable = self.plan.link.round_trip < Duration::from_millis(150);
         if !is_detectable {
             return None;
         }

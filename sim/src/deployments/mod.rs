@@ -120,4 +120,4 @@ pub use self::spec::{FolderId, Spec};
 #[cfg(feature = "command")]
 pub use self::swarms::{mixed_swarm, observed_swarm, summarize};
 pub use self::world::World;
-pub use crate::setup::servers::{Dialect, Link, ServerProfile};
+pub use crate::setup::servers::{Link, ServerProfile};

@@ -13,7 +13,7 @@ use super::pid::Pid;
 use super::pipe::{BUFFER, End, EndId, InTransit, Segment, Socket};
 use super::proxy::Damage;
 use crate::setup::Rng;
-use crate::setup::servers::{Dialect, Link};
+use crate::setup::servers::Link;
 
 #[derive(Debug)]
 pub(super) struct Network {
@@ -59,7 +59,6 @@ pub struct Host {
     pub(super) is_client: bool,
     pub(super) target: String,
     pub(super) listener: Option<Pid>,
-    pub(super) dialect: Dialect,
     /// When its uplink has sent all segments.
     busy_until: Duration,
 }
@@ -315,15 +314,6 @@ impl Network {
         let socket = Socket { pid: listener?, connection: Connection::accepted(id.0 as u64) };
         self.ends[id.0].owner = Some(socket);
 
-        // An older server recognises its own handshake.
-        let dialect = if own == remote {
-            Dialect::Current
-        } else {
-            self.hosts[own].dialect.max(self.hosts[remote].dialect)
-        };
-        self.ends[id.0].proxy.dialect = dialect;
-        self.ends[id.other().0].proxy.dialect = dialect;
-
         let origin = &self.hosts[remote];
         let access = if origin.is_operator { Access::Operator } else { Access::Member };
         self.notify(id, Input::Accepted(socket.connection, origin.target.clone()));
@@ -365,7 +355,6 @@ impl Network {
     /// Lets the system take as many bytes as fit into the buffers.
     fn flush(&mut self, id: EndId) {
         let to = self.ends[id.other().0].host;
-        self.ends[id.0].proxy.is_misled |= self.ends[id.other().0].proxy.is_misled;
         let Some(owner) = self.ends[id.0].owner else { return };
         let is_raw = self.hosts[self.ends[id.0].host].is_raw || self.is_of_client(id);
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{Peer, ProblemKind, Status};
+use hamok::{Peer, Status};
 use hamok_server::{Command, Input};
 
 use super::causes::Cause;
@@ -13,7 +13,6 @@ use super::pid::Pid;
 use super::spec::Spec;
 use super::world::Subject;
 use crate::setup::Stream;
-use crate::setup::servers::Dialect;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Operation {
@@ -79,29 +78,6 @@ impl Deployment<'_> {
         self.retire(self.machines.len() - 1, Ending::Leaves);
     }
 
-    /// Whether a new server takes the id of a member that stays silent.
-    pub(super) fn inherits_ids(&self) -> bool {
-        self.plan.dialect == Dialect::FirstRelease && !self.plan.has_disks
-    }
-
-    /// Restarts each new server that has taken the id of a member which a fault had only silenced.
-    pub(super) fn restart_false_successors(&mut self) {
-        if !self.inherits_ids() || !self.causes.is_present(Cause::Fault) {
-            return;
-        }
-
-        for n in 0..self.machines.len() {
-            let Some(pid) = self.running(n) else { continue };
-            let status = self.world.status(pid);
-            let is_copy = status.problem.is_some_and(|it| it.kind() == ProblemKind::CopiedData);
-            if is_copy && status.group.is_none() {
-                let address = self.machines[n].address.clone();
-                self.note_action(&format!("restarts {address}, which reports CopiedData"));
-                self.end(n, Ending::Stays);
-            }
-        }
-    }
-
     pub(super) fn note_action(&mut self, action: &str) {
         self.world.note_fault(Subject::Run, format_args!("the operator: {action}"));
     }
@@ -120,11 +96,7 @@ impl Deployment<'_> {
         let has_disks = self.plan.has_disks;
         let can_lose = self.can_lose(n);
         let can_end = has_disks || can_lose;
-        // The first release derives ids from addresses. Without disks, a new server takes the id of a silent
-        // member, and reports `CopiedData` if that one was only paused.
-        let is_old = self.plan.dialect == Dialect::FirstRelease;
-        let can_move = can_end && !is_old;
-        let can_add = self.machines.len() < 6 && (has_disks || !is_old);
+        let can_add = self.machines.len() < 6;
 
         let all = [
             (Nothing, true),
@@ -132,15 +104,15 @@ impl Deployment<'_> {
             (Add, can_add),
             (AddLearner, can_add),
             (Leave, can_lose),
-            (Move, can_move),
-            (MoveForStranger, can_move),
-            (Surge, can_move && !has_disks),
+            (Move, can_end),
+            (MoveForStranger, can_end),
+            (Surge, can_end && !has_disks),
             (LoseDisk, has_disks && can_lose),
             (LoseLog, has_disks && can_lose),
             (DamageLog, has_disks && can_lose),
-            (MoveForNewServer, can_move && has_disks && can_add),
-            (MoveAll, can_move && has_disks),
-            (SwapAddresses, can_move && has_disks),
+            (MoveForNewServer, can_end && has_disks && can_add),
+            (MoveAll, can_end && has_disks),
+            (SwapAddresses, can_end && has_disks),
         ];
         all.into_iter()
             .filter_map(|(operation, is_possible)| is_possible.then_some(operation))
@@ -164,7 +136,6 @@ impl Deployment<'_> {
             Operation::Nothing => {}
             Operation::Restart => {
                 self.end(n, Ending::Stays);
-                self.machines[n].dialect = *self.rng.pick(&[Dialect::Current, self.plan.dialect]);
             }
             Operation::Add | Operation::AddLearner => {
                 let added = self.add(None);

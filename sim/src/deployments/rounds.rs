@@ -6,7 +6,7 @@ use super::neighbours::{self, User};
 use super::programs::run_contest;
 use super::{embedded, operations};
 use crate::setup::Stream;
-use crate::setup::servers::{Dialect, Seeds};
+use crate::setup::servers::Seeds;
 
 /// A longer action of the operator, which a smaller run can omit.
 #[derive(Clone, Copy, Debug)]
@@ -146,8 +146,7 @@ impl Deployment<'_> {
     /// Some runs end with the loss of a majority, or with another mistake.
     fn end_with_loss(&mut self) -> Health {
         let is_lobby = self.plan.seeds == Seeds::Invitation;
-        let can_recover =
-            !is_lobby && self.plan.has_disks && self.plan.dialect != Dialect::FirstRelease;
+        let can_recover = !is_lobby && self.plan.has_disks;
 
         if is_lobby && self.rng.chance(600_000) {
             self.recover_lobby()

@@ -7,7 +7,6 @@ use hamok_server::Settings;
 use hamok_server::address::NO_ADDRESS;
 
 use super::homes::Resident;
-use crate::setup::servers::Dialect;
 
 /// The settings of a server, and the properties of its process.
 #[derive(Debug)]
@@ -18,7 +17,6 @@ pub struct Spec {
     pub(super) frame: Option<Duration>,
     /// The speed of its clock, in thousandths.
     pub(super) speed: u32,
-    pub(super) dialect: Dialect,
 }
 
 /// Identifies a data folder of a world.
@@ -37,14 +35,8 @@ impl Spec {
         settings.seeds = seeds.to_vec();
         settings.listens_at = address.parse().ok();
 
-        let spec = Self {
-            settings,
-            listen: address.to_owned(),
-            folder: None,
-            frame: None,
-            speed: 1_000,
-            dialect: Dialect::Current,
-        };
+        let spec =
+            Self { settings, listen: address.to_owned(), folder: None, frame: None, speed: 1_000 };
         spec.configure(|_| {})
     }
 
@@ -110,10 +102,5 @@ impl Spec {
     #[must_use]
     pub fn steps_per_second(self, rate: u32) -> Self {
         Self { frame: Some(Duration::from_secs(1) / rate), ..self }
-    }
-
-    #[must_use]
-    pub fn dialect(self, dialect: Dialect) -> Self {
-        Self { dialect, ..self }
     }
 }

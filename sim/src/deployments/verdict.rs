@@ -10,7 +10,6 @@ use super::checks::{COPIES, DURABLE, ONE_GROUP, READY, REPORTS};
 use super::deployment::Deployment;
 use super::pid::Pid;
 use super::workload::{KEYS, writer_of};
-use crate::setup::servers::Dialect;
 
 impl Deployment<'_> {
     /// All servers become ready in the same group as before, accept a write, and have all acknowledged keys.
@@ -44,12 +43,11 @@ impl Deployment<'_> {
         }
     }
 
-    /// A twin ends the checks of its group, so it needs a cause.
+    /// A twin ends the checks of its group, so no run may have one.
     fn check_twins(&mut self) {
         let has_twin =
             self.group.is_some_and(|group| self.world.audit.forked_groups.contains(&group));
-        let is_explained = !has_twin || self.inherits_ids();
-        self.world.require(is_explained, COPIES, "a member has existed twice");
+        self.world.require(!has_twin, COPIES, "a member has existed twice");
     }
 
     /// Ends all causes of problems, except for strangers that still run.
@@ -78,9 +76,8 @@ impl Deployment<'_> {
         self.settle(Self::concealment);
         self.check_problems();
 
-        // No survivor can stop empty servers while it is disturbed, or sends no profile.
-        let is_hidden =
-            self.causes.is_present(Cause::Fault) || self.plan.dialect == Dialect::FirstRelease;
+        // No survivor can stop empty servers while it is disturbed.
+        let is_hidden = self.causes.is_present(Cause::Fault);
         let excuses_second_group = self.causes.is_present(Cause::LostMajority) && is_hidden;
         let text = "servers have founded a second group, although they reached the first one";
         self.world.require(excuses_second_group || self.groups() <= 1, ONE_GROUP, text);
@@ -97,7 +94,6 @@ impl Deployment<'_> {
             }
 
             self.world.run_for(Duration::from_millis(200));
-            self.restart_false_successors();
             self.supervise(1_000_000);
         }
     }
@@ -197,8 +193,7 @@ impl Deployment<'_> {
             let is_true = !works
                 || is_split
                 || self.is_about_stranger(&problem)
-                || self.causes.is_present(Cause::Copy)
-                || self.plan.dialect == Dialect::FirstRelease;
+                || self.causes.is_present(Cause::Copy);
             return (!is_true).then(|| format!("works, but reports: {problem}"));
         }
 

@@ -176,7 +176,6 @@ impl World {
         let pid = Pid(self.processes.len());
         let host = self.network.host_id(&spec.listen);
         assert_eq!(self.network.hosts[host].listener, None, "{} is in use", spec.listen);
-        self.network.hosts[host].dialect = spec.dialect;
 
         let storage = match spec.folder {
             Some(folder) => format!("folder {}", folder.0),

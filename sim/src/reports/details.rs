@@ -138,7 +138,6 @@ fn deployment(lines: &mut Lines, servers: &ServerSetup) {
     let mut parts = vec![
         format!("{} servers {disks}, at most {}", plan.size, plan.max_servers),
         format!("seeds {:?}", plan.seeds),
-        format!("dialect {:?}", plan.dialect),
     ];
     parts.extend(plan.is_game.then(|| "steps at a fixed rate".to_owned()));
     parts.extend(plan.has_short_log.then(|| "a short log".to_owned()));

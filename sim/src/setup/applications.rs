@@ -7,7 +7,7 @@ use super::fault::Fault;
 use super::plan::Plan;
 use super::profile::Profile;
 use super::random::{Draws, Rng, Stream};
-use super::servers::{self, Dialect, Link, Seeds, ServerSetup};
+use super::servers::{self, Link, Seeds, ServerSetup};
 use super::settings::Settings;
 use super::time::SimTime;
 
@@ -62,7 +62,6 @@ impl Plan {
             seeds: Seeds::All,
             max_servers: size,
             has_disks: true,
-            dialect: Dialect::Current,
             is_game: false,
             has_short_log: false,
             link,

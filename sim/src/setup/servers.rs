@@ -40,8 +40,6 @@ pub struct Plan {
     pub seeds: Seeds,
     pub max_servers: usize,
     pub has_disks: bool,
-    /// What half of the servers speak.
-    pub dialect: Dialect,
     /// Whether servers step at a fixed rate, with the timeouts of a lobby.
     pub is_game: bool,
     pub has_short_log: bool,
@@ -59,18 +57,6 @@ pub enum Seeds {
     Name,
     /// One server hosts a lobby, and the others join it.
     Invitation,
-}
-
-/// Which parts of the protocol a server seems to have.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Dialect {
-    #[default]
-    Current,
-    /// Its handshakes name no features, as those of Node.js in release 0.1.1.
-    WithoutStreams,
-    /// Its handshakes have neither features nor a profile.
-    FirstRelease,
 }
 
 /// The connection of a host to the rest of the network.
@@ -116,24 +102,15 @@ impl ServerProfile {
 
 impl Plan {
     pub(crate) fn draw(rng: &mut Rng) -> Self {
-        use Dialect::{Current, FirstRelease, WithoutStreams};
-
         let mut size = *rng.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 5]);
-        let mut dialect =
-            *rng.pick(&[Current, Current, Current, Current, WithoutStreams, FirstRelease]);
         let mut seeds =
             *rng.pick(&[Seeds::All, Seeds::FirstThree, Seeds::LoadBalancer, Seeds::Name]);
         let is_game = rng.chance(300_000);
 
         if is_game && rng.chance(600_000) {
             seeds = Seeds::Invitation;
-            dialect = Current;
         }
         size = size.max(seeds.fewest_servers());
-        // The first release only supports lists.
-        if dialect == FirstRelease {
-            seeds = Seeds::All;
-        }
 
         let round_trip = rng.magnitude(200, if is_game { 300_000 } else { 100_000 });
         let link = Link {
@@ -150,7 +127,6 @@ impl Plan {
             seeds,
             max_servers: size + usize::from(has_free_seat),
             has_disks: rng.chance(700_000),
-            dialect,
             is_game,
             has_short_log: rng.chance(500_000),
             link,
@@ -165,7 +141,6 @@ impl Plan {
             size,
             seeds: Seeds::Invitation,
             max_servers: size,
-            dialect: Dialect::Current,
             is_game: true,
             link: Link { round_trip, jitter: self.link.jitter.min(round_trip / 8), ..self.link },
             ..self
@@ -181,7 +156,6 @@ impl Plan {
             size,
             seeds: if is_lobby { Seeds::Invitation } else { Seeds::All },
             max_servers: size,
-            dialect: Dialect::Current,
             is_game: is_lobby,
             link: Link { round_trip, jitter: self.link.jitter.min(round_trip / 8), ..self.link },
             ..self
@@ -199,9 +173,8 @@ impl Seeds {
 }
 
 /// Changes that each make a deployment simpler in one respect, or leave it unchanged.
-pub(crate) const SIMPLIFICATIONS: [fn(&mut Plan); 10] = [
+pub(crate) const SIMPLIFICATIONS: [fn(&mut Plan); 9] = [
     |plan| plan.seeds = Seeds::All,
-    |plan| plan.dialect = Dialect::Current,
     |plan| plan.is_game = plan.seeds == Seeds::Invitation,
     |plan| plan.has_short_log = false,
     |plan| plan.max_servers = plan.size,

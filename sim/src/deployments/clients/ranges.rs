@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Ascending, Failure, Map, MapRange, Node, NotExecuted, ViewError};
+use hamok::{Ascending, Map, MapRange, Node, ViewError};
 
 use super::actor::Actor;
 use super::rules::VIEWS;
@@ -65,7 +65,6 @@ pub(super) async fn follow(mut actor: Actor) {
         match actor.node.retry(call).await {
             Ok(()) if ends_one => drop(followed.remove(&part)),
             Ok(()) => drop(followed.insert(part)),
-            Err(Failure::NotExecuted(NotExecuted::GroupTooOld { version: 4, .. })) => {}
             Err(failure) => actor.require(false, VIEWS, format_args!("{part:?} fails: {failure}")),
         }
 

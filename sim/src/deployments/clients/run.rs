@@ -16,7 +16,7 @@ use crate::deployments::fleet_plan::FleetPlan;
 use crate::deployments::neighbours::{self, User};
 use crate::deployments::world::World;
 use crate::setup::Rng;
-use crate::setup::servers::{Dialect, ServerProfile, ServerSetup};
+use crate::setup::servers::{ServerProfile, ServerSetup};
 
 pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
     // A seed keeps its run only if these draws remain.
@@ -89,11 +89,6 @@ impl Deployment<'_> {
         });
         self.pass(Duration::from_secs(3), true);
 
-        // A founder that fails before it has responded keeps the group at version 1, which has no commands of clients.
-        self.await_clients(|fleet| {
-            let version = fleet.views.last_key_value().map(|(_, view)| view.status().version);
-            (version < Some(4)).then(|| "the group has an old version".into())
-        });
         self.world.with_clients(|fleet, _| fleet.is_served = true);
     }
 
@@ -160,7 +155,7 @@ impl Deployment<'_> {
 
     /// The clients learn the address of each present server.
     fn check_advertised(&mut self) {
-        if self.world.clients().plan.has_balancer || self.plan.dialect != Dialect::Current {
+        if self.world.clients().plan.has_balancer {
             return;
         }
 

@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::try_join;
-use hamok::{
-    Collection, Failure, JobFailure, JobResult, Jobs, NotExecuted, Pusher, Service, Ticks, Unknown,
-};
+use hamok::{Collection, Failure, JobFailure, JobResult, Jobs, Pusher, Service, Ticks, Unknown};
 use hamok_app::{AskError, Job, RequestError};
 
 use super::actor::{Actor, Owner};
@@ -37,10 +35,7 @@ pub(super) async fn ask(mut actor: Actor, pusher: Pusher) {
 
         let ticket = match actor.node.retry(ORDERS.ask((number, pusher.clone()))).await {
             Ok(ticket) => ticket,
-            Err(
-                Failure::NotExecuted(NotExecuted::GroupTooOld { .. })
-                | Failure::Unknown(Unknown::SessionExpired),
-            ) => continue,
+            Err(Failure::Unknown(Unknown::SessionExpired)) => continue,
             Err(failure) => {
                 return actor.require(
                     is_member,
@@ -79,7 +74,6 @@ async fn request(actor: &Actor, number: u64, pusher: Pusher) {
     let is_right = match &result {
         Ok(text) => Ok(text) == result_for(number).as_ref(),
         Err(RequestError::Failed) => result_for(number).is_err(),
-        Err(RequestError::Rejected(Failure::NotExecuted(NotExecuted::GroupTooOld { .. }))) => true,
         Err(RequestError::Rejected(_)) => is_member,
         Err(RequestError::Interrupted(Failure::Unknown(_))) => true,
         Err(RequestError::Interrupted(_)) => is_member,

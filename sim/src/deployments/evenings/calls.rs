@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::rc::Rc;
 
-use hamok::{JobTicket, MemberChange, change_members};
+use hamok::{MemberChange, change_members};
 use hamok_server::{Handle, Quit, RecoverError};
 
 use super::evening::{Call, Contents, Evening, PendingCall, Present, Rules};
@@ -39,17 +39,15 @@ impl Evening<'_> {
                 pending.rules =
                     self.game.rules.take().filter(|rules| rules.group == player.status.group);
             }
-            Call::Ask => self.game.has_asked = true,
             Call::Continue(id) => self.players[n].saves.on_press(Some(id)),
             Call::Discard(id) => self.players[n].saves.on_discard(id),
             Call::Recover | Call::SwitchGroup => self.players[n].saves.on_press(None),
             Call::Shutdown => {}
         }
 
-        let question = self.question();
         let slot = Rc::clone(&pending.result);
         self.world.spawn(player.pid, async move |node| {
-            let result = execute(&node, call, question).await;
+            let result = execute(&node, call).await;
             slot.replace(Some(result.map_err(|error| error.to_string())));
         });
         self.run_of(n).call = Some(pending);
@@ -158,8 +156,7 @@ impl Evening<'_> {
             | Call::Recover
             | Call::SwitchGroup
             | Call::Continue(_)
-            | Call::Remove(_)
-            | Call::Ask => {}
+            | Call::Remove(_) => {}
         }
     }
 
@@ -224,11 +221,7 @@ impl Evening<'_> {
     }
 }
 
-async fn execute(
-    node: &Handle,
-    call: Call,
-    question: hamok::Call<JobTicket>,
-) -> Result<(), Box<dyn Error>> {
+async fn execute(node: &Handle, call: Call) -> Result<(), Box<dyn Error>> {
     match call {
         Call::Leave => node.leave().await?,
         Call::Quit => require_left(node.quit().await?)?,
@@ -242,7 +235,6 @@ async fn execute(
         Call::Remove(id) => node.call(change_members([MemberChange::Remove(id)])).await?,
         Call::SetClosed(is_closed) => node.set_closed(is_closed).await?,
         Call::SetMaxPlayers(limit) => node.set_max_players(limit).await?,
-        Call::Ask => _ = node.call(question).await?,
     }
     Ok(())
 }

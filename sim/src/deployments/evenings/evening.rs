@@ -55,10 +55,6 @@ pub(super) struct Match {
     pub(super) may_be_full: bool,
     /// Whether a player has called `end`, or a voter in `quit_now` has had no certain heir.
     pub(super) may_end: bool,
-    /// The group whose host has forbidden a later format version.
-    pub(super) keeps_version: Option<GroupId>,
-    /// Whether a player has made a call that needs a later version.
-    pub(super) has_asked: bool,
     /// The players that have tried to leave, or that another one has tried to remove.
     pub(super) dismissed: BTreeSet<NodeId>,
     /// The players whose call to leave has succeeded.
@@ -136,8 +132,6 @@ pub(super) struct Run {
     pub(super) heard: BTreeSet<usize>,
     /// The processes in its group when the lobby was last settled.
     pub(super) companions: Vec<Pid>,
-    /// The players with which it was ever connected in a settled lobby.
-    pub(super) met: BTreeSet<Peer>,
 }
 
 /// The last entry of a log. A more recent log has a greater one.
@@ -158,7 +152,6 @@ pub(super) struct Start {
     /// `None` for a host.
     pub(super) invitation: Option<Invitation>,
     pub(super) max_players: Option<usize>,
-    pub(super) keeps_format_version: bool,
     pub(super) avoids_two_voters: bool,
     pub(super) replaces_other_lobby: bool,
     pub(super) rejoins_if_damaged: bool,
@@ -179,8 +172,6 @@ pub(super) enum Call {
     Remove(NodeId),
     SetClosed(bool),
     SetMaxPlayers(Option<usize>),
-    /// Pushes a job with a result, which needs a later format version than a new lobby has.
-    Ask,
 }
 
 pub(super) struct PendingCall {

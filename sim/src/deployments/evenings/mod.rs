@@ -12,7 +12,6 @@
 //! | `splits.rs` | presses during long outages, and when a player may lose its data |
 //! | `days.rs`, `saves.rs` | a match that continues on the next day, and which matches a folder must keep |
 //! | `halves.rs` | exactly half of the voters leave or recover |
-//! | `versions.rs` | when a lobby switches its format version |
 
 mod actions;
 mod advice;
@@ -26,7 +25,6 @@ mod saves;
 mod splits;
 mod starts;
 mod verdict;
-mod versions;
 mod watch;
 
 use std::time::Duration;
@@ -74,7 +72,6 @@ impl Evening<'_> {
                 2 => self.series(&[CRASHES, &[Action::Leave]], choices),
                 3 => self
                     .series(&[&[Action::Close, Action::Limit], CRASHES, &[Action::Join]], choices),
-                4 => self.ask_while_settled(choices),
                 5 | 6 => self.split(choices),
                 7 | 8 => self.next_day(choices),
                 _ => self.series(&vec![ALL; 1 + rng.below(7)], choices),
@@ -102,10 +99,8 @@ impl Evening<'_> {
         let host = if is_dialed { drawn } else { 0 };
         let max_players = rng.chance(200_000).then(|| 2 + rng.below(self.players.len() - 1));
         self.game.may_be_full = max_players.is_some();
-        let keeps_format_version = rng.chance(300_000);
         let avoids_two_voters = rng.chance(400_000);
-        let start =
-            Start { max_players, keeps_format_version, avoids_two_voters, ..Start::default() };
+        let start = Start { max_players, avoids_two_voters, ..Start::default() };
         self.launch(host, start);
         self.note(host, format_args!("hosts match {number} for {max_players:?} players"));
 
@@ -114,10 +109,6 @@ impl Evening<'_> {
             self.game.rules.map(|rules| Rules { max_players, avoids_two_voters, ..rules });
         if avoids_two_voters {
             self.note(host, "avoids two voters");
-        }
-        if keeps_format_version {
-            self.note(host, "keeps the format version");
-            self.game.keeps_version = self.find(host).and_then(|host| host.status.group);
         }
     }
 

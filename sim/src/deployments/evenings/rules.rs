@@ -21,10 +21,6 @@ pub(super) const FOLDERS: Invariant =
     Invariant::new("NM", "a folder serves the next match exactly if it is free, or is replaced");
 pub(super) const INVITATIONS: Invariant =
     Invariant::new("IV", "an invitation has all addresses of the players, and no other one");
-pub(super) const VERSIONS: Invariant = Invariant::new(
-    "FV",
-    "a lobby switches to the version that a call needs, if its host allows that",
-);
 pub(super) const DATA: Invariant = Invariant::new(
     "KD",
     "without a press, a player gives up its data only for a recovery that came after all of it",
@@ -36,7 +32,7 @@ pub(super) const SAVES: Invariant = Invariant::new(
 pub(super) const RANKS: Invariant =
     Invariant::new("RK", "a recovery by less than half of the seats supersedes no running match");
 
-pub(crate) const RULES_OF_EVENINGS: [Invariant; 13] = [
+pub(crate) const RULES_OF_EVENINGS: [Invariant; 12] = [
     WAY_OUT,
     VOTES,
     SUCCESSORS,
@@ -45,7 +41,6 @@ pub(crate) const RULES_OF_EVENINGS: [Invariant; 13] = [
     SILENCE,
     FOLDERS,
     INVITATIONS,
-    VERSIONS,
     DATA,
     SAVES,
     RANKS,

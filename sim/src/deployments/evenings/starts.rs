@@ -69,7 +69,6 @@ impl Evening<'_> {
             newest_log: LogEnd::default(),
             heard: BTreeSet::new(),
             companions: Vec::new(),
-            met: BTreeSet::new(),
         });
     }
 
@@ -160,7 +159,6 @@ impl Evening<'_> {
             None => settings.host(),
         }
         settings.max_players = start.max_players;
-        settings.keeps_format_version = start.keeps_format_version;
         settings.avoids_two_voters = start.avoids_two_voters;
         settings.replaces_other_lobby = start.replaces_other_lobby;
         settings.rejoins_if_damaged = start.rejoins_if_damaged;

@@ -85,13 +85,6 @@ impl Evening<'_> {
         self.run_of(present.n).is_steady = true;
         self.run_of(present.n).companions =
             self.group_of(present).iter().map(|it| it.pid).collect();
-        let met = if present.leads() {
-            self.group_of(present)
-        } else {
-            self.reached_by(present, Bound::Certain)
-        };
-        let met = Vec::from_iter(met.iter().map(|other| other.peer()));
-        self.run_of(present.n).met.extend(met);
 
         let player = &mut self.players[present.n];
         player.seat = Some(Seat { group: present.status.group, id: present.peer().id });

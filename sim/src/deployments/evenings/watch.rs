@@ -36,7 +36,6 @@ impl Evening<'_> {
 
         for player in &self.present {
             self.world.judge(self.check_refusal(player));
-            self.world.judge(self.check_version(player));
         }
         for player in self.present.clone() {
             self.check_rank(&player);

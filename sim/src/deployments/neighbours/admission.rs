@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use hamok::clients::{AtMost, GatewayInput, GatewayOutput, Rights};
-use hamok::{Emitter, Failure, Map, NotExecuted, Refusal, set_state_limit};
+use hamok::{Emitter, Failure, Map, Refusal, set_state_limit};
 
 use super::errands::Errand;
 use super::group::{Group, Process, Tuning};
@@ -102,24 +102,13 @@ fn hang_checks(group: &mut Group, user: Process) -> Checked {
 }
 
 pub(super) fn run_subscriptions(mut errand: Errand) -> Checked {
-    let is_old = errand.rng.chance(500_000);
-    let mut tuning = Tuning::default();
-    if is_old {
-        tuning.configure = |config| config.newest_version = 4;
-    }
-    let mut group = errand.group(tuning);
+    let mut group = errand.group(Tuning::default());
     let user = group.connect(Rights::trusted("eve"));
 
     group.retry(Process::HOST, COUNT.add((), 1))?;
-    if !is_old {
-        group.retry(Process::HOST, set_state_limit(Some(1)))?;
-    }
+    group.retry(Process::HOST, set_state_limit(Some(1)))?;
     let result =
         group.perform(user, async |node| Ok(node.retry(NEWS.subscribe("sports", ())).await))?;
-    let names_cause = match result {
-        Err(Failure::NotExecuted(NotExecuted::GroupTooOld { .. })) => is_old,
-        Err(Failure::Refused(Refusal::StateFull { .. })) => !is_old,
-        Ok(_) | Err(_) => false,
-    };
+    let names_cause = matches!(result, Err(Failure::Refused(Refusal::StateFull { .. })));
     require(names_cause, format_args!("a subscription that cannot work ends with {result:?}"))
 }

@@ -1,7 +1,7 @@
 //! Addresses that cannot work, and names with several addresses.
 
 use hamok::ProblemKind;
-use hamok_sim::deployments::{Cut, Dialect, Spec, World};
+use hamok_sim::deployments::{Cut, Spec, World};
 
 use super::{MS, SECOND, newcomer};
 
@@ -51,14 +51,13 @@ fn addresses_that_do_not_answer_are_passed_over() {
 #[test]
 fn a_server_joins_although_a_bit_of_its_address_has_flipped_in_a_handshake() {
     // The address begins after the length, the header, the name of the cluster and the id.
-    let cases = (24..44).flat_map(|byte| [(byte, Dialect::Current), (byte, Dialect::FirstRelease)]);
-    for (byte, dialect) in cases {
+    for byte in 24..44 {
         let world = &mut World::new(1);
         world.set_links(|link| link.round_trip = 20 * MS);
         let [first, second] = world.addresses();
         world.start_ready(Spec::new(&first, &[]));
 
-        let joiner = world.start(Spec::new(&second, std::slice::from_ref(&first)).dialect(dialect));
+        let joiner = world.start(Spec::new(&second, std::slice::from_ref(&first)));
         world.host(&first).damage.flips[0] = Some(8 * byte + 1);
         world.ready(joiner);
         assert_eq!(world.host(&first).damage.flips[0], None);

@@ -1,7 +1,7 @@
 //! Servers that start from copies of one data folder.
 
 use hamok::{Lock, ProblemKind};
-use hamok_sim::deployments::{Cut, Dialect, Spec, World};
+use hamok_sim::deployments::{Cut, Spec, World};
 
 use super::{MS, SECOND, newcomer, three_with_disks};
 
@@ -87,40 +87,4 @@ fn servers_that_were_all_restored_from_one_copy_report_it() {
     }
     let text = world.refusal(first, ProblemKind::MajorityLost);
     assert!(text.contains("copies") && text.contains("recover("), "{text}");
-}
-
-#[test]
-fn a_copy_is_refused_although_its_second_survey_reaches_nobody() {
-    let world = &mut World::new(1);
-    let (seeds, folders, _) = three_with_disks(world);
-    world.set_links(|link| link.round_trip = 200 * MS);
-    let (copy, begun) = (newcomer(world, &seeds).folder(world.copy_of(folders[0])), world.now());
-    let copy = world.launch(copy);
-    // The original has replied. The other members still ask it.
-    world.run_for(600 * MS);
-    world.cut(copy, Cut::Host, 4 * SECOND);
-    world.started(copy).expect_err("it is a copy");
-    assert!(world.now() - begun > 4 * SECOND, "two surveys had ended before the outage");
-}
-
-/// The handshake of an older server has no checksum. One bit turned a reply into that of a rival, and the server stopped.
-#[test]
-fn a_flipped_bit_in_a_reply_does_not_look_like_a_copy() {
-    let finds_conflict = |bit: &usize| {
-        let world = &mut World::new(1);
-        // The first and the last address differ in one bit.
-        let [first, _, last] = world.addresses();
-        let member = world.start_ready(Spec::new(&first, &[]).dialect(Dialect::WithoutStreams));
-        world.host(&last).damage.flips[0] = Some(*bit);
-        let begun = world.now();
-        let joiner = world.start(Spec::new(&last, &[first]));
-        // Only a conflict delays a start for so long.
-        let has_waited = world.now() - begun >= 10 * SECOND;
-        world.ready(joiner);
-        assert_eq!(world.host(&last).damage.flips[0], None);
-        assert_eq!(world.status(joiner).group, world.status(member).group);
-        has_waited
-    };
-    // The reply has fewer bytes. One bit names a rival, and another one the address of the joiner.
-    assert!((0..8 * 160).filter(finds_conflict).count() >= 2);
 }

@@ -3,29 +3,24 @@
 use std::time::Duration;
 
 use hamok::{Config, Map, Ticks};
-use hamok_sim::deployments::Dialect::{self, Current, WithoutStreams};
 use hamok_sim::deployments::{Cut, Pid, Spec, World};
 
 use super::{MS, SECOND, as_lobby, newcomer};
 
 const VALUES: Map<u64, String> = Map::new("values");
 
-fn group<const N: usize>(
-    world: &mut World,
-    dialect: Dialect,
-    configure: fn(&mut Config),
-) -> ([String; N], Vec<Pid>) {
+fn group<const N: usize>(world: &mut World, configure: fn(&mut Config)) -> ([String; N], Vec<Pid>) {
     let seeds = world.addresses();
-    let spec = |seed: &String| Spec::new(seed, &seeds).dialect(dialect).configure(configure);
+    let spec = |seed: &String| Spec::new(seed, &seeds).configure(configure);
     let nodes = world.group(seeds.iter().map(spec));
     (seeds, nodes)
 }
 
 /// Starts an only voter and a learner. Their link decides nothing but the time that data takes.
-fn pair(world: &mut World, dialect: Dialect) -> ([String; 2], [Pid; 2]) {
+fn pair(world: &mut World) -> ([String; 2], [Pid; 2]) {
     let all = world.addresses::<2>();
     let spec = |n: usize| Spec::new(&all[n], &all[..1]).with(|it| it.is_voter = n == 0);
-    let nodes = world.group([0, 1].map(|n| spec(n).dialect(dialect).configure(patient)));
+    let nodes = world.group([0, 1].map(|n| spec(n).configure(patient)));
     (all, [nodes[0], nodes[1]])
 }
 
@@ -48,11 +43,11 @@ fn catch_up(world: &mut World, [from, to]: [Pid; 2], mut watch: impl FnMut(&Worl
 #[test]
 fn all_nodes_write_soon_after_an_outage() {
     let cuts = [Cut::All, Cut::Host, Cut::Incoming, Cut::Outgoing, Cut::AllRejected];
-    for (cut, dialect) in cuts.into_iter().flat_map(|cut| [(cut, Current), (cut, WithoutStreams)]) {
+    for cut in cuts {
         // Half of the outages hit the leader, and half of the groups have clients.
         let times = [0, 1, 2, 3].map(|run| {
             let world = &mut World::new(run as u64);
-            let (_, nodes) = group::<3>(world, dialect, |_| {});
+            let (_, nodes) = group::<3>(world, |_| {});
             if run < 2 {
                 nodes.iter().for_each(|node| start_client(world, *node));
             }
@@ -65,7 +60,7 @@ fn all_nodes_write_soon_after_an_outage() {
             nodes.iter().for_each(|node| world.write(*node, 1));
             world.now() - healed
         });
-        assert!(times.iter().all(|it| *it < 2 * SECOND), "{cut:?}, {dialect:?}: {times:?}");
+        assert!(times.iter().all(|it| *it < 2 * SECOND), "{cut:?}: {times:?}");
     }
 }
 
@@ -81,7 +76,7 @@ fn start_client(world: &mut World, node: Pid) {
 #[test]
 fn large_values_arrive_although_packets_are_lost() {
     let world = &mut World::new(1);
-    let (_, nodes) = group::<3>(world, Current, patient);
+    let (_, nodes) = group::<3>(world, patient);
     world.set_links(|link| (link.round_trip, link.loss) = (20 * MS, 50_000));
     nodes.into_iter().for_each(|node| world.write_bytes(node, 0, 300_000));
 }
@@ -90,7 +85,7 @@ fn large_values_arrive_although_packets_are_lost() {
 fn a_large_value_crosses_slow_links_once_and_causes_no_election() {
     const BYTES: usize = 900_000;
     let world = &mut World::new(1);
-    let (seeds, nodes) = group::<3>(world, Current, patient);
+    let (seeds, nodes) = group::<3>(world, patient);
     // A value needs longer than the longest election timeout.
     world.set_links(|link| link.bytes_per_second = Some(350_000));
     let follower = nodes[(world.leader(&nodes).expect("it has written") + 1) % 3];
@@ -108,7 +103,7 @@ fn heartbeats_wait_briefly_and_the_link_is_used_fully() {
     for (speed, round_trip) in [(100_000, 2), (1_000_000, 2), (1_000_000, 100), (3_000_000, 100)] {
         let world = &mut World::new(1);
         world.set_links(|link| link.round_trip = round_trip * MS);
-        let (_, nodes) = pair(world, Current);
+        let (_, nodes) = pair(world);
         world.set_links(|link| link.bytes_per_second = Some(speed));
         (0..speed / 100_000).for_each(|_| world.write_bytes(nodes[0], 0, 500_000));
         let mut last = (0, world.now());
@@ -127,7 +122,7 @@ fn a_stream_continues_on_the_next_connection_without_loss_or_repetition() {
     let world = &mut World::new(1);
     // No connection lasts for one large message.
     world.host("10.0.0.1:7401").connections_last = Some(30_000);
-    let (_, nodes) = pair(world, Current);
+    let (_, nodes) = pair(world);
     for bytes in [100_000, 4_096, 4_097].into_iter().chain(1..500) {
         world.write_bytes(nodes[0], 0, bytes);
     }
@@ -156,20 +151,18 @@ fn a_stream_that_its_receiver_has_ended_does_not_start_again() {
 
 #[test]
 fn a_link_that_is_so_slow_that_it_seems_silent_delivers() {
-    for (dialect, speed, bytes) in [(Current, 5_000, 10_000), (WithoutStreams, 20_000, 200_000)] {
-        let world = &mut World::new(1);
-        let (_, nodes) = pair(world, dialect);
-        world.set_links(|link| link.bytes_per_second = Some(speed));
-        world.write_bytes(nodes[0], 0, bytes);
-        let time = catch_up(world, nodes, |_| {});
-        assert!(time < 12 * SECOND, "{dialect:?}: {time:?}");
-    }
+    let world = &mut World::new(1);
+    let (_, nodes) = pair(world);
+    world.set_links(|link| link.bytes_per_second = Some(5_000));
+    world.write_bytes(nodes[0], 0, 10_000);
+    let time = catch_up(world, nodes, |_| {});
+    assert!(time < 12 * SECOND, "{time:?}");
 }
 
 #[test]
 fn a_receiver_that_pauses_loses_nothing() {
     let world = &mut World::new(1);
-    let (_, nodes) = pair(world, Current);
+    let (_, nodes) = pair(world);
     world.pause(nodes[1], 4 * SECOND);
     (0..5).for_each(|key| world.write_bytes(nodes[0], key, 50_000));
     catch_up(world, nodes, |_| {});
@@ -179,10 +172,10 @@ fn a_receiver_that_pauses_loses_nothing() {
 
 #[test]
 fn a_link_is_back_within_seconds_after_a_flipped_bit() {
-    for (dialect, has_load) in [(Current, false), (WithoutStreams, false), (WithoutStreams, true)] {
+    for has_load in [false, true] {
         let world = &mut World::new(1);
         // Each write needs both nodes.
-        let (seeds, nodes) = group::<2>(world, dialect, |_| {});
+        let (seeds, nodes) = group::<2>(world, |_| {});
         if has_load {
             start_client(world, nodes[0]);
         }
@@ -192,11 +185,7 @@ fn a_link_is_back_within_seconds_after_a_flipped_bit() {
             let begun = world.now();
             nodes.iter().for_each(|node| world.write(*node, 1));
             assert_eq!(world.host(&seeds[1]).damage.flips[1], None);
-            assert!(
-                world.now() - begun < 7 * SECOND,
-                "{dialect:?}, {bit}: {:?}",
-                world.now() - begun
-            );
+            assert!(world.now() - begun < 7 * SECOND, "{bit}: {:?}", world.now() - begun);
         }
     }
 }
@@ -205,33 +194,13 @@ fn a_link_is_back_within_seconds_after_a_flipped_bit() {
 fn a_link_is_replaced_if_a_proxy_swallows_whole_frames() {
     for bytes in [1, 5_000, 16 << 10, 40_000] {
         let world = &mut World::new(1);
-        let (all, nodes) = pair(world, Current);
+        let (all, nodes) = pair(world);
         world.write_bytes(nodes[0], 0, 300_000);
         world.host(&all[1]).damage.swallows = bytes;
         world.write_bytes(nodes[0], 1, 300_000);
         let time = catch_up(world, nodes, |_| {});
         assert!(world.host(&all[1]).damage.swallows == 0 && time < 8 * SECOND, "{bytes}: {time:?}");
     }
-}
-
-/// A server without streams closes a connection when the handshake of the next one arrives.
-#[test]
-fn attempts_to_reach_a_former_member_do_not_disturb_the_successor_at_its_address() {
-    let world = &mut World::new(1);
-    let seeds = world.addresses::<3>();
-    let [a, b, c, successor] = [0, 1, 2, 2].map(|n| {
-        Spec::new(&seeds[n], &seeds)
-            .dialect(WithoutStreams)
-            .folder(world.folder())
-            .configure(as_lobby)
-    });
-    let nodes = world.group([a, b, c]);
-    world.write_bytes(nodes[0], 0, 600_000);
-    world.kill(nodes[2]);
-    world.set_links(|link| (link.round_trip, link.bytes_per_second) = (250 * MS, Some(2_000_000)));
-    let begun = world.now();
-    world.start_ready(successor);
-    assert!(world.now() - begun < 10 * SECOND, "{:?}", world.now() - begun);
 }
 
 #[test]

@@ -122,11 +122,12 @@ fn a_new_voter_that_never_catches_up_is_reported() {
 }
 
 #[test]
-fn a_group_whose_version_has_no_limit_of_the_state_reports_that() {
-    for (version, is_reported) in [(3, true), (4, false)] {
+fn a_group_without_a_limit_of_the_state_reports_that() {
+    for limit in [None, Some(1 << 20)] {
         let world = &mut World::new(1);
-        let spec = newcomer(world, &[]).configure(move |it| it.newest_version = version);
-        world.start_ready(spec);
-        assert_eq!(logs(world, [ProblemKind::NoStateLimit]), [is_reported]);
+        let spec = newcomer(world, &[]);
+        let node = world.start_ready(spec);
+        world.spawn(node, async move |node| drop(node.call(hamok::set_state_limit(limit)).await));
+        assert_eq!(logs(world, [ProblemKind::NoStateLimit]), [limit.is_none()]);
     }
 }

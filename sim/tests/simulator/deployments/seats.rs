@@ -1,10 +1,9 @@
 //! Servers that move, and servers that replace others.
 
 use hamok::{Cluster, Event, Ticks, transfer_leadership};
-use hamok_sim::deployments::{Cut, Dialect, ServerProfile, Spec, World, simulate};
-use hamok_sim::{Settings, Simulation};
+use hamok_sim::deployments::{Spec, World};
 
-use super::{MS, SECOND, newcomer, three_with_disks};
+use super::{newcomer, three_with_disks};
 
 #[test]
 fn servers_without_disks_restart_at_new_addresses() {
@@ -118,68 +117,4 @@ fn a_new_address_is_not_appended_while_leadership_is_transferred() {
     }
     cluster.advance(Ticks::new(20));
     assert!(is_published(&cluster));
-}
-
-/// A leader of the first release replaces a member only by a server with its id.
-#[test]
-fn beside_the_first_release_a_new_server_takes_only_the_id_of_a_member_that_stays_silent() {
-    for (outage, inherits) in [(4 * SECOND, false), (60 * SECOND, true)] {
-        let world = &mut World::new(1);
-        let seeds = world.addresses::<3>();
-        let old = |seed: &String| Spec::new(seed, &seeds).dialect(Dialect::FirstRelease);
-        let nodes = world.group(seeds.iter().map(old));
-        let silent = nodes[(world.leader(&nodes).expect("it has one") + 1) % 3];
-        world.cut(silent, Cut::Host, outage);
-
-        let spec = newcomer(world, &seeds);
-        let new = world.start_ready(spec);
-        let [old_id, new_id] = [silent, new].map(|pid| world.status(pid).identity.peer.id);
-        assert_eq!(old_id == new_id, inherits, "{outage:?}");
-    }
-}
-
-/// A member is paused for twelve seconds, and wakes before the group has replaced it.
-#[test]
-fn beside_the_first_release_a_restart_helps_a_server_that_has_the_id_of_a_running_member() {
-    let seed = 82_193_551;
-    let plan = ServerProfile::Deployments.plan(&Settings::new(), seed);
-    let run = simulate(Simulation::new(seed).plan(plan), false);
-    assert!(run.report.passed(), "{}", run.report);
-
-    let restarts = run.trace.matches("which reports CopiedData").count();
-    assert!(
-        run.trace.contains("already runs as the same member") && restarts == 1,
-        "{}",
-        run.trace
-    );
-}
-
-/// The first release does not name its group, so the two servers only see that their members differ.
-#[test]
-fn a_server_joins_again_if_the_only_voter_of_the_first_release_has_lost_its_admission() {
-    let world = &mut World::new(1);
-    let seeds = world.addresses::<1>();
-    let folder = world.folder();
-    let voter = || Spec::new(&seeds[0], &seeds).dialect(Dialect::FirstRelease).folder(folder);
-    let first = world.start_ready(voter());
-    world.write(first, 0);
-    world.run_for(SECOND);
-
-    world.set_disk_hung(folder, true);
-    let address = world.address();
-    let second_folder = world.folder();
-    let joiner = || Spec::new(&address, &seeds).folder(second_folder);
-    let second = world.start(joiner());
-    world.wait_until("it has the admission", |it| it.members(second) == 2);
-    world.run_for(100 * MS);
-    world.kill(second);
-    world.cut_power(first, 100 * MS);
-    world.set_disk_hung(folder, false);
-    world.run_for(SECOND);
-
-    let first = world.start(voter());
-    assert_eq!(world.members(first), 1);
-    let second = world.start_ready(joiner());
-    world.write(second, 1);
-    world.wait_until("no problem is reported", |it| it.status(second).problem.is_none());
 }

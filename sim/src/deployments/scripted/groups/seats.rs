@@ -1,17 +1,14 @@
 //! When the seat of a member becomes free, and who takes it.
 
-use super::stage::{GroupStage, MS, Members, SEATS, SECOND, addresses};
+use super::stage::{GroupStage, MS, Members, SEATS, SECOND};
 use crate::deployments::checks::LIMITS;
-use crate::deployments::faults::Cut;
 use crate::deployments::scripted::runner::tests;
 use crate::deployments::world::World;
-use crate::setup::servers::Dialect;
 
 tests! {
     seeds: 2;
     member_ends,
     successor_starts,
-    successor_joins_first_release,
 }
 
 /// Only a voter without a disk that raises the majority is removed soon: at once if its process has certainly
@@ -80,31 +77,4 @@ fn successor_starts(stage: &mut GroupStage) {
             world.checks.streams().sent_to(former.id) == sent
         });
     }
-}
-
-/// The first release only replaces a member by a server with its id. A member that is briefly silent keeps that.
-fn successor_joins_first_release(stage: &mut GroupStage) {
-    stage.has_disks = stage.rng.chance(300_000);
-    let sites = stage.sites(3);
-    let seeds = addresses(&sites);
-    let specs = sites.iter().map(|site| site.spec(&seeds).dialect(Dialect::FirstRelease));
-    let mut pids = stage.world.group(specs);
-    let n = (stage.leader(&pids) + 1) % 3;
-    let former = stage.world.status(pids[n]).identity.peer.id;
-
-    let has_ended = stage.rng.chance(650_000);
-    let keeps_address = has_ended && stage.either();
-    if has_ended {
-        stage.world.kill(pids.remove(n));
-    } else {
-        stage.world.cut(pids[n], Cut::Host, 3 * SECOND);
-    }
-    let site = if keeps_address { stage.emptied(&sites[n]) } else { stage.site() };
-    let successor = stage.world.launch(site.spec(&seeds));
-    let time = if has_ended { SECOND } else { 6 * SECOND };
-    stage.within(time, "it starts", |world| world.has_node(successor));
-
-    let has_id = stage.world.status(successor).identity.peer.id == former;
-    let is_right = has_id == (keeps_address || has_ended && !stage.has_disks);
-    stage.require(is_right, SEATS, &format!("the new server has the id {former}: {has_id}"));
 }

@@ -9,7 +9,6 @@ use crate::deployments::faults::Cut;
 use crate::deployments::journal::Act;
 use crate::deployments::scripted::runner::tests;
 use crate::deployments::spec::Spec;
-use crate::setup::servers::Dialect;
 
 tests! {
     seeds: 2;
@@ -18,8 +17,6 @@ tests! {
     ServerStage::refused_dials,
     ServerStage::short_connections,
     ServerStage::several_targets,
-    ServerStage::displaced_member,
-    ServerStage::outage_without_streams,
 }
 
 impl ServerStage {
@@ -27,7 +24,7 @@ impl ServerStage {
     fn short_outage(&mut self) {
         let round_trip = self.rng.between(10, 100);
         self.world.set_links(|link| link.round_trip = Duration::from_millis(round_trip));
-        let pair = self.pair(Dialect::Current, |_| {});
+        let pair = self.pair(|_| {});
         let Pair { leader, learner } = pair;
         let address = self.address(learner);
 
@@ -66,7 +63,7 @@ impl ServerStage {
 
     /// A stream ends after five seconds of silence. Older messages from an outage are not delivered afterwards.
     fn long_pause(&mut self) {
-        let pair = self.pair(Dialect::Current, |_| {});
+        let pair = self.pair(|_| {});
         let Pair { leader, learner } = pair;
         self.world.cut(leader, Cut::AllRejected, Duration::from_secs(3));
         self.run(3_000);
@@ -107,7 +104,7 @@ impl ServerStage {
 
     /// A server dials a closed port several times per second, and a server that refuses it about once per second.
     fn refused_dials(&mut self) {
-        let Pair { leader, learner } = self.pair(Dialect::Current, |_| {});
+        let Pair { leader, learner } = self.pair(|_| {});
         let address = self.address(learner);
         self.world.kill(learner);
         self.run(3_000);
@@ -141,7 +138,7 @@ impl ServerStage {
 
     /// The pause grows with each connection that ends soon. One that has lasted is opened again at once.
     fn short_connections(&mut self) {
-        let Pair { leader, learner } = self.pair(Dialect::Current, |_| {});
+        let Pair { leader, learner } = self.pair(|_| {});
         for _ in 0..2 {
             for longest in [0, 50, 100, 200, 400, 400] {
                 self.begin();
@@ -192,42 +189,5 @@ impl ServerStage {
             &self.logged(learner, Level::Debug, "accepted"),
             20..110,
         );
-    }
-
-    /// The link to a former member rests while another member has its address.
-    fn displaced_member(&mut self) {
-        let pids = self.voters(3, &|spec| spec);
-        let leader = pids[0];
-        let address = self.address(pids[2]);
-        self.world.kill(pids[2]);
-        let spec = Spec::new(&address, &[self.address(leader)]).folder(self.world.folder());
-        let successor = self.start(spec.with(|settings| settings.is_voter = false));
-        self.settle();
-        self.run(5_000);
-        self.same(
-            "dials of a displaced member",
-            self.logged(leader, Level::Debug, "cannot connect"),
-            vec![],
-        );
-        self.same(
-            "new links of its successor",
-            self.logged(successor, Level::Debug, "accepted"),
-            vec![],
-        );
-    }
-
-    /// Without streams, too, all servers write long before TCP would repeat its packets.
-    fn outage_without_streams(&mut self) {
-        let pids = self.voters(3, &|spec| spec.dialect(Dialect::WithoutStreams));
-        let cut = *self.rng.pick(&[Cut::All, Cut::Host, Cut::Incoming, Cut::Outgoing]);
-        let outage = self.rng.between(7_500, 8_000);
-        self.world.cut(*self.rng.pick(&pids), cut, Duration::from_millis(outage));
-        self.run(outage);
-
-        self.begin();
-        for pid in pids {
-            self.world.write(pid, 1);
-        }
-        self.within("the recovery without streams", self.elapsed(), ..4_500);
     }
 }

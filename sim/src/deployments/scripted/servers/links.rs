@@ -8,7 +8,6 @@ use hamok_server::Level;
 use super::stage::{Pair, ServerStage, longest_gap};
 use crate::deployments::journal::Act;
 use crate::deployments::scripted::runner::tests;
-use crate::setup::servers::Dialect;
 
 tests! {
     seeds: 2;
@@ -17,7 +16,6 @@ tests! {
     ServerStage::narrow_link,
     ServerStage::wide_link,
     ServerStage::crawling_link,
-    ServerStage::stalled_link,
     ServerStage::swallowed_frames,
 }
 
@@ -25,8 +23,7 @@ impl ServerStage {
     /// An idle group only sends heartbeats and surveys, and a write takes one round trip for each hop.
     fn healthy_links(&mut self) {
         let round_trip = self.draw_round_trip(100);
-        let dialect = self.draw_dialect();
-        let pair = self.pair(dialect, patient);
+        let pair = self.pair(patient);
         let Pair { leader, learner } = pair;
         self.run(20_000);
 
@@ -65,9 +62,7 @@ impl ServerStage {
 
     /// A link without messages is closed after a minute. A link with messages stays open.
     fn unused_links(&mut self) {
-        let dialect = self.draw_dialect();
-        let pids =
-            self.voters(3, &|spec| spec.dialect(dialect).with(|settings| settings.tick *= 10));
+        let pids = self.voters(3, &|spec| spec.with(|settings| settings.tick *= 10));
         self.execute(pids[0], hamok::transfer_leadership(Some(self.id(pids[1]))));
         self.run(2_000);
         self.begin();
@@ -84,7 +79,7 @@ impl ServerStage {
     /// Large values use most of the bandwidth, and heartbeats overtake them.
     fn narrow_link(&mut self) {
         let round_trip = self.draw_round_trip(100);
-        let pair = self.pair(Dialect::Current, patient);
+        let pair = self.pair(patient);
         let rate = self.rng.magnitude(80_000, 500_000);
         self.world.set_links(|link| link.bytes_per_second = Some(rate as u32));
         for key in 0..4 {
@@ -116,55 +111,31 @@ impl ServerStage {
 
     /// The window grows with each round trip, and acknowledgements become rarer.
     fn wide_link(&mut self) {
-        for dialect in [Dialect::Current, Dialect::WithoutStreams] {
-            let round_trip = self.draw_round_trip(60);
-            let pair = self.pair(dialect, patient);
-            for key in 0..3 {
-                self.submit(pair.leader, key, 300_000);
-            }
-            self.world.write(pair.leader, 0);
-            self.catch_up(pair);
-
-            let trips = if dialect == Dialect::Current { 8 } else { 3 };
-            self.within("the time for 900 KB", self.elapsed(), ..15 + trips * round_trip);
-            self.within("the replies to 900 KB", self.count(pair.learner, &Act::Sends), ..40);
-            self.is_quiet(pair);
+        let round_trip = self.draw_round_trip(60);
+        let pair = self.pair(patient);
+        for key in 0..3 {
+            self.submit(pair.leader, key, 300_000);
         }
+        self.world.write(pair.leader, 0);
+        self.catch_up(pair);
+
+        self.within("the time for 900 KB", self.elapsed(), ..15 + 8 * round_trip);
+        self.within("the replies to 900 KB", self.count(pair.learner, &Act::Sends), ..40);
+        self.is_quiet(pair);
     }
 
     /// A link delivers even if one frame takes so long that the link seems silent.
     fn crawling_link(&mut self) {
-        for (dialect, rate, bytes) in
-            [(Dialect::Current, 5_000, 10_000), (Dialect::WithoutStreams, 20_000, 240_000)]
-        {
-            let pair = self.pair(dialect, patient);
-            self.world.host(&self.address(pair.leader)).link.bytes_per_second = Some(rate);
-            self.world.write_bytes(pair.leader, 0, bytes);
-            self.catch_up(pair);
-            self.within("the time on a crawling link", self.elapsed(), ..20_000);
-            self.world.kill(pair.leader);
-            self.world.kill(pair.learner);
-        }
-    }
-
-    /// A connection without a stream ends if its receiver accepts no bytes for ten seconds.
-    fn stalled_link(&mut self) {
-        let pair = self.pair(Dialect::WithoutStreams, patient);
-        self.world.pause(pair.learner, Duration::from_secs(12));
-        self.world.write_bytes(pair.leader, 0, 900_000);
-        self.run(11_000);
-        self.once(
-            "the end of a stalled link",
-            &self.logged(pair.leader, Level::Debug, "ended id"),
-            10_000..10_300,
-        );
-        self.within("the steps during a stall", self.journal().steps as u64, ..500);
+        let pair = self.pair(patient);
+        self.world.host(&self.address(pair.leader)).link.bytes_per_second = Some(5_000);
+        self.world.write_bytes(pair.leader, 0, 10_000);
         self.catch_up(pair);
+        self.within("the time on a crawling link", self.elapsed(), ..20_000);
     }
 
     /// Without the swallowed frames, the two ends count differently. The sender begins a new stream.
     fn swallowed_frames(&mut self) {
-        let pair = self.pair(Dialect::Current, patient);
+        let pair = self.pair(patient);
         for bytes in [1, 5_000, 16 << 10, 40_000] {
             self.begin();
             self.world.host(&self.address(pair.learner)).damage.swallows = bytes;
@@ -178,10 +149,6 @@ impl ServerStage {
         let round_trip = self.rng.magnitude(2, longest);
         self.world.set_links(|link| link.round_trip = Duration::from_millis(round_trip));
         round_trip
-    }
-
-    fn draw_dialect(&mut self) -> Dialect {
-        *self.rng.pick(&[Dialect::Current, Dialect::Current, Dialect::WithoutStreams])
     }
 
     /// No connection has ended or was replaced, no message was dropped, and nothing was logged.

@@ -9,7 +9,6 @@ use super::stage::{Pair, ServerStage};
 use crate::deployments::journal::Act;
 use crate::deployments::pid::Pid;
 use crate::deployments::scripted::runner::tests;
-use crate::setup::servers::Dialect;
 
 tests! {
     seeds: 2;
@@ -22,7 +21,7 @@ const DAY: i64 = 86_400;
 
 impl ServerStage {
     fn measurements(&mut self) {
-        let pair = self.pair(Dialect::Current, |_| {});
+        let pair = self.pair(|_| {});
         self.measure_space(pair.leader);
         for role in [Own, Intermediate, Authority, Operators] {
             self.measure_certificates(pair.leader, role);

@@ -5,8 +5,8 @@ use hamok_server::{Connection, Level};
 
 use super::stage::ServerStage;
 use super::terminal::{
-    ALL_FEATURES, HAS_CHECKSUM, LAST_PIECE, NO_FEATURES, PIECE, RECEIVED, START, TERMINAL_ID,
-    Terminal, WHOLE, Welcome, frame, hello, numbers, with_length,
+    FEATURES, LAST_PIECE, PIECE, RECEIVED, START, TERMINAL_ID, Terminal, WHOLE, Welcome, frame,
+    hello, numbers, with_length,
 };
 use crate::deployments::journal::Act;
 use crate::deployments::scripted::runner::tests;
@@ -15,7 +15,6 @@ tests! {
     seeds: 2;
     ServerStage::received_stream,
     ServerStage::damaged_frames,
-    ServerStage::received_plain_frames,
 }
 
 impl ServerStage {
@@ -114,66 +113,29 @@ impl ServerStage {
         let mut flipped = numbers(START, &[99, 0]);
         flipped[8 + self.rng.below(16)] ^= 1;
         for start in [flipped, numbers(RECEIVED, &[99, 0]), numbers(START, &[99, 0, 0])] {
-            let connection = self.introduce(&terminal, ALL_FEATURES);
+            let connection = self.introduce(&terminal);
             terminal.send(self, connection, &start);
             self.require(terminal.is_closed(connection), "a stream begins with a damaged frame");
         }
     }
 
-    /// Without a stream, a frame must grow by 8 KiB in two seconds, and a flipped length is recognised.
-    fn received_plain_frames(&mut self) {
-        let terminal = Terminal::new(self);
-        let whole = with_length(&message_of(TERMINAL_ID));
-        let connection = self.introduce(&terminal, NO_FEATURES);
-        let mut flipped = whole.clone();
-        flipped[2] ^= 2 << self.rng.below(7);
-        terminal.send(self, connection, &flipped);
-        terminal.is_closed_at(self, connection, 2_000);
-        self.once(
-            "the warning about a length",
-            &self.logged(terminal.server, Level::Warn, "damaged"),
-            2_000..2_100,
-        );
-
-        let connection = self.introduce(&terminal, NO_FEATURES);
-        terminal.send(self, connection, &100_000_u32.to_be_bytes());
-        self.run(1_000);
-        for bytes in [1, 8_192, 9_000, 8_191] {
-            self.require(!terminal.is_closed(connection), "a frame that grows was given up");
-            terminal.send(self, connection, &vec![0; bytes]);
-            self.run(2_000);
-        }
-        self.once(
-            "the end of a slow frame",
-            &self.logged(terminal.server, Level::Debug, "timed out"),
-            8_000..8_400,
-        );
-
-        let connection = self.introduce(&terminal, NO_FEATURES);
-        self.run(9_000);
-        terminal.send(self, connection, &whole.repeat(3));
-        self.has_delivered(&terminal, 3);
-        terminal.is_closed_at(self, connection, 189_000);
-        self.same("the replies without a stream", terminal.take(connection), vec![]);
-    }
-
     /// Completes a handshake, and begins a measurement.
-    fn introduce(&mut self, terminal: &Terminal, features: u8) -> Connection {
+    fn introduce(&mut self, terminal: &Terminal) -> Connection {
         self.begin();
         let connection = terminal.connect(self);
-        terminal.send(self, connection, &with_length(&hello("hamok", "10.0.9.9:7401", features)));
+        terminal.send(self, connection, &with_length(&hello("hamok", "10.0.9.9:7401")));
         let welcome = terminal.take(connection);
         let body = postcard::take_from_bytes::<Welcome<'_>>(welcome.get(10..).unwrap_or_default());
         self.same(
             "the features of a server",
             body.ok().and_then(|(_, rest)| rest.first()),
-            Some(&(ALL_FEATURES | HAS_CHECKSUM)),
+            Some(&FEATURES),
         );
         connection
     }
 
     fn open_stream(&mut self, terminal: &Terminal, id: u64, position: u64) -> Connection {
-        let connection = self.introduce(terminal, ALL_FEATURES);
+        let connection = self.introduce(terminal);
         terminal.send(self, connection, &numbers(START, &[id, position]));
         connection
     }

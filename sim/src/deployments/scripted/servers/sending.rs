@@ -3,10 +3,9 @@
 use hamok_server::Level;
 
 use super::stage::ServerStage;
-use super::terminal::{ALL_FEATURES, NO_FEATURES, RECEIVED, Terminal, numbers};
+use super::terminal::{RECEIVED, Terminal, numbers};
 use crate::deployments::journal::Act;
 use crate::deployments::scripted::runner::tests;
-use crate::setup::servers::Dialect;
 
 tests! {
     seeds: 2;
@@ -65,27 +64,22 @@ impl ServerStage {
             );
         }
 
-        terminal.welcome(id, "a:1", NO_FEATURES);
-        self.run(5_000);
-        self.once(
-            "a replacement with other features",
-            &self.logged(leader, Level::Debug, "another version"),
-            ..,
-        );
-
-        // A receiver without streams must send nothing.
-        terminal.welcome(id ^ 1, "a:1", NO_FEATURES);
+        terminal.welcome(id ^ 1, "a:1");
         self.begin();
-        terminal.send(self, terminal.link(), &[0]);
+        terminal.send(self, terminal.link(), &[0; 8]);
         self.run(1_000);
-        self.once("the end after a reply", &self.logged(leader, Level::Debug, "damaged"), ..3);
+        self.once(
+            "the end after a damaged reply",
+            &self.logged(leader, Level::Debug, "damaged"),
+            ..3,
+        );
         self.once(
             "the warning about another node",
             &self.logged(leader, Level::Warn, "address belongs to"),
             ..500,
         );
 
-        terminal.welcome(id, &"a".repeat(256), NO_FEATURES);
+        terminal.welcome(id, &"a".repeat(256));
         self.run(2_000);
         self.once(
             "the warning about an address",
@@ -96,7 +90,7 @@ impl ServerStage {
 
     /// At most 16 MiB wait for a receiver.
     fn full_queue(&mut self) {
-        let pair = self.pair(Dialect::Current, |config| {
+        let pair = self.pair(|config| {
             config.max_inflight_bytes = 64 << 20;
             config.max_log_bytes = 64 << 20;
         });
@@ -112,11 +106,11 @@ impl ServerStage {
     }
 
     fn substitute(&mut self) -> Substitute {
-        let pair = self.pair(Dialect::Current, |_| {});
+        let pair = self.pair(|_| {});
         let id = self.id(pair.learner).get();
         self.world.kill(pair.learner);
         let terminal = Terminal::at(self, &self.address(pair.learner), pair.leader);
-        terminal.welcome(id, &"a".repeat(255), ALL_FEATURES);
+        terminal.welcome(id, &"a".repeat(255));
         self.run(10);
         self.begin();
         Substitute { terminal, id }

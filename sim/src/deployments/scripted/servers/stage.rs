@@ -17,7 +17,6 @@ use crate::deployments::workload::VALUES;
 use crate::deployments::world::World;
 use crate::observation::Invariant;
 use crate::setup::Rng;
-use crate::setup::servers::Dialect;
 
 const EXPECTED: Invariant =
     Invariant::new("SD", "a server has the expected results, figures and times");
@@ -178,10 +177,10 @@ impl ServerStage {
         Spec::new(&self.world.address(), &[seed]).with(|settings| settings.is_voter = false)
     }
 
-    pub(super) fn pair(&mut self, dialect: Dialect, configure: fn(&mut Config)) -> Pair {
+    pub(super) fn pair(&mut self, configure: fn(&mut Config)) -> Pair {
         let spec = self.single().configure(configure);
         let leader = self.start(spec);
-        let spec = self.learner_of(leader).dialect(dialect).configure(configure);
+        let spec = self.learner_of(leader).configure(configure);
         let learner = self.start(spec);
         self.settle();
         Pair { leader, learner }

@@ -69,23 +69,17 @@ impl ServerStage {
         self.finds(leader, &[(StateTooLarge, &text), no_limit]);
     }
 
-    /// Advice names the command only if it can reach the server, and an upgrade only if a limit needs one.
+    /// Advice names the command only if it can reach the server.
     fn advice_on_state(&mut self) {
-        for (version, is_lobby, advice) in [
-            (3, false, "; upgrade all servers, and then set one with"),
-            (4, false, "; set one with"),
-            (4, true, "; set one"),
-        ] {
-            let mut spec = self.single().configure(move |config| config.newest_version = version);
+        for (is_lobby, advice) in [(false, "; set one with"), (true, "; set one")] {
+            let mut spec = self.single();
             spec.settings.serves_operators = true;
             if is_lobby {
                 spec = spec.with(Settings::host);
             }
             let pid = self.start(spec);
             self.run(500);
-            if version >= 4 {
-                self.execute(pid, set_state_limit(None));
-            }
+            self.execute(pid, set_state_limit(None));
 
             self.finds(pid, &[(NoStateLimit, advice)]);
             let command = format!("`hamok limit {} BYTES`", self.address(pid));

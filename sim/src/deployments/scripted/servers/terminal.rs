@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hamok_server::{Connection, Input, Output};
+use serde::Serialize;
 
 use super::stage::ServerStage;
 use crate::deployments::pid::Pid;
@@ -57,11 +58,9 @@ impl Terminal {
     }
 
     /// From now on, it gives this reply to the handshakes of links.
-    pub(super) fn welcome(&self, id: u64, address: &str, features: u8) {
+    pub(super) fn welcome(&self, id: u64, address: &str) {
         let card: Welcome<'_> = Ok((id, address, false, Vec::new()));
-        let mut reply = b"hamok\x01".to_vec();
-        postcard::to_extend(&(card, features), &mut reply).expect("it is plain data");
-        self.ports.borrow_mut().welcome = Some(with_length(&reply));
+        self.ports.borrow_mut().welcome = Some(with_length(&handshake(&card)));
     }
 
     /// Returns the connection that has last got that reply.
@@ -169,11 +168,25 @@ impl Program for Ports {
 }
 
 /// Returns the handshake of a node that wants to send messages.
-pub(super) fn hello(cluster: &str, address: &str, features: u8) -> Vec<u8> {
-    let introduction = (cluster, TERMINAL_ID, address, FOR_MESSAGES, features);
-    let mut hello = b"hamok\x01".to_vec();
-    postcard::to_extend(&introduction, &mut hello).expect("it is plain data");
-    hello
+pub(super) fn hello(cluster: &str, address: &str) -> Vec<u8> {
+    handshake(&(cluster, TERMINAL_ID, address, FOR_MESSAGES))
+}
+
+/// Returns the handshake of a running process that has no data.
+fn handshake(message: &impl Serialize) -> Vec<u8> {
+    let mut bytes = b"hamok\x01".to_vec();
+    postcard::to_extend(&(message, FEATURES), &mut bytes).expect("it is plain data");
+    // A profile with the process 77, the pid 0 and `is_running`. Its other fields are empty, and it is no probe.
+    bytes.extend([1, 77, 0, 1]);
+    bytes.extend([0; 13]);
+
+    let mut checksum = 0xcbf2_9ce4_8422_2325_u64;
+    for byte in &bytes {
+        checksum = (checksum ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+    }
+    bytes.extend(checksum.to_be_bytes());
+    bytes.extend(b"sum\xff");
+    bytes
 }
 
 pub(super) fn with_length(content: &[u8]) -> Vec<u8> {
@@ -204,8 +217,5 @@ pub(super) const PIECE: u8 = 2;
 pub(super) const LAST_PIECE: u8 = 3;
 pub(super) const RECEIVED: u8 = 4;
 
-/// Streams and bundles.
-pub(super) const ALL_FEATURES: u8 = 3;
-/// A terminal sends no checksum, like release 0.1.2.
-pub(super) const HAS_CHECKSUM: u8 = 4;
-pub(super) const NO_FEATURES: u8 = 0;
+/// Streams, bundles and a checksum.
+pub(super) const FEATURES: u8 = 7;

@@ -3,7 +3,7 @@
 use hamok_server::{Connection, FOR_OPERATORS, Input, Level};
 
 use super::stage::ServerStage;
-use super::terminal::{ALL_FEATURES, Terminal, hello, with_length};
+use super::terminal::{Terminal, hello, with_length};
 use crate::deployments::journal::Act;
 use crate::deployments::scripted::runner::tests;
 
@@ -42,11 +42,7 @@ impl ServerStage {
         }
 
         self.world.host(&self.address(terminal.pid)).is_operator = true;
-        self.refuse_visitor(
-            &terminal,
-            &with_length(&hello("hamok", "a:1", ALL_FEATURES)),
-            "that of an operator",
-        );
+        self.refuse_visitor(&terminal, &with_length(&hello("hamok", "a:1")), "that of an operator");
     }
 
     /// Each reason causes one warning. Only another version or cluster gets a reply.
@@ -58,17 +54,9 @@ impl ServerStage {
                 "another protocol, or uses TLS",
                 false,
             ),
-            (
-                with_length(&hello("hamok", &"a".repeat(256), ALL_FEATURES)),
-                "does not speak this protocol",
-                false,
-            ),
+            (with_length(&hello("hamok", &"a".repeat(256))), "does not speak this protocol", false),
             (with_length(b"hamok\x02"), "version 2 of the protocol, expected 1", true),
-            (
-                with_length(&hello("other", "a:1", ALL_FEATURES)),
-                "the cluster is \"hamok\", not \"other\"",
-                true,
-            ),
+            (with_length(&hello("other", "a:1")), "the cluster is \"hamok\", not \"other\"", true),
         ];
         for (bytes, reason, gets_reply) in cases {
             let reply = self.refuse_visitor(&terminal, &bytes, reason);
@@ -84,7 +72,7 @@ impl ServerStage {
         let silent = terminal.connect(self);
         let unused = terminal.connect(self);
         self.run(2_000);
-        terminal.send(self, unused, &with_length(&hello("hamok", &"a".repeat(255), ALL_FEATURES)));
+        terminal.send(self, unused, &with_length(&hello("hamok", &"a".repeat(255))));
         terminal.is_closed_at(self, silent, 5_000);
         terminal.is_closed_at(self, unused, 7_000);
         self.same(

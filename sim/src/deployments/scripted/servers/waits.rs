@@ -8,40 +8,15 @@ use super::stage::ServerStage;
 use crate::deployments::journal::Act;
 use crate::deployments::scripted::runner::tests;
 use crate::deployments::spec::Spec;
-use crate::setup::servers::Dialect;
 
 tests! {
     seeds: 2;
-    ServerStage::ended_competitor,
     ServerStage::foreign_seed,
     ServerStage::last_messages,
     ServerStage::faster_link,
 }
 
 impl ServerStage {
-    /// A server whose competitor ends after the first survey waits for ten seconds, and pauses between its surveys.
-    fn ended_competitor(&mut self) {
-        self.world.set_links(|link| link.round_trip = Duration::from_millis(10));
-        let folder = self.world.folder();
-        let spec = self.single().folder(folder);
-        let original = self.start(spec);
-        let seeds = [self.address(original)];
-        self.settle();
-
-        let spec = Spec::new(&self.world.address(), &seeds).folder(self.world.copy_of(folder));
-        let copy = self.world.launch(spec);
-        let survey = Act::Connects(seeds[0].clone());
-        while self.count(copy, &survey) < 2 {
-            self.within("the time until a second survey", self.elapsed(), ..1_000);
-            self.run(1);
-        }
-        self.world.kill(original);
-
-        self.world.wait_until("the copy starts", |world| world.has_node(copy));
-        self.within("the wait after a conflict", self.elapsed(), 10_000..10_500);
-        self.within("the surveys in that time", self.count(copy, &survey), 100..200);
-    }
-
     /// A server reports another group at its seed, and its node sends nothing to that group.
     fn foreign_seed(&mut self) {
         let address = self.world.address();
@@ -96,7 +71,7 @@ impl ServerStage {
     fn faster_link(&mut self) {
         let slow = self.rng.between(150, 200);
         self.world.set_links(|link| link.round_trip = Duration::from_millis(slow));
-        let pair = self.pair(Dialect::Current, |_| {});
+        let pair = self.pair(|_| {});
         self.world.set_links(|link| link.round_trip = Duration::from_millis(2));
         self.settle();
 

@@ -146,12 +146,8 @@ fn sessions(rng: &mut Rng) {
     expect(&mock, &["OpenOwnSession"], &["Done"]);
     mock.reply(0, SESSION);
 
-    // An older group cannot close it.
-    mock.version = 4;
     mock.lease = Some(1);
     mock.reply(0, DONE);
-    mock.request(close_session());
-    expect(&mock, &[], &["Done"]);
 
     mock.request(LOCK.acquire(value(1)));
     mock.reset();

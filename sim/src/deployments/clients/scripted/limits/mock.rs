@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hamok::clients::{Client, ClientInput, ClientOutput};
-use hamok::{Call, Reply, RequestId};
+use hamok::{Call, Config, Reply, RequestId};
 
 use super::bench::SECOND;
 use crate::deployments::clients::protocol::{ClientModel, Item, field, frame};
@@ -28,7 +28,7 @@ pub(super) struct Mock {
     pub(super) lease_ticks: u64,
     pub(super) window: u64,
     /// The format version of the group.
-    pub(super) version: u8,
+    version: u8,
     /// The version of the protocol that the next `Welcome` has.
     pub(super) protocol: u64,
     pub(super) last_ping: u64,
@@ -67,7 +67,7 @@ impl Mock {
             lease: None,
             lease_ticks: 3_000,
             window: 2_000,
-            version: 5,
+            version: Config::LATEST_VERSION,
             protocol: 1,
             last_ping: 0,
             last_request: 0,

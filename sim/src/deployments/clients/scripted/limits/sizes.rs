@@ -4,10 +4,10 @@ use hamok::clients::Goodbye;
 use hamok::{Input, Ticks};
 
 use super::bench::{
-    BUSY, GatewayBench, JOBS, LOCK, MAP, POP, QUEUE, SYNC, TOO_MANY, follow, limited, remove,
-    trusted, value,
+    BUSY, GatewayBench, JOBS, LOCK, MAP, POP, QUEUE, TOO_MANY, follow, limited, remove, trusted,
+    value,
 };
-use crate::deployments::clients::protocol::{Item, field};
+use crate::deployments::clients::protocol::field;
 use crate::deployments::scripted::runner::tests;
 use crate::setup::Rng;
 
@@ -19,7 +19,6 @@ tests! {
     contents,
     windows,
     invalid_calls,
-    old_groups,
 }
 
 /// The names, keys and values of a call count, and a few bytes for each.
@@ -191,24 +190,5 @@ fn invalid_calls(_: &mut Rng) {
         );
     }
     assert_eq!(bench.gateway.status().calls, 5);
-    bench.finish();
-}
-
-/// Commands need format version 4. Before version 5, a pop has no bound, and its values are sent.
-fn old_groups(rng: &mut Rng) {
-    let mut bench = GatewayBench::with(|config, _| config.newest_version = 3);
-    let peer = bench.connect(&trusted());
-    bench.answer(peer, SYNC);
-    assert_eq!(bench.call(peer, POP), "[NotExecuted [GroupTooOld 3 4]]");
-    bench.finish();
-
-    let mut bench = GatewayBench::with(|config, settings| {
-        config.newest_version = 4;
-        settings.max_waiting_bytes = 2_000;
-    });
-    let peer = bench.connect_with_session(&trusted());
-    let large = value(rng.between(1_000, 9_000));
-    bench.on_member(QUEUE.push(large.clone()));
-    assert_eq!(bench.answer(peer, POP)[field::ANSWER_VALUE][0], Item::Bytes(large.into()));
     bench.finish();
 }
