@@ -115,7 +115,7 @@ impl Connection {
         }
         Err(Code::Refused.with(
             "the server does not send its jobs and deadlines; that needs a token without limited \
-             rights, and a server of release 0.1.3 or later",
+             rights",
         ))
     }
 

@@ -71,8 +71,7 @@ fn pipe(backup: Backup) -> Result<Saved> {
         if let AdminError::File { path: None, fault: FileFault::Io(_) } = error {
             Failure::from(error).at("standard output")
         } else if let AdminError::Connection { .. } = error {
-            let advice = "a server also ends a backup that is not read for ten seconds, and before release \
-                0.1.4 one that is read slowly";
+            let advice = "a server also ends a backup that is not read for ten seconds";
             Code::Unavailable.with(format!("{error}; {advice}"))
         } else {
             error.into()

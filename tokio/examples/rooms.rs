@@ -7,7 +7,6 @@ use std::convert::Infallible;
 use std::error::Error;
 use std::time::{Duration, UNIX_EPOCH};
 
-use hamok_tokio::hamok::Config;
 use hamok_tokio::{
     Ascending, AtMost, Cbor, ClientPort, Descending, Job, Jobs, Map, Node, Rights, Service,
 };
@@ -76,10 +75,6 @@ async fn main() -> Result<()> {
     let node = Node::builder(address).seeds(seeds).data_dir(folder).clients(port).start().await?;
     node.ready().await?;
 
-    // A new group accepts the commands of clients once all of its servers have responded.
-    while node.status().version < Config::LATEST_VERSION {
-        node.sleep(Duration::from_millis(50)).await;
-    }
     // Guests follow prefixes of these maps, which needs an index.
     while node.retry(TABS.build_index()).await? {}
     while node.retry(CURSORS.build_index()).await? {}

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use hamok::{Failure, NotExecuted, Ticks};
+use hamok::Ticks;
 use serde_json::json;
 
 use super::target::Target;
@@ -72,21 +72,7 @@ impl Ttl {
         let connection = Connection::open(&self.target.servers).await?;
         let key = self.target.find(&connection, &given).await?;
 
-        let left = match connection.outcome(map.read_time_left(&key)).await? {
-            // An older server lacks this read, and only sends deadlines with the whole map.
-            Err(Failure::NotExecuted(NotExecuted::NotForClients | NotExecuted::Denied(_))) => {
-                connection
-                    .call(map.read(&key))
-                    .await?
-                    .ok_or_else(|| self.target.missing(&given))?;
-                connection.follow_with_details(&map).await?;
-                connection.client.read(|view| {
-                    let entries = view.map(&map);
-                    Result::Ok(entries.get(&key)?.and(Some(entries.time_left(&key)?)))
-                })?
-            }
-            outcome => outcome?,
-        };
+        let left = connection.call(map.read_time_left(&key)).await?;
         let left = left.ok_or_else(|| self.target.missing(&given))?;
 
         let Some(left) = left else { return console.result("never", &json!({ "seconds": null })) };

@@ -30,7 +30,7 @@ pub(super) struct Selection {
 
 type Part = MapPrefix<Key, Data, Encoded>;
 
-/// Release 0.1.2 selects only arrays, so the scripts that use arrays must get no further keys.
+/// Whether a prefix also selects strings. A script that works with arrays must get no further keys.
 #[derive(Clone, Copy, PartialEq)]
 enum Strings {
     /// By `--string`.

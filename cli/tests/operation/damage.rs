@@ -20,13 +20,10 @@ struct Stopped {
 
 impl Stopped {
     /// Writes three values of 3,000 bytes: all `a`, all `b`, and all `c`.
-    fn new(newest_version: u8) -> Result<Self> {
+    fn new() -> Result<Self> {
         let root = TempDir::new()?;
         let [address] = addresses();
-        let builder = server(&address, &[]).data_dir(root.path().join("data"));
-        let node =
-            builder.configure(move |it| it.newest_version = newest_version).blocking_start()?;
-        wait_until(|| node.status().version == newest_version);
+        let node = server(&address, &[]).data_dir(root.path().join("data")).blocking_start()?;
         for key in ["a", "b", "c"] {
             node.blocking_retry(TEXTS.set(key, key.repeat(3000)))?;
         }
@@ -72,7 +69,7 @@ fn flip_bit(log: &Path, offset: usize) -> Result<Vec<u8>> {
 
 #[test]
 fn a_folder_with_a_gap_in_its_last_append_is_read_saved_and_served() -> Result {
-    let mut server = Stopped::new(6)?;
+    let mut server = Stopped::new()?;
     leave_gap(&mut server)?;
 
     hamok(&server.root, "inspect data").ends(0, "has a gap");
@@ -90,23 +87,8 @@ fn a_folder_with_a_gap_in_its_last_append_is_read_saved_and_served() -> Result {
 }
 
 #[test]
-fn a_group_before_format_version_6_writes_no_marks() -> Result {
-    let mut server = Stopped::new(5)?;
-
-    let mut rest = server.bytes.as_slice();
-    while let [kind, a, b, c, d, ..] = *rest {
-        assert_eq!(kind, 1, "earlier releases read only this kind of frame");
-        rest = &rest[14 + u32::from_le_bytes([a, b, c, d]) as usize..];
-    }
-
-    leave_gap(&mut server)?;
-    assert!(matches!(server.keys(), Err(StartError::Damaged { .. })));
-    Ok(())
-}
-
-#[test]
 fn the_only_folder_is_recovered_up_to_its_damage_and_its_log_is_kept() -> Result {
-    let server = Stopped::new(6)?;
+    let server = Stopped::new()?;
     let damaged = flip_bit(&server.log, server.within(b'b'))?;
     let before = files_in(server.root.path().join("data"))?;
 
@@ -137,7 +119,7 @@ fn the_only_folder_is_recovered_up_to_its_damage_and_its_log_is_kept() -> Result
 
 #[test]
 fn a_folder_without_usable_data_is_not_changed() -> Result {
-    let server = Stopped::new(6)?;
+    let server = Stopped::new()?;
     hamok(&server.root, "recover data --yes").ends(0, "");
     flip_bit(&server.log, 2000)?;
 

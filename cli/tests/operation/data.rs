@@ -163,10 +163,3 @@ fn a_prefix_that_selects_arrays_only_reports_strings() {
         prints 1 hamok delete m --prefix 1 --yes --string"#,
     );
 }
-
-#[test]
-fn a_subscription_fails_in_a_group_that_would_not_deliver_all_events() {
-    let commands = "SEEDS=127.0.0.1:7401; start 1 --newest-version 4; healthy 1 1
-        exits 5 timeout 60 hamok subscribe 127.0.0.1:7501 chat";
-    passes("bash", commands);
-}

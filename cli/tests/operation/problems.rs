@@ -70,13 +70,12 @@ fn the_command_and_the_chapter_have_each_problem() -> Result {
 }
 
 #[test]
-fn the_status_of_a_released_server_has_no_list_and_no_size() -> Result {
+fn a_status_of_an_old_release_is_refused() -> Result {
     let mut status = healthy_status()?;
-    (status.problems, status.state, status.largest) = Default::default();
     status.releases.clear();
     let reply = postcard::to_vec(&status)?;
-    let released = reply.strip_suffix(&[0; 5]).ok_or("five fields are new")?;
-    assert!(!status_with(released, "")?.ends(0, "healthy").output.contains("limit"));
+    let old = reply.strip_suffix(&[0]).ok_or("release 0.1.4 sends no list of releases")?;
+    status_with(old, "")?.ends(5, "upgrade that server");
     Ok(())
 }
 

@@ -12,7 +12,7 @@ const WITHOUT_FLAG: &[(&str, &str)] = &[
     ("`hamok recover` replaces it", "recover"),
     ("the server chooses them", "id incarnation seed tick follower_commit"),
     ("it runs no application", "max_keys max_values max_stream_bytes stuck_after"),
-    ("it has no lobby", "host host_encrypted join replaces_other_lobby keeps_format_version"),
+    ("it has no lobby", "host host_encrypted join replaces_other_lobby"),
     ("it is no player", "avoids_two_voters follows_recovery"),
     ("it has no external store", "remote_retry plain_store store_executes_batches"),
     ("they are for code", "new configure with_fallible_check"),
@@ -58,15 +58,15 @@ fn the_remedies_for_sizes_and_versions_take_effect() {
     passes(
         "bash",
         r#"
-        SEEDS=127.0.0.1:7401; start 1 --newest-version 4; healthy 1 1
+        SEEDS=127.0.0.1:7401; start 1; healthy 1 1
         shows() { until hamok status 127.0.0.1:7401 --json | grep "$1"; do sleep 0.1; done; }
         large() { printf '"%1100000s"' | hamok set 127.0.0.1:7501 texts a - >/dev/null; }
         exits 5 hamok limit 127.0.0.1:7401 2GiB; exits 5 large
-        shows '"format_version":4'
+        shows '"schema_version":0'
 
         stop 1; start 1 --max-snapshot-bytes 4GiB --max-entry-bytes 2MiB --schema-version 3 --max-waiting-bytes 1MB
         healthy 1 1; hamok limit 127.0.0.1:7401 2GiB; large
-        shows '"format_version":[^4]'; shows '"schema_version":3'
+        shows '"schema_version":3'
         exits 5 hamok get 127.0.0.1:7501 texts a >/dev/null"#,
     );
 }

@@ -40,16 +40,6 @@ fn the_limit_is_shown_and_changed() -> Result {
 }
 
 #[test]
-fn an_older_group_is_healthy_without_a_limit() -> Result {
-    let (root, [address]) = (TempDir::new()?, addresses());
-    let _node = server(&address, &[]).configure(|it| it.newest_version = 3).blocking_start()?;
-    let status = hamok(&root, &format!("status {address} --wait 60"));
-    status.ends(0, "state limit     none").ends(0, "upgrade all servers, and then set one");
-    hamok(&root, &format!("limit {address} 1MB")).ends(5, "needs format version 4");
-    Ok(())
-}
-
-#[test]
 fn collections_are_listed_by_size_and_removed_after_a_confirmation() -> Result {
     let root = TempDir::new()?;
     let (node, address) = alone(root.path())?;

@@ -18,7 +18,7 @@ use super::backup::{Backup, Source};
 use super::connection::Connection;
 use super::error::{AdminError, Rejection};
 use super::local::MemberAction;
-use super::protocol::{Request, Task, WANTS_SIGNS, decode, decode_padded, encode};
+use super::protocol::{Request, Task, decode, encode};
 use crate::health::group::{CollectionSize, GroupStatus};
 use crate::threads::{NodeThread, run_on};
 use crate::tls::{Tls, explain};
@@ -120,13 +120,12 @@ impl Client {
     async fn download(&self, origin: Origin) -> Result<Backup, AdminError> {
         let task = Task::Backup { is_local: origin == Origin::Server };
         let (frame, mut connection) = self.first_frame(task).await?;
-        self.result_in::<()>(&frame, decode)?;
-        let wants_signs = matches!(self.result_in(&frame, decode), Ok(WANTS_SIGNS));
+        self.result_in::<u8>(&frame)?;
         connection.allow_large_frames();
 
         let (sender, pieces) = mpsc::channel(8);
         let has_progressed = Arc::new(AtomicBool::new(false));
-        let signs = wants_signs.then(|| Arc::clone(&has_progressed));
+        let signs = Arc::clone(&has_progressed);
         self.thread.runtime.spawn(self.clone().pass_pieces(connection, sender, signs));
         Ok(Backup { origin, source: Source::Server { pieces, has_progressed } })
     }
@@ -136,7 +135,7 @@ impl Client {
         self,
         mut connection: Connection,
         sender: mpsc::Sender<Result<Vec<u8>, AdminError>>,
-        has_progressed: Option<Arc<AtomicBool>>,
+        has_progressed: Arc<AtomicBool>,
     ) {
         let mut ticks = interval(SIGN_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -144,7 +143,7 @@ impl Client {
             let place = tokio::select! {
                 biased;
                 _ = ticks.tick() => {
-                    if has_progressed.as_ref().is_some_and(|it| it.swap(false, Ordering::Relaxed)) {
+                    if has_progressed.swap(false, Ordering::Relaxed) {
                         connection.send_sign().await;
                     }
                     continue;
@@ -164,9 +163,8 @@ impl Client {
     }
 
     async fn ask<T: DeserializeOwned>(&self, task: Task) -> Result<(T, Connection), AdminError> {
-        let decode = if task == Task::Status { decode_padded } else { decode };
         let (frame, connection) = self.first_frame(task).await?;
-        Ok((self.result_in(&frame, decode)?, connection))
+        Ok((self.result_in(&frame)?, connection))
     }
 
     async fn first_frame(&self, task: Task) -> Result<(Vec<u8>, Connection), AdminError> {
@@ -180,12 +178,8 @@ impl Client {
         }
     }
 
-    fn result_in<T>(
-        &self,
-        frame: &[u8],
-        decode: fn(&[u8]) -> Option<Result<T, Rejection>>,
-    ) -> Result<T, AdminError> {
-        match decode(frame) {
+    fn result_in<T: DeserializeOwned>(&self, frame: &[u8]) -> Result<T, AdminError> {
+        match decode::<Result<T, Rejection>>(frame) {
             Some(reply) => Ok(reply?),
             None if frame.starts_with(b"hamok") => {
                 Err(AdminError::OtherVersion(self.address.clone()))

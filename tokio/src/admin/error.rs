@@ -284,7 +284,7 @@ impl fmt::Display for Rejection {
             Self::NoSuchCollection(name) => write!(f, "the group has no collection {name:?}"),
             Self::Refused(reason) => write!(f, "refused: {reason}"),
             Self::GroupTooOld => {
-                f.write_str("this needs format version 4; upgrade all servers first")
+                f.write_str("this needs a later format version; upgrade all servers first")
             }
             Self::LimitTooHigh { highest } => write!(
                 f,

@@ -4,7 +4,7 @@
 //! [`FOR_OPERATORS`]. A backup follows its reply in frames, of which the last one is empty. A list of
 //! collections follows its reply in one frame, since the size of a reply is limited.
 //!
-//! The buffers of TCP hide for minutes that a backup is read slowly. So a server may add [`WANTS_SIGNS`] to its reply,
+//! The buffers of TCP hide for minutes that a backup is read slowly. So a server adds [`WANTS_SIGNS`] to its reply,
 //! and the client then sends a byte in each second in which it has written a part of the backup.
 
 use hamok::NodeId;
@@ -16,7 +16,7 @@ use super::local::MemberAction;
 use crate::health::group::GroupStatus;
 use hamok_server::FOR_OPERATORS;
 
-/// Earlier clients ignore it. Earlier servers read no signs, and would reset the connection when they close it.
+/// A client of release 0.1.6 sends no signs without it.
 pub(super) const WANTS_SIGNS: u8 = 1;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -49,19 +49,13 @@ pub fn reencode_request(frame: &[u8]) -> Option<Vec<u8>> {
 /// Decodes the reply to a request for the status, as a client does. Only for the fuzz targets.
 #[must_use]
 pub fn decode_status(frame: &[u8]) -> Option<Result<GroupStatus, Rejection>> {
-    decode_padded(frame)
+    decode(frame)
 }
 
 pub(super) fn encode(message: &impl Serialize) -> Vec<u8> {
     let mut bytes = FOR_OPERATORS.to_vec();
     postcard::to_extend(message, &mut bytes).expect("it serialises into memory");
     bytes
-}
-
-/// Decodes a status. Earlier versions send fewer fields, whose defaults are encoded as zeros.
-pub(super) fn decode_padded<T: DeserializeOwned>(frame: &[u8]) -> Option<T> {
-    // A reply without content shows that the versions differ.
-    decode(&[frame, &[0; 16]].concat()).filter(|_| frame != FOR_OPERATORS)
 }
 
 pub(super) fn decode<T: DeserializeOwned>(frame: &[u8]) -> Option<T> {

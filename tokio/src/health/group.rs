@@ -34,21 +34,15 @@ pub struct GroupStatus {
     pub is_changing: bool,
     /// The [problem](Status::problem) of the server, or else the first of `problems` that is an error.
     pub problem: Option<String>,
-    /// The problems of the group and of all members. The gravest is first. Servers up to version 0.1.1
-    /// report none.
-    #[serde(default)]
+    /// The problems of the group and of all members. The gravest is first.
     pub problems: Vec<Finding>,
-    /// The size of the state. Servers up to version 0.1.1 do not report it.
-    #[serde(default)]
+    /// The size of the state.
     pub state: Option<StateSize>,
     /// The five largest collections. The largest is first.
-    #[serde(default)]
     pub largest: Vec<CollectionSize>,
     /// The members that serve [clients](hamok::manual::clients), and how many each of them has.
-    #[serde(default)]
     pub clients: Vec<(NodeId, u64)>,
-    /// The releases of the members that answer. Servers up to version 0.1.4 neither show nor pass on a release.
-    #[serde(default)]
+    /// The releases of the members that answer.
     pub releases: Vec<(NodeId, Release)>,
 }
 
@@ -90,8 +84,7 @@ pub struct MemberStatus {
     pub is_voter: bool,
     /// Whether it answers and works.
     pub state: MemberState,
-    /// How many entries it has stored and applied fewer than the most advanced member. Servers of version
-    /// 0.1.0 do not report it.
+    /// How many entries it has stored and applied fewer than the most advanced member. `None` if it does not answer.
     pub lag: Option<u64>,
     /// For how long the server has found it missing.
     pub missing_for: Option<Duration>,
@@ -141,7 +134,6 @@ impl GroupStatus {
         members.sort_by(|one, other| one.address.cmp(&other.address));
         let has_leader = status.leader.is_some();
         let problems = server.findings(reports);
-        // Commands up to version 0.1.1 only read `problem`.
         let error = problems.iter().find(|it| it.severity == Severity::Error).map(|it| {
             it.server.as_ref().map_or_else(|| it.text.clone(), |at| format!("{at}: {}", it.text))
         });
@@ -183,7 +175,6 @@ impl GroupStatus {
     /// Returns whether the group works.
     #[must_use]
     pub fn health(&self) -> Health {
-        // The other conditions are for servers that are too old to report `problems`.
         let all_ready = self.members.iter().all(|it| it.state == MemberState::Ready);
         let has_error = self.problems.iter().any(|it| it.severity == Severity::Error);
         if self.leader.is_none() || spare(self.voters().map(|it| it.state), false) < 0 {
