@@ -114,8 +114,19 @@ pub(crate) async fn fill(node: &Node, all: &Collections) -> Result {
 
 /// Starts a server of a mixed group. `folder` is `-` for one without a disk.
 pub(crate) async fn start(address: &str, folder: &str, seeds: &[String]) -> Result<Node> {
+    start_up_to(hamok::Config::LATEST_VERSION, address, folder, seeds).await
+}
+
+/// The same for a server that accepts no later format version than this one.
+pub(crate) async fn start_up_to(
+    version: u8,
+    address: &str,
+    folder: &str,
+    seeds: &[String],
+) -> Result<Node> {
     // Short logs, so that restarted servers receive snapshots.
-    let builder = Node::builder(address).seeds(seeds).configure(|config| {
+    let builder = Node::builder(address).seeds(seeds).configure(move |config| {
+        config.newest_version = version;
         (config.max_log_entries, config.trailing_log_bytes) = (16, 0);
     });
     Ok(if folder == "-" { builder.in_memory() } else { builder.data_dir(folder) }.start().await?)

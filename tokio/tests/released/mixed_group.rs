@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
 
-use hamok::{Config, Map, Role, Status};
+use hamok::{Config, Map, Role, Status, transfer_leadership};
 use hamok_tokio::Node;
 use tempfile::TempDir;
 use tokio::sync::{Mutex, mpsc};
@@ -115,6 +115,51 @@ async fn undo_upgrade() -> Result {
             server.stop().await?;
         }
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_server_waits_beside_an_older_format_version_and_lets_the_others_work() -> Result {
+    with_release(upgrade_older_group()).await
+}
+
+async fn upgrade_older_group() -> Result {
+    let folder = TempDir::new()?;
+    let folders = ["1", "2", "3"].map(|name| folder.path().join(name).display().to_string());
+    let seeds = [(); 3].map(|()| reserve_address());
+
+    let mut older = Vec::new();
+    for at in 0..3 {
+        let arguments = ["serve-up-to", "3", &seeds[at], &folders[at]];
+        older.push(spawn(released_program().args(arguments).args(&seeds)).await?);
+    }
+    let mut writes = 0;
+    write_through_all(&mut older, &mut writes).await?;
+
+    older.remove(0).stop().await?;
+    let upgraded = Server::start(Current, &seeds[0], &folders[0], &seeds).await?;
+    let Server::Current(node) = &upgraded else { unreachable!() };
+    let names_remedy = |status: Status| {
+        status.problem.is_some_and(|it| it.to_string().contains("upgrade all running members"))
+    };
+    while !names_remedy(node.status()) {
+        pause().await;
+    }
+
+    node.retry(transfer_leadership(Some(node.status().identity.peer.id))).await?;
+    write_through_all(&mut older, &mut writes).await?;
+    while node.status().role == Role::Leader {
+        pause().await;
+    }
+    write_through_all(&mut older, &mut writes).await?;
+    assert_eq!((node.status().version, node.status().ready), (3, false));
+
+    // The third server never returns.
+    older.clear();
+    let mut servers = [upgraded, Server::start(Current, &seeds[1], &folders[1], &seeds).await?];
+    write_through_all(&mut servers, &mut writes).await?;
+    let state = common_state(&mut servers).await?;
+    assert!(state.starts_with("version 8,"), "{state}");
     Ok(())
 }
 

@@ -4,6 +4,7 @@
 //! - `record FOLDER` writes the data folders of three servers, exports and a backup. It uses the
 //!   ports 7401 to 7403.
 //! - `serve ADDRESS FOLDER SEED…` runs a server, and executes one order per line of its input.
+//! - `serve-up-to VERSION ADDRESS FOLDER SEED…` does the same with an older format version.
 //!
 //! It also has the commands of `players.rs`, and with the feature `clients` those of `format_4.rs` to `format_7.rs`
 //! and of `load.rs`.
@@ -29,7 +30,7 @@ use std::{env, fs, io};
 use hamok::{Collection, Map, MemberChange, Ticks, change_members};
 use hamok_tokio::Node;
 
-use self::contents::{Collections, LONG, PLACES, Result, execute, fill, start};
+use self::contents::{Collections, LONG, PLACES, Result, execute, fill, start, start_up_to};
 
 #[tokio::main]
 async fn main() -> Result {
@@ -51,15 +52,10 @@ async fn main() -> Result {
             players::play(Node::builder(address).join(invitation.parse()?)).await
         }
         [_, command, address, folder, seeds @ ..] if command == "serve" => {
-            let node = start(address, folder, seeds).await?;
-            for order in io::stdin().lines() {
-                let order = order?;
-                match order.strip_prefix("format 3 ") {
-                    Some(place) => println!("{}", format_3::fill(&node, place).await?),
-                    None => println!("{}", execute(&node, &order).await?),
-                }
-            }
-            Ok(node.shutdown().await?)
+            serve(start(address, folder, seeds).await?).await
+        }
+        [_, command, version, address, folder, seeds @ ..] if command == "serve-up-to" => {
+            serve(start_up_to(version.parse()?, address, folder, seeds).await?).await
         }
         #[cfg(feature = "clients")]
         [_, command, name, ports @ ..] if command == "load" => load::run(name, ports).await,
@@ -67,6 +63,17 @@ async fn main() -> Result {
         [_, command, arguments @ ..] => format_4::run(command, arguments).await,
         _ => Err("expected `record FOLDER` or `serve ADDRESS FOLDER SEED…`".into()),
     }
+}
+
+async fn serve(node: Node) -> Result {
+    for order in io::stdin().lines() {
+        let order = order?;
+        match order.strip_prefix("format 3 ") {
+            Some(place) => println!("{}", format_3::fill(&node, place).await?),
+            None => println!("{}", execute(&node, &order).await?),
+        }
+    }
+    Ok(node.shutdown().await?)
 }
 
 async fn record(folder: &Path) -> Result {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{ChangeRefusal, Config, Index, LobbyPolicy, NodeId};
+use hamok::{ChangeRefusal, Index, LobbyPolicy, NodeId};
 
 use super::connectivity::Reach;
 use super::phase::Phase;
@@ -17,10 +17,6 @@ pub(super) fn policy(view: &View, phase: Phase, reach: Reach, decides: bool) -> 
         refusal: None,
         replaced: None,
         demoted: None,
-        default_version: Config::LATEST_VERSION,
-        max_version: Config::LATEST_VERSION,
-        announced: Vec::new(),
-        hides_later_versions: false,
     };
     if !decides {
         return policy;
