@@ -15,4 +15,6 @@ pub use crate::collections::{
     RemoteMapEvent, ScheduleEvent,
 };
 pub use crate::commands::{Change, ScheduleFailure};
-pub use crate::interface::{Emission, Event};
+pub use crate::interface::{
+    Diagnostic, DropReason, Emission, Event, ProtocolViolation, VoteRefusal,
+};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use hamok::events::Diagnostic;
 use hamok::backup::FileReader;
 use hamok::{
     Bootstrap, Config, EntryId, Event, Incarnation, Index, Input, Map, Output, RestoreError,
@@ -137,7 +138,7 @@ fn restore(stored: Option<Stored>) -> BTreeMap<Index, u64> {
                 Output::Persist(write) => {
                     outputs.extend(nodes.step(id, Input::Persisted(write.id())))
                 }
-                Output::Event(Event::Applied { entry, digest, .. }) => {
+                Output::Event(Event::Diagnostic(Diagnostic::Applied { entry, digest, .. })) => {
                     digests.insert(entry.index, digest);
                 }
                 _ => {}

@@ -11,8 +11,8 @@ use super::pending::{
 use super::table::PendingCalls;
 use crate::commands::{CollectionCommand, Operation, PopBound};
 use crate::interface::{
-    CommandId, Event, ExpectedTypes, NotExecuted, Outcome, Output, OutsideField, Patience, Request,
-    RequestKind, WaitsFor,
+    CommandId, Diagnostic, Event, ExpectedTypes, NotExecuted, Outcome, Output, OutsideField,
+    Patience, Request, RequestKind, WaitsFor,
 };
 use crate::replica::ReplicatedState;
 use crate::types::{Name, RequestId, Shape};
@@ -29,7 +29,9 @@ impl PendingCalls {
         is_halted: bool,
     ) {
         if self.keys.get(&id).is_some() {
-            return self.outputs.push(Output::Event(Event::RequestIdInUse { id }));
+            return self
+                .outputs
+                .push(Output::Event(Event::Diagnostic(Diagnostic::RequestIdInUse { id })));
         }
         let timeout = request.timeout();
         let Request { kind: mut requested, types, patience, .. } = request;
@@ -76,11 +78,11 @@ impl PendingCalls {
     fn report_outside_fields(&mut self, written: &[OutsideField]) {
         for outside in written.iter().filter(|outside| self.outside_fields.insert(**outside)) {
             let OutsideField { type_name, field, fields } = *outside;
-            self.outputs.push(Output::Event(Event::FieldOutsideStruct {
+            self.outputs.push(Output::Event(Event::Diagnostic(Diagnostic::FieldOutsideStruct {
                 type_name,
                 field,
                 fields,
-            }));
+            })));
         }
     }
 

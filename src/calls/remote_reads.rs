@@ -19,7 +19,7 @@ use crate::commands::{
     Answer, AnswerData, Calls, CollectionKind, Refusal, RemoteAction, RemoteAnswer, RemoteCall,
     RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, StoreError,
 };
-use crate::interface::{Event, Outcome, Output, Problem};
+use crate::interface::{Diagnostic, Event, Outcome, Output, Problem};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
 use crate::tables::CollectionRef;
@@ -53,7 +53,8 @@ impl PendingCalls {
         }
 
         if !is_used {
-            self.outputs.push(Output::Event(Event::RemoteResultIgnored { call }));
+            self.outputs
+                .push(Output::Event(Event::Diagnostic(Diagnostic::RemoteResultIgnored { call })));
         }
         None
     }

@@ -79,12 +79,12 @@ pub fn leave() -> Call<()> {
 /// leader.
 ///
 /// Commands wait during the transfer, and none is lost. The leader emits
-/// [`Event::TransferStarted`](crate::Event). The transfer begins after a change of the members that
+/// [`Diagnostic::TransferStarted`](crate::Event). The transfer begins after a change of the members that
 /// is in progress. If `to` has just joined, it waits up to an election timeout for its promotion.
 ///
 /// If `to` is not a voter, the call fails with [`NotExecuted::Declined`](crate::NotExecuted). If
 /// `to` does not become leader within an election timeout, the leader emits
-/// [`Event::TransferFailed`](crate::Event) and continues to lead. The call then fails with
+/// [`Diagnostic::TransferFailed`](crate::Event) and continues to lead. The call then fails with
 /// `Declined`, or with `Unknown` if `to` had already been asked to start an election.
 pub fn transfer_leadership(to: Option<NodeId>) -> Call<()> {
     call(AdminRequest::Transfer(to))

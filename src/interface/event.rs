@@ -1,4 +1,4 @@
-//! Events: structured diagnostics, and what applications subscribe to.
+//! What a node reports to its program.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -6,11 +6,11 @@ use alloc::sync::Arc;
 use serde::{Serialize, Serializer};
 
 use super::client_event::ClientEvent;
-use super::reasons::{DropReason, VoteRefusal};
+use super::diagnostic::Diagnostic;
 use crate::commands::{Change, RemoteRefusal};
 use crate::types::{
     Bytes, Configuration, EntryId, GroupId, GroupVersion, Identity, Incarnation, Index, Life, Name,
-    NodeId, Peer, RemoteCallId, RequestId, SessionId, Term, WriteId,
+    NodeId, Peer, Term, WriteId,
 };
 use crate::wire::JoinRefusal;
 
@@ -73,14 +73,6 @@ pub enum Event {
         /// The group.
         group: GroupId,
     },
-    /// While this node was searching for a group, a peer replied that it already belongs to
-    /// `group`. If this node has no group yet, it asks to join.
-    GroupExists {
-        /// The peer.
-        peer: Peer,
-        /// The group of the peer.
-        group: GroupId,
-    },
     /// On a leader: a round of heartbeats started. On other nodes: a heartbeat from the leader
     /// arrived. *Verbose.*
     Heartbeat {
@@ -139,38 +131,6 @@ pub enum Event {
         leader: Peer,
         /// The reason.
         reason: JoinRefusal,
-    },
-    /// This leader started to transfer its leadership.
-    TransferStarted {
-        /// The next leader.
-        to: NodeId,
-    },
-    /// A leadership transfer timed out. This node remains the leader.
-    TransferFailed {
-        /// The node that did not become leader.
-        to: NodeId,
-    },
-    /// This node took a snapshot, which replaces the log entries that it covers.
-    SnapshotTaken {
-        /// The last entry that the snapshot covers.
-        last: EntryId,
-        /// The size of the snapshot.
-        bytes: u64,
-    },
-    /// This leader started to send a snapshot, because its log no longer contains the entries that
-    /// the receiver needs.
-    SnapshotSent {
-        /// The receiver.
-        to: NodeId,
-        /// The last entry that the snapshot covers.
-        last: EntryId,
-        /// The number of chunks that the receiver already had from an earlier attempt.
-        resumed_at: u64,
-    },
-    /// A snapshot from the leader replaced the log of this node.
-    SnapshotInstalled {
-        /// The last entry that the snapshot covers.
-        last: EntryId,
     },
     /// A snapshot was rejected: it is damaged, or larger than
     /// [`Config::max_snapshot_bytes`](crate::Config::max_snapshot_bytes).
@@ -232,12 +192,6 @@ pub enum Event {
         /// The reason.
         reason: RemoteRefusal,
     },
-    /// The result of a call to an external store was ignored: no such call is pending, or the
-    /// result has the wrong type.
-    RemoteResultIgnored {
-        /// The call.
-        call: RemoteCallId,
-    },
     /// A write failed. The node is out of service until it is [restored](crate::Node::restore).
     StorageFailed {
         /// The write.
@@ -261,35 +215,10 @@ pub enum Event {
         /// The other life.
         life: Life,
     },
-    /// A peer sent its first message to this node. After a restart of the peer or of this node, the
-    /// next message counts as the first one again.
-    PeerStarted {
-        /// The peer.
-        identity: Identity,
-    },
     /// The commit index advanced. *Verbose.*
     Committed {
         /// The new commit index.
         index: Index,
-    },
-    /// An entry was applied. *Verbose.*
-    Applied {
-        /// The entry.
-        entry: EntryId,
-        /// The digest of the replicated state after the entry.
-        digest: u64,
-        /// A digest of the entry's outcome.
-        outcome: u64,
-    },
-    /// The state exceeds its [limit](crate::set_state_limit) after the entry that is being applied.
-    /// *Verbose.*
-    StateFull {
-        /// The [size](crate::Load::data_bytes) of the state.
-        bytes: u64,
-        /// The limit.
-        limit: u64,
-        /// Whether the entry was refused for the limit.
-        refused: bool,
     },
     /// A collection changed. Nodes emit these events in log order. [`MapEvent`](crate::MapEvent),
     /// [`QueueEvent`](crate::QueueEvent) and similar enums list the possible changes for each kind
@@ -305,13 +234,6 @@ pub enum Event {
         /// The name of the collection.
         collection: String,
     },
-    /// A session was dropped, and its commands are no longer executed. It was unused for too long,
-    /// there were too many sessions, or it was the session of a node that has restarted and opened
-    /// a new one.
-    SessionExpired {
-        /// The session.
-        session: SessionId,
-    },
     /// A committed command could not be decoded. It has no effect on any node.
     CommandUnreadable {
         /// The log index of the command.
@@ -326,60 +248,6 @@ pub enum Event {
         /// The version.
         version: GroupVersion,
     },
-    /// This node refused to vote for a candidate.
-    VoteRefused {
-        /// The candidate.
-        candidate: NodeId,
-        /// The term of the election.
-        term: Term,
-        /// Whether this was a pre-vote (Raft thesis §9.6).
-        pre_vote: bool,
-        /// The reason.
-        reason: VoteRefusal,
-    },
-    /// This node refused entries because its log does not contain the entry that precedes them.
-    AppendRefused {
-        /// The leader.
-        leader: NodeId,
-        /// The missing entry.
-        previous: EntryId,
-        /// The last entry that both logs may contain. The leader continues from there.
-        hint: EntryId,
-    },
-    /// Uncommitted entries were removed from the end of the log because they conflict with the
-    /// leader's.
-    LogTruncated {
-        /// The last index that was kept.
-        kept: Index,
-    },
-    /// An incoming envelope was dropped.
-    EnvelopeDropped {
-        /// The sender, according to the envelope.
-        from: Identity,
-        /// The reason.
-        reason: DropReason,
-    },
-    /// A request was ignored because another request with the same id is pending.
-    RequestIdInUse {
-        /// The id.
-        id: RequestId,
-    },
-    /// An [`Input::Persisted`](crate::Input::Persisted) or
-    /// [`Input::PersistFailed`](crate::Input::PersistFailed) was ignored because no such write is
-    /// pending.
-    ConfirmationIgnored,
-    /// A call on this node writes a [`Field`](crate::Field) that the struct of its record does not have.
-    ///
-    /// That is allowed. But if serde has renamed the field, the struct does not see the value. A node
-    /// emits this event once for each name.
-    FieldOutsideStruct {
-        /// The name of the struct.
-        type_name: &'static str,
-        /// The name of the written field.
-        field: &'static str,
-        /// The names under which the struct stores its fields.
-        fields: &'static [&'static str],
-    },
     /// Something has happened to the connection, the lease or the rights of a client. A member never emits it.
     Client(ClientEvent),
     /// A warning: the node was restored with the same [`Config::incarnation`](crate::Config::incarnation) as at its first start.
@@ -390,6 +258,9 @@ pub enum Event {
         /// The stored incarnation.
         incarnation: Incarnation,
     },
+    /// Something that only a log needs. It is serialized without this wrapper.
+    #[serde(untagged)]
+    Diagnostic(Diagnostic),
 }
 
 /// An event that a member published with an [`Emitter`](crate::Emitter).

@@ -3,9 +3,8 @@
 use core::fmt;
 
 use super::event::{Emission, Event, Role};
-use super::reasons::VoteRefusal;
 use crate::commands::RemoteRefusal;
-use crate::types::{EntryId, GroupVersion, Incarnation, Index, Life, NodeId, Peer, Term, WriteId};
+use crate::types::{GroupVersion, Incarnation, Index, Life, NodeId, Peer, Term, WriteId};
 use crate::wire::JoinRefusal;
 
 impl fmt::Display for Role {
@@ -33,17 +32,11 @@ impl fmt::Display for Event {
             Self::LeaderChanged { term, leader, .. } => fmt_leader(f, *term, *leader),
             Self::GroupFounded { group } => write!(f, "founded {group}"),
             Self::GroupJoined { group } => write!(f, "joined {group}"),
-            Self::GroupExists { peer, group } => write!(f, "{peer} already belongs to {group}"),
             Self::MembersChanged { configuration } => write!(f, "members {configuration}"),
             Self::Removed { index, rejoins } => fmt_removed(f, *index, *rejoins),
             Self::JoinRequested { identity, .. } => write!(f, "{identity} requests to join"),
             Self::PeerIntroduced { identity, .. } => write!(f, "received metadata of {identity}"),
             Self::JoinRefused { leader, reason } => fmt_join_refused(f, *leader, *reason),
-            Self::TransferStarted { to } => write!(f, "transferring leadership to {to}"),
-            Self::TransferFailed { to } => write!(f, "leadership transfer to {to} timed out"),
-            Self::SnapshotTaken { last, bytes } => fmt_taken(f, *last, *bytes),
-            Self::SnapshotSent { to, last, resumed_at } => fmt_sending(f, *last, *to, *resumed_at),
-            Self::SnapshotInstalled { last } => write!(f, "snapshot {last} installed"),
             Self::SnapshotRefused { last } => write!(f, "snapshot {last} refused"),
             Self::SnapshotLoaded { last } => write!(f, "snapshot {last} loaded"),
             Self::Restored { index, collection } => write!(f, "{collection:?} restored at {index}"),
@@ -56,34 +49,21 @@ impl fmt::Display for Event {
             Self::LocksUncertain => f.write_str("locks uncertain"),
             Self::LocksConfirmed => f.write_str("locks confirmed"),
             Self::Client(event) => write!(f, "{event}"),
+            Self::Diagnostic(diagnostic) => write!(f, "{diagnostic}"),
             Self::Stopped => f.write_str("stopped"),
             Self::RemoteRefused { collection, operation, reason } => {
                 fmt_refused(f, collection, *operation, *reason)
             }
-            Self::RemoteResultIgnored { call } => write!(f, "result of {call} ignored"),
             Self::StorageFailed { write } => fmt_failed(f, *write),
             Self::StorageLost { acknowledged } => fmt_lost(f, *acknowledged),
             Self::StorageOutdated { life } => fmt_outdated(f, *life),
             Self::Heartbeat { leader } => write!(f, "heartbeat from {leader}"),
             Self::PeerUnresponsive { peer } => write!(f, "{peer} does not respond"),
-            Self::PeerStarted { identity } => write!(f, "first message from {identity}"),
             Self::Committed { index } => write!(f, "committed {index}"),
-            Self::StateFull { bytes, limit, .. } => fmt_full(f, *bytes, *limit),
-            Self::Applied { entry, .. } => write!(f, "applied {entry}"),
             Self::Changed(change) => write!(f, "{change}"),
-            Self::SessionExpired { session } => write!(f, "session {session} expired"),
             Self::CommandUnreadable { index } => write!(f, "command {index} could not be decoded"),
             Self::VersionUnsupported { index, version } => fmt_unsupported(f, *index, *version),
-            Self::VoteRefused { candidate, term, pre_vote, reason } => {
-                fmt_vote_refused(f, *candidate, *term, *pre_vote, *reason)
-            }
-            Self::AppendRefused { leader, previous, hint } => fmt_gap(f, *leader, *previous, *hint),
-            Self::LogTruncated { kept } => write!(f, "log truncated after {kept}"),
-            Self::EnvelopeDropped { from, reason } => fmt_dropped(f, from, reason),
-            Self::RequestIdInUse { id } => write!(f, "request ignored: id {id} is in use"),
-            Self::ConfirmationIgnored => f.write_str("confirmation of an unknown write ignored"),
             Self::IncarnationRepeated { incarnation } => fmt_repeated(f, *incarnation),
-            Self::FieldOutsideStruct { .. } => fmt_field(f, self),
         }
     }
 }
@@ -97,10 +77,6 @@ fn fmt_unreported(f: &mut fmt::Formatter<'_>, collection: &str, index: Index) ->
     write!(f, "{collection:?} changed at {index} without events")
 }
 
-fn fmt_full(f: &mut fmt::Formatter<'_>, bytes: u64, limit: u64) -> fmt::Result {
-    write!(f, "state full: {bytes} of {limit} bytes")
-}
-
 fn fmt_leader(f: &mut fmt::Formatter<'_>, term: Term, leader: Option<NodeId>) -> fmt::Result {
     match leader {
         Some(leader) => write!(f, "leader of {term} is {leader}"),
@@ -110,16 +86,6 @@ fn fmt_leader(f: &mut fmt::Formatter<'_>, term: Term, leader: Option<NodeId>) ->
 
 fn fmt_join_refused(f: &mut fmt::Formatter<'_>, by: Peer, reason: JoinRefusal) -> fmt::Result {
     write!(f, "request to join refused by {by}: {reason}")
-}
-
-fn fmt_sending(
-    f: &mut fmt::Formatter<'_>,
-    last: EntryId,
-    to: NodeId,
-    resumed_at: u64,
-) -> fmt::Result {
-    write!(f, "sending snapshot {last} to {to}")?;
-    if resumed_at > 0 { write!(f, ", resuming at chunk {resumed_at}") } else { Ok(()) }
 }
 
 fn fmt_refused(
@@ -133,23 +99,6 @@ fn fmt_refused(
         None => f.write_str("read of")?,
     }
     write!(f, " {collection:?} not allowed: {reason}")
-}
-
-fn fmt_gap(
-    f: &mut fmt::Formatter<'_>,
-    leader: NodeId,
-    previous: EntryId,
-    hint: EntryId,
-) -> fmt::Result {
-    write!(f, "entries from {leader} refused: {previous} missing, resume after {hint}")
-}
-
-fn fmt_dropped(
-    f: &mut fmt::Formatter<'_>,
-    from: impl fmt::Display,
-    reason: impl fmt::Display,
-) -> fmt::Result {
-    write!(f, "dropped envelope from {from}: {reason}")
 }
 
 fn fmt_lost(f: &mut fmt::Formatter<'_>, index: Index) -> fmt::Result {
@@ -168,30 +117,8 @@ fn fmt_repeated(f: &mut fmt::Formatter<'_>, incarnation: Incarnation) -> fmt::Re
     )
 }
 
-fn fmt_vote_refused(
-    f: &mut fmt::Formatter<'_>,
-    candidate: NodeId,
-    term: Term,
-    pre_vote: bool,
-    reason: VoteRefusal,
-) -> fmt::Result {
-    let pre = if pre_vote { "pre-" } else { "" };
-    write!(f, "{pre}vote for {candidate} in {term} refused: {reason}")
-}
-
 fn fmt_unsupported(f: &mut fmt::Formatter<'_>, index: Index, version: GroupVersion) -> fmt::Result {
     write!(f, "{version} at index {index} is not supported: halted until upgraded")
-}
-
-fn fmt_field(f: &mut fmt::Formatter<'_>, event: &Event) -> fmt::Result {
-    let Event::FieldOutsideStruct { type_name, field, fields } = event else {
-        unreachable!("the caller has matched it")
-    };
-    write!(f, "`{type_name}` has no field `{field}`; if serde renames it, use one of {fields:?}")
-}
-
-fn fmt_taken(f: &mut fmt::Formatter<'_>, last: EntryId, bytes: u64) -> fmt::Result {
-    write!(f, "snapshot {last} of {bytes} bytes taken")
 }
 
 fn fmt_failed(f: &mut fmt::Formatter<'_>, write: WriteId) -> fmt::Result {

@@ -9,6 +9,7 @@
 
 mod client_event;
 mod demand;
+mod diagnostic;
 mod entry_content;
 mod entry_write;
 mod event;
@@ -30,6 +31,7 @@ pub(crate) use self::request::{
 
 pub use self::client_event::{ClientEvent, Goodbye, MAX_TOKEN_BYTES};
 pub use self::demand::{Demand, WaitsFor};
+pub use self::diagnostic::Diagnostic;
 pub use self::entry_content::EntryContent;
 pub use self::entry_write::EntryWrite;
 pub use self::event::{Emission, Event, Role};

@@ -6,7 +6,7 @@ use alloc::borrow::ToOwned;
 use super::engine::Engine;
 use super::history::Changes;
 use crate::calls::PendingCalls;
-use crate::interface::{Event, Output};
+use crate::interface::{Diagnostic, Event, Output};
 use crate::log::Snapshot;
 use crate::replica::{Difference, Effect, Mark, ReplicatedState, SnapshotError};
 use crate::types::{Bytes, Index};
@@ -163,13 +163,17 @@ impl Engine {
             emit(Event::Message { index, payload });
         }
         for &session in &applied.expired {
-            emit(Event::SessionExpired { session });
+            emit(Event::Diagnostic(Diagnostic::SessionExpired { session }));
             pending.on_session_expired(session);
         }
         if self.verbose {
             machine.state().report_if_full(index).into_iter().for_each(&mut emit);
             let outcome = applied.effect.as_ref().map_or(0, Effect::digest);
-            emit(Event::Applied { entry: id, digest: machine.compute_digest(), outcome });
+            emit(Event::Diagnostic(Diagnostic::Applied {
+                entry: id,
+                digest: machine.compute_digest(),
+                outcome,
+            }));
         }
         raft.on_applied(index);
         applied.expired.iter().for_each(|session| raft.on_session_expired(*session));

@@ -25,7 +25,7 @@ impl Node {
     /// Prevents this node from founding a group with the peers that it discovers. It can still join any group.
     ///
     /// Call it when a group is known to exist, for example after
-    /// [`Event::GroupExists`](crate::Event::GroupExists). The node [stores](crate::Stored::forbids_founding) the
+    /// [`Diagnostic::GroupExists`](crate::events::Diagnostic::GroupExists). The node [stores](crate::Stored::forbids_founding) the
     /// decision with its next write. It has no effect on a node that has a group, or that restarts with
     /// [`Bootstrap::Found`](crate::Bootstrap::Found).
     ///

@@ -210,6 +210,7 @@ mod tests {
     use super::*;
     use crate::collections::Map;
     use crate::config::{Bootstrap, Config};
+    use crate::interface::Diagnostic;
     use crate::interface::{DropReason, Role};
     use crate::log::testing::snapshot;
     use crate::log::{LogSlice, OutgoingSnapshot, Payload, Record, Stored, Write};
@@ -366,7 +367,7 @@ mod tests {
             let reasons: Vec<DropReason> = outputs
                 .iter()
                 .filter_map(|output| match output {
-                    Output::Event(Event::EnvelopeDropped { reason, .. }) => Some(*reason),
+                    Output::Event(Event::Diagnostic(Diagnostic::EnvelopeDropped { reason, .. })) => Some(*reason),
                     Output::Event(_)
                     | Output::Persist(_)
                     | Output::Send(_)
@@ -417,7 +418,10 @@ mod tests {
         let hello = envelope(&node, (Message::Hello { attempt: 1 }, 1, true));
         let outputs = node.step(Input::Receive(hello));
         assert_eq!(outputs.len(), 1, "{outputs:?}");
-        assert!(matches!(outputs[0], Output::Event(Event::EnvelopeDropped { .. })));
+        assert!(matches!(
+            outputs[0],
+            Output::Event(Event::Diagnostic(Diagnostic::EnvelopeDropped { .. }))
+        ));
         assert_eq!(node.idle_ticks(), Ticks::FOREVER);
         let counters = node.status().counters;
         assert_eq!((counters.drops.starting, counters.drops.total()), (1, 1));
@@ -508,7 +512,10 @@ mod tests {
                 Message::InstallSnapshot { term, snapshot: snapshot.into(), chunk, bytes };
             events.extend(driver.run(&Action::Forge((message, 2, true))));
         }
-        for event in [Event::SnapshotInstalled { last }, Event::SnapshotRefused { last }] {
+        for event in [
+            Event::Diagnostic(Diagnostic::SnapshotInstalled { last }),
+            Event::SnapshotRefused { last },
+        ] {
             assert!(events.contains(&Output::Event(event.clone())), "{event}");
         }
         let status = driver.node.status();

@@ -6,7 +6,7 @@ use alloc::sync::Arc;
 use super::progress::Progress;
 use super::roles::Leader;
 use super::state::{Core, Raft};
-use crate::interface::Event;
+use crate::interface::{Diagnostic, Event};
 use crate::log::{ChunkSum, EntryList, Snapshot, SnapshotHead};
 use crate::types::{EntryId, Index};
 
@@ -27,7 +27,8 @@ impl Raft {
         }
         assert!(self.core.log.holds(last), "snapshot {last} does not end with an entry of the log");
         self.core.counters.snapshots_taken += 1;
-        self.core.emit(Event::SnapshotTaken { last, bytes: snapshot.bytes() });
+        self.core
+            .emit(Event::Diagnostic(Diagnostic::SnapshotTaken { last, bytes: snapshot.bytes() }));
         self.core.snapshots.latest = Some(Arc::new(snapshot));
         self.core.configurations.on_compact(last.index);
         self.core.outbox.save_snapshot();

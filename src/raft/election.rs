@@ -16,7 +16,7 @@ use super::progress::Progress;
 use super::read_queue::ReadQueue;
 use super::roles::{AdminQueue, Candidate, Follower, Leader, PreCandidate};
 use super::state::{Core, Raft, Role};
-use crate::interface::{Event, VoteRefusal};
+use crate::interface::{Diagnostic, Event, VoteRefusal};
 use crate::log::{Entry, Payload};
 use crate::types::{EntryId, GroupId, Identity, Peer, SortedSet, Term, small_map};
 use crate::wire::Message;
@@ -308,7 +308,12 @@ impl Core {
 
     fn emit_vote_refused(&mut self, request: VoteRequest, reason: VoteRefusal) {
         let VoteRequest { from, term, pre_vote, .. } = request;
-        self.emit(Event::VoteRefused { candidate: from.peer.id, term, pre_vote, reason });
+        self.emit(Event::Diagnostic(Diagnostic::VoteRefused {
+            candidate: from.peer.id,
+            term,
+            pre_vote,
+            reason,
+        }));
     }
 
     fn send_pre_vote(&mut self, peer: Peer) {

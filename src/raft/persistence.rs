@@ -4,7 +4,7 @@
 use super::outbox::PersistentState;
 use super::parts::Notice;
 use super::state::{Core, Raft, Role};
-use crate::interface::{DropReason, Event};
+use crate::interface::{Diagnostic, DropReason, Event};
 use crate::log::{Log, Stored, Write};
 use crate::types::{Identity, Index, Life, Term, WriteId};
 use crate::wire::Message;
@@ -52,7 +52,7 @@ impl Raft {
     pub(crate) fn on_persisted(&mut self, id: WriteId) {
         let was_silent = self.core.is_muted();
         if !self.core.outbox.confirm(id) {
-            self.core.emit(Event::ConfirmationIgnored);
+            self.core.emit(Event::Diagnostic(Diagnostic::ConfirmationIgnored));
             return;
         }
         if was_silent && !self.core.is_muted() {
@@ -94,7 +94,7 @@ impl Raft {
             self.core.emit(Event::StorageFailed { write: id });
             self.leave_service();
         } else {
-            self.core.emit(Event::ConfirmationIgnored);
+            self.core.emit(Event::Diagnostic(Diagnostic::ConfirmationIgnored));
         }
     }
 

@@ -10,7 +10,7 @@ use super::heartbeats::FollowerReport;
 use super::parts::Notice;
 use super::roles::{Applicant, Leader};
 use super::state::{Core, Raft, Role};
-use crate::interface::{DropReason, Event, ProtocolViolation};
+use crate::interface::{Diagnostic, DropReason, Event, ProtocolViolation};
 use crate::types::{GroupId, Identity, Index, Peer};
 use crate::wire::{Envelope, EventMessage, Header, Message, ProposeOutcome, Scope};
 
@@ -141,7 +141,7 @@ impl Raft {
         if self.core.configurations.configuration().contains(from.peer)
             && self.core.peers.record(from)
         {
-            self.core.emit(Event::PeerStarted { identity: from });
+            self.core.emit(Event::Diagnostic(Diagnostic::PeerStarted { identity: from }));
             self.core.outgoing.notify(Notice::PeerStarted { peer: from.peer });
             self.on_peer_started(from.peer);
         }

@@ -4,7 +4,7 @@
 use super::outbox::DeferredAcknowledgement;
 use super::roles::Leader;
 use super::state::{Core, Raft, Role};
-use crate::interface::{DropReason, Event, ProtocolViolation};
+use crate::interface::{Diagnostic, DropReason, Event, ProtocolViolation};
 use crate::log::{Added, LogSlice, Payload};
 use crate::types::{EntryId, Identity, Index, Peer};
 use crate::wire::{AppendOutcome, Message};
@@ -209,7 +209,11 @@ impl Core {
         let shared = self.log.last_up_to_term(previous.index, previous.term);
         // The entry before the log's start is committed, so every leader has it.
         let hint = shared.unwrap_or(self.log.start());
-        self.emit(Event::AppendRefused { leader: from.peer.id, previous, hint });
+        self.emit(Event::Diagnostic(Diagnostic::AppendRefused {
+            leader: from.peer.id,
+            previous,
+            hint,
+        }));
         let outcome = AppendOutcome::Conflict { rejected: previous.index, hint };
         let term = self.hard.term;
         self.send_in_group(from, Message::AppendEntriesReply { term, outcome });
@@ -223,7 +227,7 @@ impl Core {
             assert!(kept >= commit, "cannot truncate after {kept}: committed up to {commit}");
             self.counters.entries_truncated += spliced.removed;
             self.outbox.truncate(kept);
-            self.emit(Event::LogTruncated { kept });
+            self.emit(Event::Diagnostic(Diagnostic::LogTruncated { kept }));
         }
         let Some(Added { previous, count, bytes }) = spliced.added else { return };
         self.counters.entries_appended += count;

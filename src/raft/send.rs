@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 
 use super::state::{Core, Raft, Role};
 use super::symptoms::Part;
-use crate::interface::{DropReason, Event, Output};
+use crate::interface::{Diagnostic, DropReason, Event, Output};
 use crate::types::{GroupId, Identity, NodeId, Peer};
 use crate::wire::{Address, Envelope, EventMessage, Header, Message};
 
@@ -115,7 +115,7 @@ impl Core {
 
     pub(super) fn drop_envelope(&mut self, from: Identity, reason: DropReason) {
         self.counters.drops.count(reason);
-        self.emit(Event::EnvelopeDropped { from, reason });
+        self.emit(Event::Diagnostic(Diagnostic::EnvelopeDropped { from, reason }));
     }
 
     pub(super) fn emit(&mut self, event: Event) {

@@ -7,7 +7,7 @@ use super::outbox::DeferredAcknowledgement;
 use super::parts::Notice;
 use super::roles::Leader;
 use super::state::{Core, Raft};
-use crate::interface::{DropReason, Event};
+use crate::interface::{Diagnostic, DropReason, Event};
 use crate::log::{
     ChunkOutcome, IncomingSnapshot, OutgoingSnapshot, Snapshot, SnapshotHead, SnapshotId,
 };
@@ -61,7 +61,11 @@ impl Leader {
         let resumed_at = if stored > 1 { stored } else { 0 };
         core.counters.snapshots_sent += 1;
         core.counters.snapshots_resumed += u64::from(resumed_at > 0);
-        core.emit(Event::SnapshotSent { to: from.peer.id, last: id.last, resumed_at });
+        core.emit(Event::Diagnostic(Diagnostic::SnapshotSent {
+            to: from.peer.id,
+            last: id.last,
+            resumed_at,
+        }));
     }
 }
 
@@ -135,7 +139,7 @@ impl Core {
         let last = snapshot.last();
         self.snapshots.incoming = None;
         self.counters.snapshots_installed += 1;
-        self.emit(Event::SnapshotInstalled { last });
+        self.emit(Event::Diagnostic(Diagnostic::SnapshotInstalled { last }));
         let (index, configuration) =
             (snapshot.head.configuration_index, snapshot.head.configuration.clone());
         self.restart_clock();

@@ -10,7 +10,7 @@ use super::progress::Progress;
 use super::roles::{AdminRequester, Leader, Transfer};
 use super::state::{Core, Raft, Role};
 use crate::config::Priority;
-use crate::interface::{DropReason, Event};
+use crate::interface::{Diagnostic, DropReason, Event};
 use crate::types::{Identity, NodeId, Peer};
 use crate::wire::{AdminOutcome, AdminRefusal, Message};
 
@@ -144,7 +144,7 @@ impl Leader {
         let deadline = core.clock.now.saturating_add(core.config.election_timeout.get());
         self.transfer = Some(Transfer { to, deadline, timeout_now_round: None, requester });
         core.counters.transfers_started += 1;
-        core.emit(Event::TransferStarted { to: to.id });
+        core.emit(Event::Diagnostic(Diagnostic::TransferStarted { to: to.id }));
     }
 
     /// Sends `TimeoutNow` to the target of a transfer once its log matches the leader's. Repeats it
@@ -169,7 +169,7 @@ impl Leader {
             return;
         };
         core.counters.transfers_failed += 1;
-        core.emit(Event::TransferFailed { to: transfer.to.id });
+        core.emit(Event::Diagnostic(Diagnostic::TransferFailed { to: transfer.to.id }));
         if let Some(requester) = transfer.requester {
             // A `TimeoutNow` that is still in the network may yet start an election.
             if transfer.timeout_now_round.is_some() {

@@ -561,6 +561,7 @@ mod tests {
         RemoteOutcome, RemoteResult,
     };
     use crate::config::{Bootstrap, RemoteQueueLimits, SessionLimits};
+    use crate::interface::Diagnostic;
     use crate::interface::Event;
     use crate::node::policy::NodePolicy;
     use crate::types::{Identity, Incarnation, Life, NodeId, Peer, Sequence, SessionId, Ticks};
@@ -682,7 +683,8 @@ mod tests {
         let first = only(&driver.advance(1, true)).id;
         assert_eq!((driver.advance(2, true), driver.execution.len()), (vec![], 1));
         assert_eq!((driver.advance(3, false), driver.execution.len()), (vec![], 1));
-        let ignored = Output::Event(Event::RemoteResultIgnored { call: first });
+        let ignored =
+            Output::Event(Event::Diagnostic(Diagnostic::RemoteResultIgnored { call: first }));
         assert_eq!(driver.result(first, DONE, 4), vec![ignored.clone()]);
         assert_eq!((driver.result(first, DONE, 4), driver.execution.len()), (vec![ignored], 0));
         assert_ne!(only(&driver.advance(5, true)).id, first);

@@ -13,7 +13,7 @@ use crate::commands::{
     PrefixCommand, QueueCommand, RecordCommand, Refusal, ScheduleCommand, ScheduledTransaction,
     SubscriptionChange, TransactionCommand,
 };
-use crate::interface::Event;
+use crate::interface::{Diagnostic, Event};
 use crate::types::{Index, KeyValue, Name};
 
 /// Up to which size of the state a command is executed.
@@ -77,7 +77,11 @@ impl ReplicatedState {
     pub(crate) fn report_if_full(&self, index: Index) -> Option<Event> {
         let StateLimit { bytes, last_refusal } = self.limit.filter(|_| self.is_full())?;
         let refused = last_refusal == index;
-        Some(Event::StateFull { bytes: self.limited_bytes(), limit: bytes?, refused })
+        Some(Event::Diagnostic(Diagnostic::StateFull {
+            bytes: self.limited_bytes(),
+            limit: bytes?,
+            refused,
+        }))
     }
 
     /// Checks an operation while the state is full.

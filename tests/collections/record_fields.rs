@@ -2,6 +2,7 @@
 
 use std::marker::PhantomData;
 
+use hamok::events::Diagnostic;
 use hamok::{
     Call, Cbor, Cluster, Codec, EncodeError, Event, Failure, Field, Postcard, Record, Transaction,
     ValueError,
@@ -99,7 +100,9 @@ fn a_field_outside_the_struct_is_written_and_reported_once() -> Result<(), Failu
     cluster.call(transaction.commit())?.unwrap();
 
     let reported = cluster.take_events(1).into_iter().filter_map(|event| {
-        let Event::FieldOutsideStruct { field, .. } = event else { return None };
+        let Event::Diagnostic(Diagnostic::FieldOutsideStruct { field, .. }) = event else {
+            return None;
+        };
         assert!(event.to_string().contains("yearOfBirth"), "{event}");
         Some(field)
     });

@@ -3,6 +3,7 @@
 //! Each server has its snapshot at another index, so a changed rule would make replicas diverge silently.
 //! `tests/released/README.md` describes the recordings.
 
+use hamok::events::Diagnostic;
 use hamok::{Bootstrap, Config, Event, Map, Stored};
 
 use crate::group::{Group, config};
@@ -41,7 +42,7 @@ fn replay(name: &str) -> u64 {
 
     let mut sum = 0_u64;
     for event in group.take_events(1) {
-        if let Event::Applied { entry, digest, .. } = event
+        if let Event::Diagnostic(Diagnostic::Applied { entry, digest, .. }) = event
             && entry.index <= last.index
         {
             sum = sum.wrapping_add(digest);

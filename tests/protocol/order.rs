@@ -1,5 +1,6 @@
 //! The calls of one node take effect in their order, and its reads see them.
 
+use hamok::events::Diagnostic;
 use hamok::{
     Bootstrap, Call, Config, Event, Failure, Input, Map, NotExecuted, Queue, Request, RequestId,
     Ticks, Unknown, cancel,
@@ -293,7 +294,9 @@ fn a_portion_of_a_backlog_that_fails_at_once_releases_the_next_one() {
     group.heal();
     group.run_until(|group| {
         let mut events = group.events.iter();
-        events.any(|it| matches!(it, (FOLLOWER, Event::SessionExpired { .. })))
+        events.any(|it| {
+            matches!(it, (FOLLOWER, Event::Diagnostic(Diagnostic::SessionExpired { .. })))
+        })
     });
     let large = group.begin(Queue::<String>::new("texts").push("x".repeat(2_000)));
     group.begin(MOVES.push(2));

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::{Display, Write};
 
+use hamok::events::Diagnostic;
 use hamok::{Config, Event, NodeId, Output};
 
 /// The text, and the kinds of output that it shows.
@@ -66,42 +67,47 @@ impl Transcript {
 /// The topic by which scripts select an event.
 fn topic(event: &Event) -> &'static str {
     match event {
-        Event::RoleChanged { .. } | Event::LeaderChanged { .. } | Event::VoteRefused { .. } => {
-            "elections"
-        }
+        Event::RoleChanged { .. }
+        | Event::LeaderChanged { .. }
+        | Event::Diagnostic(Diagnostic::VoteRefused { .. }) => "elections",
         Event::GroupFounded { .. }
         | Event::GroupJoined { .. }
-        | Event::GroupExists { .. }
+        | Event::Diagnostic(Diagnostic::GroupExists { .. })
         | Event::MembersChanged { .. }
         | Event::Removed { .. }
         | Event::JoinRequested { .. }
         | Event::PeerIntroduced { .. }
         | Event::JoinRefused { .. } => "members",
-        Event::TransferStarted { .. } | Event::TransferFailed { .. } => "transfers",
-        Event::SnapshotTaken { .. }
-        | Event::SnapshotSent { .. }
-        | Event::SnapshotInstalled { .. }
+        Event::Diagnostic(Diagnostic::TransferStarted { .. })
+        | Event::Diagnostic(Diagnostic::TransferFailed { .. }) => "transfers",
+        Event::Diagnostic(Diagnostic::SnapshotTaken { .. })
+        | Event::Diagnostic(Diagnostic::SnapshotSent { .. })
+        | Event::Diagnostic(Diagnostic::SnapshotInstalled { .. })
         | Event::SnapshotRefused { .. }
         | Event::SnapshotLoaded { .. }
         | Event::Restored { .. } => "snapshots",
         Event::StorageFailed { .. }
         | Event::StorageLost { .. }
         | Event::StorageOutdated { .. }
-        | Event::ConfirmationIgnored => "storage",
+        | Event::Diagnostic(Diagnostic::ConfirmationIgnored) => "storage",
         Event::Changed(_)
-        | Event::SessionExpired { .. }
+        | Event::Diagnostic(Diagnostic::SessionExpired { .. })
         | Event::CommandUnreadable { .. }
         | Event::VersionUnsupported { .. } => "changes",
-        Event::RemoteRefused { .. } | Event::RemoteResultIgnored { .. } => "results",
+        Event::RemoteRefused { .. } | Event::Diagnostic(Diagnostic::RemoteResultIgnored { .. }) => {
+            "results"
+        }
         Event::Emitted(_) => "emissions",
-        Event::AppendRefused { .. } | Event::LogTruncated { .. } => "logs",
-        Event::EnvelopeDropped { .. } => "drops",
-        Event::PeerStarted { .. } | Event::Heartbeat { .. } | Event::PeerUnresponsive { .. } => {
-            "contacts"
-        }
+        Event::Diagnostic(Diagnostic::AppendRefused { .. })
+        | Event::Diagnostic(Diagnostic::LogTruncated { .. }) => "logs",
+        Event::Diagnostic(Diagnostic::EnvelopeDropped { .. }) => "drops",
+        Event::Diagnostic(Diagnostic::PeerStarted { .. })
+        | Event::Heartbeat { .. }
+        | Event::PeerUnresponsive { .. } => "contacts",
         Event::LocksUncertain | Event::LocksConfirmed => "locks",
-        Event::Committed { .. } | Event::Applied { .. } | Event::RequestIdInUse { .. } | _ => {
-            "others"
-        }
+        Event::Committed { .. }
+        | Event::Diagnostic(Diagnostic::Applied { .. })
+        | Event::Diagnostic(Diagnostic::RequestIdInUse { .. })
+        | _ => "others",
     }
 }

@@ -5,6 +5,7 @@
 
 use std::mem;
 
+use hamok::events::Diagnostic;
 use hamok::{Configuration, Event, NodeId};
 use hamok_app::panics::contain;
 use hamok_server::{Level, Server};
@@ -65,13 +66,13 @@ impl Report {
             Event::Removed { .. }
             | Event::JoinRefused { .. }
             | Event::SnapshotRefused { .. }
-            | Event::TransferFailed { .. }
+            | Event::Diagnostic(Diagnostic::TransferFailed { .. })
             | Event::StorageFailed { .. }
             | Event::StorageLost { .. }
             | Event::StorageOutdated { .. }
             | Event::VersionUnsupported { .. }
             | Event::CommandUnreadable { .. }
-            | Event::FieldOutsideStruct { .. }
+            | Event::Diagnostic(Diagnostic::FieldOutsideStruct { .. })
             | Event::RemoteRefused { .. } => {
                 let warning = event.to_string();
                 // Most of them are repeated until an administrator reacts.
@@ -84,7 +85,7 @@ impl Report {
             | Event::Difference(_)
             | Event::Emitted(_)
             | Event::Message { .. }
-            | Event::Applied { .. }
+            | Event::Diagnostic(Diagnostic::Applied { .. })
             | Event::Committed { .. }
             | Event::Heartbeat { .. } => {}
             _ => tracing::debug!("{event}"),

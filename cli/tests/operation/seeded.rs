@@ -10,6 +10,7 @@ use std::{env, fs, thread};
 
 use fastrand::Rng;
 use hamok::backup::FileReader;
+use hamok::events::Diagnostic;
 use hamok::{
     Bootstrap, Config, EntryId, Envelope, Event, Incarnation, Index, Input, Node, NodeId, Outcome,
     Output, Preceding, Queue, RequestId, Stored, Ticks, Write,
@@ -101,7 +102,7 @@ impl Run {
                 Output::Send(it) if ![it.to(), NodeId::new(at as u64)].contains(&self.cut_off) => {
                     self.network.push(it)
                 }
-                Output::Event(Event::Applied { entry, .. }) => {
+                Output::Event(Event::Diagnostic(Diagnostic::Applied { entry, .. })) => {
                     _ = self.committed.insert(entry.index, entry)
                 }
                 Output::Reply(reply) => {

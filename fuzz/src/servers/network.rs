@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use hamok::events::Diagnostic;
 use hamok::clients::{Client, ClientInput, ClientOutput, GatewayInput, GatewayOutput, Rights};
 use hamok::{Event, Request, RequestId, Role};
 use hamok_server::machine::{Input, Machine, Output};
@@ -226,7 +227,7 @@ impl Network {
                     "only power cuts precede this: {error}"
                 );
             }
-            Output::Event(event @ Event::AppendRefused { .. }) => {
+            Output::Event(event @ Event::Diagnostic(Diagnostic::AppendRefused { .. })) => {
                 assert!(!self.is_calm, "entries have overtaken others: {event:?}");
             }
             Output::Client(output) => self.on_gateway(server, output),

@@ -121,7 +121,7 @@ impl Setting for Bootstrap {
         match self {
             Self::Join { contacts, voter } => list!["join", contacts.clone(), *voter],
             Self::Discover { peers } => list!["discover", peers.clone()],
-            Self::Found => list!["found"],
+            Self::Found | _ => list!["found"],
         }
     }
 }

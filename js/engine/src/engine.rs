@@ -218,7 +218,7 @@ impl Engine {
 
 /// Encodes a write for the storage of a node without a server. That storage keeps its writes in order, so zeros before
 /// a later write are damage, and no gap.
-pub(crate) fn data_of(write: &Write) -> Data<Vec<u8>> {
+pub(crate) fn data_of(write: &Write) -> Data {
     let mut bytes = Vec::new();
     write.encode_append(Preceding::Synced, &mut bytes);
     Data(bytes)

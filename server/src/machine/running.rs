@@ -9,6 +9,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use hamok::clients::GatewayInput;
+use hamok::events::Diagnostic;
 use hamok::{
     Bootstrap, Config, Envelope, Event, Input, Node, NodeId, RemoteResult, Role, Status,
     StoreError, Ticks,
@@ -342,9 +343,9 @@ impl Running {
             && let Some(lobby) = &mut self.lobby
         {
             lobby.events.push(lobby::Event::Refused(*reason));
-        } else if let Event::SnapshotTaken { bytes, .. } = event {
+        } else if let Event::Diagnostic(Diagnostic::SnapshotTaken { bytes, .. }) = event {
             self.is_oversized |= *bytes > self.config.max_snapshot_bytes;
-        } else if let Event::GroupExists { .. } = event {
+        } else if let Event::Diagnostic(Diagnostic::GroupExists { .. }) = event {
             self.watch.begin_to_join(slot);
         } else if let Event::LeaderChanged { leader, .. } = event {
             self.on_leader_changed(slot, network, *leader);

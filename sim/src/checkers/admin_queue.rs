@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use hamok::events::Diagnostic;
 use hamok::{AdminRequest, Envelope, Event, Identity, MemberChange, MemberRole, NodeId, Peer};
 
 use super::steps::{envelopes, events, is_quorum};
@@ -127,7 +128,7 @@ impl Waiting {
         };
         // As in the check of the quorum, only the replies of a member's current life count.
         for event in events(step) {
-            if let Event::PeerStarted { identity } = event {
+            if let Event::Diagnostic(Diagnostic::PeerStarted { identity }) = event {
                 replied.remove(&identity.peer);
             }
         }
@@ -164,7 +165,7 @@ fn round_of(envelope: &Envelope) -> u64 {
 }
 
 fn drops(step: &Step<'_>) -> bool {
-    events(step).any(|event| matches!(event, Event::EnvelopeDropped { .. }))
+    events(step).any(|event| matches!(event, Event::Diagnostic(Diagnostic::EnvelopeDropped { .. })))
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! When each leader last had contact with each member, in the leader's ticks.
 
+use hamok::events::Diagnostic;
 use hamok::{Event, Input, Life, NodeId, Peer, Role};
 
 use super::steps::{events, stays_leader};
@@ -57,7 +58,9 @@ impl Contacts {
             contact.possible = now;
             contact.renewed = if contact.life == Some(sender.life) { contact.renewed } else { now };
             if envelope.kind() == "HeartbeatReply" {
-                let drops = |it: &Event| matches!(it, Event::EnvelopeDropped { .. });
+                let drops = |it: &Event| {
+                    matches!(it, Event::Diagnostic(Diagnostic::EnvelopeDropped { .. }))
+                };
                 leader.had_gap |=
                     now - contact.certain.max(leader.elected) >= node.config.election_timeout.get();
                 contact.life = contact.life.max(Some(sender.life));

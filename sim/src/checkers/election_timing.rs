@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use hamok::events::Diagnostic;
 use hamok::{Event, Input, NodeId, Peer, Priority, Role, VoteRefusal};
 
 use super::rule::Rule;
@@ -62,8 +63,10 @@ impl Rule for ElectionTiming {
         }
         for event in events(step).filter(|_| is_same) {
             let timeout = || cluster.node(id).config.election_timeout.get();
-            if let Event::VoteRefused { reason: VoteRefusal::LeaderAlive { leader, .. }, .. } =
-                event
+            if let Event::Diagnostic(Diagnostic::VoteRefused {
+                reason: VoteRefusal::LeaderAlive { leader, .. },
+                ..
+            }) = event
                 && step.received().all(|it| it.from().peer.id != *leader)
                 && follower.contact.is_none_or(|at| earliest_tick(cluster, step) >= at + timeout())
             {
@@ -99,8 +102,13 @@ impl Follower {
 
     /// A voter gives the candidate an election timeout (Raft, Figure 2).
     fn campaign_after_vote(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Option<String> {
-        let refuses =
-            |it: &Event| matches!(it, Event::VoteRefused { .. } | Event::EnvelopeDropped { .. });
+        let refuses = |it: &Event| {
+            matches!(
+                it,
+                Event::Diagnostic(Diagnostic::VoteRefused { .. })
+                    | Event::Diagnostic(Diagnostic::EnvelopeDropped { .. })
+            )
+        };
         if step.received().any(|it| it.kind() == "RequestVote") && !events(step).any(refuses) {
             self.vote = (step.after.role == Role::Follower).then(|| earliest_tick(cluster, step));
         }
@@ -148,7 +156,12 @@ mod tests {
             if is_first_contact {
                 let (candidate, term) = (step.node, step.after.term);
                 let reason = VoteRefusal::LeaderAlive { leader: leader(sender) };
-                let event = Event::VoteRefused { candidate, term, pre_vote: true, reason };
+                let event = Event::Diagnostic(Diagnostic::VoteRefused {
+                    candidate,
+                    term,
+                    pre_vote: true,
+                    reason,
+                });
                 step.outputs.push(Output::Event(event));
                 step.after.leader = None;
             }

@@ -1,6 +1,7 @@
 //! Checks that a leader only appends to its log (Raft §5.3).
 
 use hamok::Event;
+use hamok::events::Diagnostic;
 
 use super::committed_log::CommittedLog;
 use super::rule::Rule;
@@ -26,7 +27,8 @@ impl Rule for LeaderAppendOnly {
             return Ok(());
         }
         let last = step.before.last;
-        let truncates = |event: &Event| matches!(event, Event::LogTruncated { .. });
+        let truncates =
+            |event: &Event| matches!(event, Event::Diagnostic(Diagnostic::LogTruncated { .. }));
         if self.committed_log.contains(&cluster.node(step.node).issued, last)
             && !events(step).any(truncates)
         {
@@ -61,7 +63,7 @@ mod tests {
         let mut recording = Recording::correct();
         let step = recording.find_step(leads_and_writes);
         let kept = Index::new(1);
-        step.outputs.push(Output::Event(Event::LogTruncated { kept }));
+        step.outputs.push(Output::Event(Event::Diagnostic(Diagnostic::LogTruncated { kept })));
         assert_reports::<LeaderAppendOnly>(&recording, "replaced entries up to");
     }
 }

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use hamok::events::Diagnostic;
 use hamok::{
     Entry, Event, Index, Input, NodeId, Output, RemoteAnswer, RemoteCall, RemoteCallId,
     RemoteOutcome, RemoteResult, Term,
@@ -152,7 +153,7 @@ impl RemoteOutcomes {
     fn check_gaps(&mut self, step: &Step<'_>) -> Result<(), String> {
         let closed = self.closed.update(step);
         for event in events(step) {
-            let Event::Applied { entry, .. } = event else { continue };
+            let Event::Diagnostic(Diagnostic::Applied { entry, .. }) = event else { continue };
             let Some(map) = self.gaps.get(&entry.index) else { continue };
 
             let gap = Event::Unreported { index: entry.index, collection: map.clone() };

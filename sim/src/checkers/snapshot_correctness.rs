@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use hamok::events::Diagnostic;
 use hamok::{Configuration, EntryId, Event, Index, NodeId, SnapshotHead, Stored};
 
 use super::by_index::ByIndex;
@@ -33,7 +34,7 @@ impl SnapshotCorrectness {
             }
         }
         for event in events(step) {
-            if let Event::Applied { entry, digest, .. } = event
+            if let Event::Diagnostic(Diagnostic::Applied { entry, digest, .. }) = event
                 && entry.index == Index::new(self.digests.last_index()).next()
             {
                 self.digests.push(*digest);
@@ -150,7 +151,12 @@ mod tests {
         let recording = Recording::of_snapshots().with_change(|step| {
             let taken = replaces_log(step).then(|| step.nodes[&step.node].issued.start());
             let digest = step.outputs.iter_mut().find_map(|output| {
-                let hamok::Output::Event(Event::Applied { entry, digest, .. }) = output else {
+                let hamok::Output::Event(Event::Diagnostic(Diagnostic::Applied {
+                    entry,
+                    digest,
+                    ..
+                })) = output
+                else {
                     return None;
                 };
                 (Some(*entry) == taken).then_some(digest)

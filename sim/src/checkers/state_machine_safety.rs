@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use hamok::events::Diagnostic;
 use hamok::{EntryId, Event, Index, NodeId, Status, Stored};
 
 use super::by_index::ByIndex;
@@ -142,7 +143,7 @@ impl Rule for StateMachineSafety {
         let is_complete = !closed.is_stopped();
         let mut effects = Vec::new();
         for event in events(step) {
-            if let Event::Applied { entry, digest, outcome } = *event {
+            if let Event::Diagnostic(Diagnostic::Applied { entry, digest, outcome }) = *event {
                 let applied = Applied {
                     first: step.node,
                     entry,
@@ -196,7 +197,7 @@ fn is_effect(event: &Event) -> bool {
     matches!(
         event,
         Event::Changed(_)
-            | Event::SessionExpired { .. }
+            | Event::Diagnostic(Diagnostic::SessionExpired { .. })
             | Event::CommandUnreadable { .. }
             | Event::VersionUnsupported { .. }
     )
@@ -238,13 +239,25 @@ mod tests {
     #[test]
     fn a_different_state_or_result_is_reported() {
         let state = changed(|event| {
-            let Event::Applied { entry, digest, outcome } = *event else { return None };
-            Some(vec![Event::Applied { entry, digest: digest ^ 1, outcome }])
+            let Event::Diagnostic(Diagnostic::Applied { entry, digest, outcome }) = *event else {
+                return None;
+            };
+            Some(vec![Event::Diagnostic(Diagnostic::Applied {
+                entry,
+                digest: digest ^ 1,
+                outcome,
+            })])
         });
         assert_reports::<StateMachineSafety>(&state, "the states are");
         let result = changed(|event| {
-            let Event::Applied { entry, digest, outcome } = *event else { return None };
-            Some(vec![Event::Applied { entry, digest, outcome: outcome ^ 1 }])
+            let Event::Diagnostic(Diagnostic::Applied { entry, digest, outcome }) = *event else {
+                return None;
+            };
+            Some(vec![Event::Diagnostic(Diagnostic::Applied {
+                entry,
+                digest,
+                outcome: outcome ^ 1,
+            })])
         });
         assert_reports::<StateMachineSafety>(&result, "the results are");
     }
@@ -259,7 +272,8 @@ mod tests {
 
     #[test]
     fn an_entry_applied_twice_is_reported() {
-        let applied = |event: &Event| matches!(event, Event::Applied { .. });
+        let applied =
+            |event: &Event| matches!(event, Event::Diagnostic(Diagnostic::Applied { .. }));
         let recording = changed(|event| applied(event).then(|| vec![event.clone(), event.clone()]));
         assert_reports::<StateMachineSafety>(&recording, "applied");
     }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use hamok::events::Diagnostic;
 use hamok::{DropReason, Event, Input, NodeId};
 
 use super::rule::Rule;
@@ -27,7 +28,8 @@ impl Rule for UnexpectedErrors {
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
-        let is_ignored = |event: &Event| matches!(event, Event::ConfirmationIgnored);
+        let is_ignored =
+            |event: &Event| matches!(event, Event::Diagnostic(Diagnostic::ConfirmationIgnored));
         let is_outdated = step
             .inputs
             .iter()
@@ -51,11 +53,13 @@ impl Rule for UnexpectedErrors {
 fn is_impossible(event: &Event) -> bool {
     matches!(
         event,
-        Event::EnvelopeDropped { reason: DropReason::ProtocolViolation(_), .. }
-            | Event::CommandUnreadable { .. }
+        Event::Diagnostic(Diagnostic::EnvelopeDropped {
+            reason: DropReason::ProtocolViolation(_),
+            ..
+        }) | Event::CommandUnreadable { .. }
             | Event::VersionUnsupported { .. }
-            | Event::RequestIdInUse { .. }
-            | Event::ConfirmationIgnored
+            | Event::Diagnostic(Diagnostic::RequestIdInUse { .. })
+            | Event::Diagnostic(Diagnostic::ConfirmationIgnored)
     )
 }
 
@@ -78,9 +82,11 @@ mod tests {
     #[test]
     fn an_error_about_a_valid_input_is_reported() {
         let reason = DropReason::ProtocolViolation(ProtocolViolation::SecondLeader);
-        let dropped = with_event(|it| Event::EnvelopeDropped { from: it.after.identity, reason });
+        let dropped = with_event(|it| {
+            Event::Diagnostic(Diagnostic::EnvelopeDropped { from: it.after.identity, reason })
+        });
         assert_reports::<UnexpectedErrors>(&dropped, "second leader in this term");
-        let ignored = with_event(|_| Event::ConfirmationIgnored);
+        let ignored = with_event(|_| Event::Diagnostic(Diagnostic::ConfirmationIgnored));
         assert_reports::<UnexpectedErrors>(&ignored, "confirmation of an unknown write ignored");
     }
 
@@ -96,8 +102,10 @@ mod tests {
             let step = recording
                 .find_step(|it| first(it).is_some() && it.after.identity.life != earlier.life());
             step.inputs = vec![Input::Persisted(earlier)];
-            step.outputs =
-                Vec::from_iter(is_ignored.then_some(Output::Event(Event::ConfirmationIgnored)));
+            step.outputs = Vec::from_iter(
+                is_ignored
+                    .then_some(Output::Event(Event::Diagnostic(Diagnostic::ConfirmationIgnored))),
+            );
             recording
         };
         assert_eq!(outdated(true).replay(&mut UnexpectedErrors::default()), Ok(()));

@@ -120,11 +120,6 @@ impl Error {
         Self { text: format!("{what}: {reason}"), code: 70 }
     }
 
-    /// Returns the error for a saved run about which the program has no verdict.
-    pub(super) fn unknown(path: &Path, reason: &dyn Display) -> Self {
-        Self { code: Exit::Unknown as u8, ..Self::file(path, reason) }
-    }
-
     pub(super) fn usage(text: &str) -> Self {
         Self { text: text.to_owned(), code: 2 }
     }

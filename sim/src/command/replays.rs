@@ -3,14 +3,10 @@
 use std::fs;
 use std::path::{self, Path};
 
-use hamok_sim::deployments::ServerProfile;
 use hamok_sim::reports::shell_word;
-use hamok_sim::{Invariant, Report, Schedule, Settings};
-use serde::Deserialize;
+use hamok_sim::{Report, Schedule};
 
-use super::arguments::{
-    Omitted, ReplayArguments, RunOutputArguments, ShrinkArguments, ShrinkingArguments,
-};
+use super::arguments::{ReplayArguments, RunOutputArguments, ShrinkArguments, ShrinkingArguments};
 use super::execution::{Execution, Options, execute};
 use super::output::{Error, Exit, note};
 use super::runs::{self, Origin};

@@ -2,9 +2,8 @@
 
 use std::path::{self, Path};
 
-use hamok_sim::reports::{Format, RunResult, Style, SwarmResult};
+use hamok_sim::reports::RunResult;
 use hamok_sim::{RunVerdict, Schedule, deployments};
-use serde_json::{Map, Value};
 
 use super::arguments::{RunArguments, RunOutputArguments};
 use super::execution::{Execution, Options, execute, schedule_of};

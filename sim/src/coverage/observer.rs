@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hamok::events::Diagnostic;
 use hamok::{Event, Index, Membership, NodeId, Output, Role, Status, Stored, VoteRefusal};
 
 use super::mark::{Coverage, Mark};
@@ -67,7 +68,7 @@ impl Observer {
 
     fn on_event(&mut self, step: &Step<'_>, event: &Event) {
         let Step { node, before, .. } = *step;
-        if let Event::VoteRefused { pre_vote: false, reason, .. } = event {
+        if let Event::Diagnostic(Diagnostic::VoteRefused { pre_vote: false, reason, .. }) = event {
             let is_behind = matches!(reason, VoteRefusal::LogBehind { .. });
             self.coverage.count(Mark::VoteLogBehind, is_behind.into());
             let has_voted = matches!(reason, VoteRefusal::AlreadyVoted { .. });
@@ -77,18 +78,24 @@ impl Observer {
         for (mark, is_reached) in [
             (Mark::LeaderWithUncommittedEntries, becomes(event, Role::Leader) && has_uncommitted),
             (Mark::LeaderWithoutQuorum, becomes(event, Role::Follower) && steps_down_alone(step)),
-            (Mark::LogTruncated, matches!(event, Event::LogTruncated { .. })),
+            (
+                Mark::LogTruncated,
+                matches!(event, Event::Diagnostic(Diagnostic::LogTruncated { .. })),
+            ),
             (
                 Mark::ConfigurationReverted,
-                matches!(event, Event::LogTruncated { kept } if *kept < before.configuration_index),
+                matches!(event, Event::Diagnostic(Diagnostic::LogTruncated { kept }) if *kept < before.configuration_index),
             ),
-            (Mark::SessionExpired, matches!(event, Event::SessionExpired { .. })),
+            (
+                Mark::SessionExpired,
+                matches!(event, Event::Diagnostic(Diagnostic::SessionExpired { .. })),
+            ),
             (Mark::LocksUncertain, matches!(event, Event::LocksUncertain)),
             (Mark::OldCopyDetected, matches!(event, Event::StorageOutdated { .. })),
         ] {
             self.coverage.count(mark, u64::from(is_reached));
         }
-        if let Event::SnapshotSent { to, resumed_at, .. } = event {
+        if let Event::Diagnostic(Diagnostic::SnapshotSent { to, resumed_at, .. }) = event {
             let previous = self.snapshots.insert(*to, node);
             if *resumed_at > 0 && previous.is_some_and(|previous| previous != node) {
                 self.count(Mark::SnapshotFromAnotherLeader);

@@ -6,6 +6,7 @@ use std::panic::resume_unwind;
 use std::time::Duration;
 
 use hamok::clients::GatewayOutput;
+use hamok::events::Diagnostic;
 use hamok::{Event, Role};
 use hamok_server::machine::{NodeStart, NodeStep, Trace};
 use hamok_server::{Connection, Error, Handle, Input, Level, Lookup, Output};
@@ -219,7 +220,9 @@ impl World {
             match output {
                 hamok::Output::Send(_) => counts.sent += 1,
                 hamok::Output::Persist(_) => counts.writes += 1,
-                hamok::Output::Event(Event::Applied { .. }) => counts.applied += 1,
+                hamok::Output::Event(Event::Diagnostic(Diagnostic::Applied { .. })) => {
+                    counts.applied += 1
+                }
                 hamok::Output::Event(Event::Removed { .. }) => counts.removals += 1,
                 _ => {}
             }

@@ -1,5 +1,6 @@
 //! Describes the way to a state.
 
+use hamok::events::Diagnostic;
 use hamok::{Envelope, Output};
 use serde::Serialize;
 
@@ -63,7 +64,12 @@ fn describe_action(model: &Model, state: &State, Action { event, slows_disk }: A
 
 /// Returns the event if it changes a role or a log.
 fn shown(output: &Output) -> Option<&hamok::Event> {
-    use hamok::Event::{Committed, LogTruncated, RoleChanged};
     let Output::Event(event) = output else { return None };
-    matches!(event, RoleChanged { .. } | Committed { .. } | LogTruncated { .. }).then_some(event)
+    matches!(
+        event,
+        hamok::Event::RoleChanged { .. }
+            | hamok::Event::Committed { .. }
+            | hamok::Event::Diagnostic(Diagnostic::LogTruncated { .. })
+    )
+    .then_some(event)
 }

@@ -56,7 +56,8 @@ impl<'a> Step<'a> {
             | Input::Persisted(_)
             | Input::PersistFailed(_)
             | Input::Request(..)
-            | Input::Remote(..) => None,
+            | Input::Remote(..)
+            | _ => None,
         })
     }
 }

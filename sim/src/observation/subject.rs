@@ -5,6 +5,7 @@
 
 use std::ops::{BitOr, BitOrAssign};
 
+use hamok::events::Diagnostic;
 use hamok::{Counters, DurabilityClaim, Envelope, Event, Input, Output, Role, Status};
 
 use super::cluster::Step;
@@ -57,7 +58,7 @@ impl Subject {
                 Input::Request(_, it) => {
                     Self::CALL | Self::UNUSUAL.when(it.administration().is_some())
                 }
-                Input::PersistFailed(_) | Input::Resumed | Input::PeerEnded(_) => Self::UNUSUAL,
+                Input::PersistFailed(_) | Input::Resumed | Input::PeerEnded(_) | _ => Self::UNUSUAL,
             };
         }
         for output in step.outputs {
@@ -117,7 +118,8 @@ impl Subject {
     }
 
     fn of_event(event: &Event) -> Self {
-        let applies = matches!(event, Event::Applied { .. } | Event::Changed(_));
+        let applies =
+            matches!(event, Event::Diagnostic(Diagnostic::Applied { .. }) | Event::Changed(_));
         let is_heartbeat = matches!(event, Event::Heartbeat { .. });
         let is_routine =
             matches!(event, Event::Committed { .. } | Event::Emitted(_) | Event::Message { .. });

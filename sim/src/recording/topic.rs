@@ -1,5 +1,6 @@
 //! What an event is about.
 
+use hamok::events::Diagnostic;
 use hamok::{Event, Role};
 
 /// What an event is about. The picture has a filter for each topic.
@@ -71,40 +72,43 @@ impl Topic {
     /// Returns the topic of an event, or `None` if the state of the node shows it better.
     #[expect(clippy::wildcard_enum_match_arm, reason = "most events are about the members")]
     pub(crate) fn of_event(event: &Event) -> Option<Self> {
-        use Event as E;
         Some(match event {
-            E::Applied { .. } | E::StateFull { .. } | E::Committed { .. } | E::Heartbeat { .. } => {
+            Event::Diagnostic(Diagnostic::Applied { .. })
+            | Event::Diagnostic(Diagnostic::StateFull { .. })
+            | Event::Committed { .. }
+            | Event::Heartbeat { .. } => {
                 return None;
             }
-            E::RoleChanged { role: Role::Leader, .. } => Self::Leaders,
-            E::RoleChanged { .. }
-            | E::LeaderChanged { .. }
-            | E::VoteRefused { .. }
-            | E::TransferStarted { .. }
-            | E::TransferFailed { .. } => Self::Elections,
-            E::AppendRefused { .. } | E::LogTruncated { .. } | E::EnvelopeDropped { .. } => {
-                Self::Replication
-            }
-            E::SnapshotTaken { .. }
-            | E::SnapshotSent { .. }
-            | E::SnapshotInstalled { .. }
-            | E::SnapshotRefused { .. }
-            | E::SnapshotLoaded { .. } => Self::Snapshots,
-            E::Changed(_)
-            | E::Difference(_)
-            | E::Restored { .. }
-            | E::Unreported { .. }
-            | E::Message { .. } => Self::Changes,
-            E::Emitted(_) => Self::PublishedEvents,
-            E::RemoteRefused { .. } | E::RemoteResultIgnored { .. } => Self::ExternalStore,
-            E::StorageFailed { .. }
-            | E::StorageLost { .. }
-            | E::StorageOutdated { .. }
-            | E::ConfirmationIgnored => Self::Disk,
-            E::SessionExpired { .. }
-            | E::CommandUnreadable { .. }
-            | E::VersionUnsupported { .. }
-            | E::RequestIdInUse { .. } => Self::Calls,
+            Event::RoleChanged { role: Role::Leader, .. } => Self::Leaders,
+            Event::RoleChanged { .. }
+            | Event::LeaderChanged { .. }
+            | Event::Diagnostic(Diagnostic::VoteRefused { .. })
+            | Event::Diagnostic(Diagnostic::TransferStarted { .. })
+            | Event::Diagnostic(Diagnostic::TransferFailed { .. }) => Self::Elections,
+            Event::Diagnostic(Diagnostic::AppendRefused { .. })
+            | Event::Diagnostic(Diagnostic::LogTruncated { .. })
+            | Event::Diagnostic(Diagnostic::EnvelopeDropped { .. }) => Self::Replication,
+            Event::Diagnostic(Diagnostic::SnapshotTaken { .. })
+            | Event::Diagnostic(Diagnostic::SnapshotSent { .. })
+            | Event::Diagnostic(Diagnostic::SnapshotInstalled { .. })
+            | Event::SnapshotRefused { .. }
+            | Event::SnapshotLoaded { .. } => Self::Snapshots,
+            Event::Changed(_)
+            | Event::Difference(_)
+            | Event::Restored { .. }
+            | Event::Unreported { .. }
+            | Event::Message { .. } => Self::Changes,
+            Event::Emitted(_) => Self::PublishedEvents,
+            Event::RemoteRefused { .. }
+            | Event::Diagnostic(Diagnostic::RemoteResultIgnored { .. }) => Self::ExternalStore,
+            Event::StorageFailed { .. }
+            | Event::StorageLost { .. }
+            | Event::StorageOutdated { .. }
+            | Event::Diagnostic(Diagnostic::ConfirmationIgnored) => Self::Disk,
+            Event::Diagnostic(Diagnostic::SessionExpired { .. })
+            | Event::CommandUnreadable { .. }
+            | Event::VersionUnsupported { .. }
+            | Event::Diagnostic(Diagnostic::RequestIdInUse { .. }) => Self::Calls,
             _ => Self::Members,
         })
     }

@@ -56,7 +56,7 @@ impl Task for Mistakes {
         } else if self.is_adopted == Some(false) {
             context.request_here(ROUNDS.client_of(node), ADOPTION, node, request_of(STORE.adopt()));
         } else if !context.is_quiet() && context.happens(Stream::Mistake, 1, self.round) {
-            (self.name, self.steps) = self.draw(context, node, &mut rng);
+            (self.name, self.steps) = self.draw(context, &mut rng);
             self.send(context, node);
         }
     }
@@ -126,7 +126,6 @@ impl Mistakes {
     fn draw(
         &self,
         context: &Context<'_>,
-        node: NodeId,
         rng: &mut Rng,
     ) -> (&'static str, VecDeque<(Request, Option<Outcome>)>) {
         if self.is_adopted.is_none() && rng.chance(100_000) {

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use hamok::events::Diagnostic;
 use hamok::{Change, Entry, Event, Index, Output, SessionId};
 
 use crate::observation::{Cluster, Step};
@@ -22,7 +23,7 @@ pub(crate) struct AppliedEntry {
     pub(crate) full: Option<Full>,
 }
 
-/// The fields of an [`Event::StateFull`].
+/// The fields of an [`Diagnostic::StateFull`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Full {
     pub(crate) bytes: u64,
@@ -41,11 +42,21 @@ impl AppliedLog {
         for output in step.outputs {
             if let Output::Event(Event::Changed(change)) = output {
                 changes.push(change.clone());
-            } else if let Output::Event(Event::SessionExpired { session }) = output {
+            } else if let Output::Event(Event::Diagnostic(Diagnostic::SessionExpired { session })) =
+                output
+            {
                 expired.push(*session);
-            } else if let &Output::Event(Event::StateFull { bytes, limit, refused }) = output {
+            } else if let &Output::Event(Event::Diagnostic(Diagnostic::StateFull {
+                bytes,
+                limit,
+                refused,
+            })) = output
+            {
                 full = Some(Full { bytes, limit, refused });
-            } else if let Output::Event(Event::Applied { entry: id, .. }) = output {
+            } else if let Output::Event(Event::Diagnostic(Diagnostic::Applied {
+                entry: id, ..
+            })) = output
+            {
                 let (changes, expired, full) =
                     (changes.split_off(0), expired.split_off(0), full.take());
                 let logs = cluster.nodes.values().map(|node| &node.issued).chain(step.replaced);

@@ -254,6 +254,7 @@ impl Pause {
                 false
             }
             Input::Tick(_) => true,
+            _ => unreachable!("the simulator knows each input"),
         };
         if !lost {
             self.inbox.push_back(input);

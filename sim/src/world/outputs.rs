@@ -1,5 +1,6 @@
 //! How the world carries out the outputs of a step. The node can crash between any two of them.
 
+use hamok::events::Diagnostic;
 use hamok::{Event, MemberChange, NodeId, Outcome, Output, Reply, Role, change_members};
 
 use super::events::{Requester, SimEvent};
@@ -99,7 +100,8 @@ impl World {
             Output::Send(envelope) => self.send(id, &envelope, encoded),
             Output::Reply(reply) => self.pass_on_reply(id, reply),
             Output::Event(event) => {
-                self.counts.applied += u64::from(matches!(event, Event::Applied { .. }));
+                self.counts.applied +=
+                    u64::from(matches!(event, Event::Diagnostic(Diagnostic::Applied { .. })));
                 self.counts.removals += u64::from(matches!(event, Event::Removed { .. }));
                 if matches!(event, Event::RoleChanged { role: Role::Leader, .. }) {
                     self.replay_to_leader(id);
@@ -107,7 +109,7 @@ impl World {
                 if matches!(event, Event::MembersChanged { .. }) {
                     self.isolate_on_change(id);
                 }
-                if let Event::SnapshotSent { to, .. } = event {
+                if let Event::Diagnostic(Diagnostic::SnapshotSent { to, .. }) = event {
                     self.steady_load.on_snapshot(to);
                 }
                 self.machine(id).is_stopped |= matches!(event, Event::Stopped);

@@ -80,6 +80,7 @@ impl Recorder {
                 Input::Remote(id, result) => {
                     self.note(Topic::ExternalStore, format!("result of {id}: {result}"));
                 }
+                _ => unreachable!("the simulator knows each input"),
             }
         }
     }

@@ -33,6 +33,7 @@ impl TraceHash {
             Input::Remote(id, result) => (6_u8, id, result).hash(self),
             Input::Resumed => 12_u8.hash(self),
             Input::PeerEnded(id) => (13_u8, id).hash(self),
+            _ => unreachable!("the simulator knows each input"),
         }
     }
 

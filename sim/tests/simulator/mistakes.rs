@@ -9,7 +9,7 @@ use hamok::{
     GroupVersion, ImportError, Incarnation, InstanceError, Leases, Lock, MAX_ENVELOPE_BYTES, Map,
     MemberChange, Node, NodeId, NotExecuted, Peer, Postcard, Queue, Record, Refusal, RestoreError,
     Schedule, Sequence, Stored, Ticks, Transaction, Unknown, Unreadable, ValueError, ViewError,
-    change_members, end_process, leave, open_session, set_state_limit, stop,
+    change_members, leave, open_session, set_state_limit, stop,
 };
 use serde::{Deserialize, Serialize};
 
@@ -189,7 +189,7 @@ fn config(id: u64) -> Config {
 fn invalid_settings() {
     type Change = fn(&mut Config);
     let (election, ticks, limit) = (Ticks::new(10), Ticks::new, 16 << 20);
-    let cases: [(Change, ConfigError); 13] = [
+    let cases: [(Change, ConfigError); 14] = [
         (|it| it.min_voters = 0, ConfigError::Zero { field: "min_voters" }),
         (
             |it| it.heartbeat_interval = Ticks::new(10),

@@ -6,6 +6,7 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
+use hamok::events::Diagnostic;
 use hamok::{
     Bootstrap, Call, CollectionKind, Config, Emitter, Entry, EntryContent, Envelope, Event, Index,
     Input, JobFailure, Jobs, JobsEvent, Leases, LogPart, Map, MemberRole, Membership, NextRole,
@@ -387,7 +388,9 @@ fn a_leader_with_a_slow_disk_may_transfer_its_leadership() {
     };
     assert_reaches(&[(Fault::SlowDisk, OFTEN)], change, |it| {
         it.phase == Phase::Safety
-            && it.events().any(|it| matches!(it, Event::TransferStarted { .. }))
+            && it
+                .events()
+                .any(|it| matches!(it, Event::Diagnostic(Diagnostic::TransferStarted { .. })))
     });
 }
 
@@ -481,7 +484,9 @@ fn commands_without_a_timeout_complete_although_sessions_are_short() {
         (plan.nodes, plan.knobs.session_lifetime_entries) = (5, 20);
     };
     assert_reaches(&[(Fault::IsolateLeader, OFTEN)], change, |it| {
-        let expires = it.events().any(|it| matches!(it, Event::SessionExpired { .. }));
+        let expires = it
+            .events()
+            .any(|it| matches!(it, Event::Diagnostic(Diagnostic::SessionExpired { .. })));
         expires && it.step.after.load.pending_requests > 5 && it.sent("Propose").next().is_some()
     });
 }
@@ -552,7 +557,13 @@ fn a_deposed_leader_refuses_a_vote_for_its_successor() {
 }
 
 fn is_refusal_for_leader(event: &Event) -> bool {
-    matches!(event, Event::VoteRefused { reason: hamok::VoteRefusal::LeaderAlive { .. }, .. })
+    matches!(
+        event,
+        Event::Diagnostic(Diagnostic::VoteRefused {
+            reason: hamok::VoteRefusal::LeaderAlive { .. },
+            ..
+        })
+    )
 }
 
 /// Checker AD expected a leader to repeat its own request for a transfer as soon as another transfer had failed.

@@ -2,23 +2,19 @@
 
 #![expect(clippy::disallowed_methods, reason = "some tests run themselves with other variables")]
 
-use std::cell::{Cell, RefCell};
-use std::future::{pending, poll_fn};
+use std::cell::Cell;
+use std::future::pending;
 use std::hint::black_box;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::Command;
-use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
-use std::task::Poll;
 use std::time::Duration;
 use std::{env, fs, thread};
 
 use hamok::clients::Rights;
-use hamok::{Index, Jobs, Map};
-use hamok_sim::{
-    AppNode, Application, Fault, Machine, Process, Profile, SimTime, Simulation, check_with,
-};
+use hamok::{Jobs, Map};
+use hamok_sim::{AppNode, Application, Machine, Process, Profile, SimTime, Simulation, check_with};
 
 const POINTS: Map<u64, i64> = Map::new("points");
 

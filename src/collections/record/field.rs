@@ -20,7 +20,7 @@ use crate::types::{Bytes, KeyValue};
 ///
 /// The name is the one that serde uses, after `rename` and `rename_all`. Any other name is a separate
 /// field, which the struct does not see. A node reports the first write to it with
-/// [`Event::FieldOutsideStruct`](crate::Event::FieldOutsideStruct), unless the field is
+/// [`Diagnostic::FieldOutsideStruct`](crate::events::Diagnostic::FieldOutsideStruct), unless the field is
 /// [`named`](Field::named).
 ///
 /// A field of the struct must have the struct's type and [the codec of the record](crate::Record::with_cbor), since the struct reads it

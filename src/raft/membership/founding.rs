@@ -12,7 +12,7 @@ use alloc::boxed::Box;
 use rand_chacha::rand_core::Rng;
 
 use super::discovery::{Discovery, Reply};
-use crate::interface::{DropReason, Event};
+use crate::interface::{Diagnostic, DropReason, Event};
 use crate::log::{AutomaticReturn, Founding, Payload};
 use crate::raft::state::{Core, Raft, Role};
 use crate::types::{Configuration, GroupId, Identity, Index, Peer, Term, Versions};
@@ -69,7 +69,10 @@ impl Raft {
         match group {
             Some(group) => {
                 if is_new {
-                    self.core.emit(Event::GroupExists { peer: from.peer, group });
+                    self.core.emit(Event::Diagnostic(Diagnostic::GroupExists {
+                        peer: from.peer,
+                        group,
+                    }));
                 }
                 self.ask_to_join(from, group);
             }

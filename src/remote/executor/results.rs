@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use super::{ActiveOperation, Purpose, RemoteExecutor, Stage};
 use crate::commands::{RemoteAnswer, RemoteOutcome, RemoteRefusal, RemoteResult, StoreError};
-use crate::interface::{Event, Output};
+use crate::interface::{Diagnostic, Event, Output};
 use crate::raft::Raft;
 use crate::remote::completion::completion;
 use crate::remote::plain::outcome_of_repetition;
@@ -245,6 +245,7 @@ impl RemoteExecutor {
     }
 
     fn ignore(&mut self, call: RemoteCallId) {
-        self.outputs.push(Output::Event(Event::RemoteResultIgnored { call }));
+        self.outputs
+            .push(Output::Event(Event::Diagnostic(Diagnostic::RemoteResultIgnored { call })));
     }
 }

@@ -1,5 +1,6 @@
 //! Batches of operations, and reads that share a call.
 
+use hamok::events::Diagnostic;
 use hamok::{
     Config, Event, Index, Input, NodeId, RemoteAction, RemoteCall, RemoteOutcome, RemoteQuery,
     RemoteRefusal, RemoteResult, RequestId, StoreError, Ticks, take_snapshot, transfer_leadership,
@@ -260,7 +261,12 @@ fn reads_of_one_step_share_a_call_and_are_repeated_alone_if_it_fails() {
     group.run_until(|group| !group.calls.is_empty());
     assert_eq!(execute_all(&mut group).len(), 2);
     assert_eq!(results(&group), expected);
-    assert!(!group.events.iter().any(|(_, it)| matches!(it, Event::RemoteResultIgnored { .. })));
+    assert!(
+        !group
+            .events
+            .iter()
+            .any(|(_, it)| matches!(it, Event::Diagnostic(Diagnostic::RemoteResultIgnored { .. })))
+    );
 }
 
 /// Executes all calls with at most `limit` operations, and fails the others. Returns the sizes of both.

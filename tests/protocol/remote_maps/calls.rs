@@ -1,5 +1,6 @@
 //! Steps with which a test answers the calls to the external store.
 
+use hamok::events::Diagnostic;
 use hamok::{Event, Input, RemoteCall, RemoteResult};
 
 use crate::support::group::Group;
@@ -29,7 +30,9 @@ impl Group {
         for (node, event) in &self.events {
             let is_remote = matches!(
                 event,
-                Event::Changed(_) | Event::RemoteRefused { .. } | Event::RemoteResultIgnored { .. }
+                Event::Changed(_)
+                    | Event::RemoteRefused { .. }
+                    | Event::Diagnostic(Diagnostic::RemoteResultIgnored { .. })
             );
             if *node == id && is_remote {
                 found.push(event);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::rc::Rc;
 
-use hamok::{Input, Life, NodeId, Output, Role, Stored, Write, WriteId};
+use hamok::{Input, Life, NodeId, Output, Preceding, Role, Stored, Write, WriteId};
 use hamok_js::{Value, describe_config, describe_outputs, list};
 use hamok_sim::{
     Checker, Cluster, Invariant, Profile, Settings, SimTime, Simulation, Step, Violation,
@@ -64,10 +64,11 @@ impl Recorder {
                     stored.apply(last).is_ok() && stored == *content
                 };
                 if let Some(last) = write.torn().chain([write.clone()]).find(leads_there) {
-                    return [bytes, last.encode()].concat();
+                    last.encode_append(Preceding::Synced, &mut bytes);
+                    return bytes;
                 }
                 stored.apply(&write).expect("the writes are in order");
-                write.encode_append(hamok::embedding::Preceding::Synced, bytes);
+                write.encode_append(Preceding::Synced, &mut bytes);
             }
         }
         panic!("no writes of {node} lead to its disk");
@@ -86,7 +87,7 @@ impl Recorder {
             Input::Request(id, request) => {
                 list!["request", Value::id(id.get()), self.calls.describe(request)]
             }
-            Input::Remote(..) => panic!("the clients use no remote map"),
+            Input::Remote(..) | _ => panic!("the clients use no remote map"),
         }
     }
 }

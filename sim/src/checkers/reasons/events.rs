@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hamok::events::Diagnostic;
 use hamok::{
     AdminRequest, Admission, ChangeRefusal, DropReason, Event, GroupVersion, Identity, Index,
     Input, JoinRefusal, Membership, NodeId, Peer, RemoteRefusal, RemoteResult, Role, VoteRefusal,
@@ -77,7 +78,7 @@ impl Events {
                 after.group == Some(group) && before.committed == Index::ZERO
             }
             Event::GroupJoined { group } => before.group.is_none() && after.group == Some(group),
-            Event::GroupExists { peer, .. } => sent(peer.id, "HelloReply"),
+            Event::Diagnostic(Diagnostic::GroupExists { peer, .. }) => sent(peer.id, "HelloReply"),
             Event::Heartbeat { leader } => {
                 leader == after.identity || sent(leader.peer.id, "Heartbeat")
             }
@@ -91,11 +92,11 @@ impl Events {
                     && (is_join_refused(reason, leader.id, cluster, step)
                         || self.is_lobby && is_of_lobby(reason))
             }
-            Event::TransferStarted { to } => {
+            Event::Diagnostic(Diagnostic::TransferStarted { to }) => {
                 self.transfers.insert(step.node, earliest_tick(cluster, step));
                 [before, after].iter().any(|it| it.configuration.voters().any(|it| it.id == to))
             }
-            Event::TransferFailed { .. } => {
+            Event::Diagnostic(Diagnostic::TransferFailed { .. }) => {
                 self.transfers.remove(&step.node).is_some_and(|started| {
                     node().ticks >= started + node().config.election_timeout.get()
                 })
@@ -103,7 +104,9 @@ impl Events {
             Event::StorageLost { .. } | Event::StorageOutdated { .. } => {
                 self.outdated.contains(&step.node)
             }
-            Event::EnvelopeDropped { from, reason } => self.is_dropped(from, reason, cluster, step),
+            Event::Diagnostic(Diagnostic::EnvelopeDropped { from, reason }) => {
+                self.is_dropped(from, reason, cluster, step)
+            }
             _ => is_of_replication(event, cluster, step) || is_of_state(event, cluster, step),
         }
     }
@@ -163,33 +166,37 @@ fn is_of_replication(event: &Event, cluster: &Cluster<'_>, step: &Step<'_>) -> b
     let (Step { before, after, .. }, node) = (step, || cluster.node(step.node));
     let (sent, got) = (|id, kind| has_sent(step, id, kind), |kind| has_received(step, kind));
     match *event {
-        Event::VoteRefused { candidate, term, pre_vote, reason } => match reason {
-            VoteRefusal::StaleTerm { ours } => term < ours || pre_vote && term == ours,
-            VoteRefusal::LeaderAlive { leader } => {
-                before.leader == Some(leader)
-                    || sent(leader, "")
-                    || leader == step.node && elections(step).next().is_some()
+        Event::Diagnostic(Diagnostic::VoteRefused { candidate, term, pre_vote, reason }) => {
+            match reason {
+                VoteRefusal::StaleTerm { ours } => term < ours || pre_vote && term == ours,
+                VoteRefusal::LeaderAlive { leader } => {
+                    before.leader == Some(leader)
+                        || sent(leader, "")
+                        || leader == step.node && elections(step).next().is_some()
+                }
+                VoteRefusal::LogBehind { ours, theirs } => {
+                    (theirs.term, theirs.index) < (ours.term, ours.index)
+                }
+                VoteRefusal::AlreadyVoted { candidate: other } => {
+                    !pre_vote
+                        && step
+                            .received()
+                            .any(|it| it.from().peer.id == candidate && it.from().peer != other)
+                }
+                _ => false,
             }
-            VoteRefusal::LogBehind { ours, theirs } => {
-                (theirs.term, theirs.index) < (ours.term, ours.index)
-            }
-            VoteRefusal::AlreadyVoted { candidate: other } => {
-                !pre_vote
-                    && step
-                        .received()
-                        .any(|it| it.from().peer.id == candidate && it.from().peer != other)
-            }
-            _ => false,
-        },
-        Event::AppendRefused { leader, previous, .. } => {
+        }
+        Event::Diagnostic(Diagnostic::AppendRefused { leader, previous, .. }) => {
             let has_entry =
                 node().issued.entry(previous.index).is_some_and(|it| it.id() == previous);
             sent(leader, "AppendEntries") && (!has_entry || before.last != after.last)
         }
-        Event::LogTruncated { kept } => got("AppendEntries") && kept >= before.committed,
-        Event::SnapshotSent { to, .. } => sent(to, "InstallSnapshotReply"),
-        Event::SnapshotTaken { last, .. } => last.index <= after.applied,
-        Event::SnapshotInstalled { last } => {
+        Event::Diagnostic(Diagnostic::LogTruncated { kept }) => {
+            got("AppendEntries") && kept >= before.committed
+        }
+        Event::Diagnostic(Diagnostic::SnapshotSent { to, .. }) => sent(to, "InstallSnapshotReply"),
+        Event::Diagnostic(Diagnostic::SnapshotTaken { last, .. }) => last.index <= after.applied,
+        Event::Diagnostic(Diagnostic::SnapshotInstalled { last }) => {
             got("InstallSnapshot") && last.index > before.committed
         }
         Event::SnapshotRefused { .. } => {
@@ -214,14 +221,16 @@ fn is_of_state(event: &Event, cluster: &Cluster<'_>, step: &Step<'_>) -> bool {
         Event::RemoteRefused { reason, .. } => {
             inputs.iter().any(|it| is_refused_by_store(reason, it))
         }
-        Event::RemoteResultIgnored { call } => {
+        Event::Diagnostic(Diagnostic::RemoteResultIgnored { call }) => {
             inputs.iter().any(|it| matches!(it, Input::Remote(id, _) if *id == call))
         }
         Event::StorageFailed { write } => {
             inputs.iter().any(|it| matches!(it, Input::PersistFailed(id) if *id == write))
         }
-        Event::PeerStarted { identity } => step.received().any(|it| it.from() == identity),
-        Event::StateFull { bytes, limit, .. } => bytes > limit,
+        Event::Diagnostic(Diagnostic::PeerStarted { identity }) => {
+            step.received().any(|it| it.from() == identity)
+        }
+        Event::Diagnostic(Diagnostic::StateFull { bytes, limit, .. }) => bytes > limit,
         // The table names the checkers that judge these.
         Event::LocksUncertain
         | Event::LocksConfirmed
@@ -230,14 +239,14 @@ fn is_of_state(event: &Event, cluster: &Cluster<'_>, step: &Step<'_>) -> bool {
         | Event::Message { .. }
         | Event::Emitted(_)
         | Event::Committed { .. }
-        | Event::Applied { .. }
+        | Event::Diagnostic(Diagnostic::Applied { .. })
         | Event::Changed(_)
-        | Event::SessionExpired { .. }
+        | Event::Diagnostic(Diagnostic::SessionExpired { .. })
         | Event::CommandUnreadable { .. }
-        | Event::ConfirmationIgnored
+        | Event::Diagnostic(Diagnostic::ConfirmationIgnored)
         | Event::VersionUnsupported { .. }
-        | Event::RequestIdInUse { .. }
-        | Event::FieldOutsideStruct { .. } => true,
+        | Event::Diagnostic(Diagnostic::RequestIdInUse { .. })
+        | Event::Diagnostic(Diagnostic::FieldOutsideStruct { .. }) => true,
         _ => false,
     }
 }

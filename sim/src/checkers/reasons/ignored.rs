@@ -1,5 +1,6 @@
 //! What explains that a leader does not answer a request of another node.
 
+use hamok::events::Diagnostic;
 use hamok::{DropReason, Envelope, Event, Identity, NodeId, Peer};
 
 use super::sessions::{Sessions, id_in};
@@ -40,8 +41,12 @@ impl Ignored {
 fn is_dropped_as_late(step: &Step<'_>, envelope: &Envelope) -> bool {
     let from = envelope.from();
     step.received().filter(|it| it.from() == from).count() == 1
-        && events(step)
-            .any(|it| *it == Event::EnvelopeDropped { from, reason: DropReason::Unexpected })
+        && events(step).any(|it| {
+            *it == Event::Diagnostic(Diagnostic::EnvelopeDropped {
+                from,
+                reason: DropReason::Unexpected,
+            })
+        })
 }
 
 fn is_unanswered(step: &Step<'_>, envelope: &Envelope) -> bool {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use hamok::events::Diagnostic;
 use hamok::{Entry, EntryContent, Event, Identity, Index, Request, SessionId, SessionLimits};
 
 use crate::checkers::steps::events;
@@ -65,11 +66,14 @@ impl Sessions {
         let (mut expired, mut has_changes, mut exceeds) = (Vec::new(), false, None);
         for event in events(step) {
             has_changes |= matches!(event, Event::Changed(_) | Event::Message { .. });
-            if let Event::SessionExpired { session } = event {
+            if let Event::Diagnostic(Diagnostic::SessionExpired { session }) = event {
                 expired.push(session.opened_at().get());
-            } else if let Event::StateFull { limit, refused: true, .. } = event {
+            } else if let Event::Diagnostic(Diagnostic::StateFull {
+                limit, refused: true, ..
+            }) = event
+            {
                 exceeds = Some(*limit);
-            } else if let Event::Applied { entry, .. } = event
+            } else if let Event::Diagnostic(Diagnostic::Applied { entry, .. }) = event
                 && let Some(it) = self.entries.get_mut(position(entry.index))
             {
                 it.has_changes |= std::mem::take(&mut has_changes);

@@ -1,5 +1,6 @@
 //! Correct runs that a checker has rejected. Each test asserts that its group reaches the situation.
 
+use hamok::events::Diagnostic;
 use hamok::{
     Bytes, Call, Config, DropReason, Event, Incarnation, Input, MemberChange, NodeId, Outcome,
     Output, Peer, RequestId, Role, Ticks, Unknown, change_members, transfer_leadership,
@@ -137,7 +138,8 @@ fn a_node_may_drop_the_message_of_an_abandoned_founder() {
 
         let from = envelope.from();
         let reason = DropReason::WrongGroup;
-        step.outputs.push(Output::Event(Event::EnvelopeDropped { from, reason }));
+        step.outputs
+            .push(Output::Event(Event::Diagnostic(Diagnostic::EnvelopeDropped { from, reason })));
         sender = Some(from);
         true
     });

@@ -299,26 +299,5 @@ impl Default for Timing {
     }
 }
 
-fn files_of(operation: &Operation) -> Vec<File> {
-    match *operation {
-        Operation::Open(file)
-        | Operation::Create(file)
-        | Operation::Read { file, .. }
-        | Operation::Remove(file) => vec![file],
-        Operation::Rename { from, to } => vec![from, to],
-        // They use a handle, or no file.
-        Operation::WriteAt { .. }
-        | Operation::Truncate { .. }
-        | Operation::Sync(_)
-        | Operation::Close(_)
-        | Operation::CreateFolder
-        | Operation::Lock
-        | Operation::SyncFolder
-        | Operation::SyncParents
-        | Operation::Wait(_)
-        | Operation::Unlock => Vec::new(),
-    }
-}
-
 /// Paths appear in messages, and so in the trace hash. Windows adds no `\` to a path that ends with a separator.
 const PATH: &str = "data/";

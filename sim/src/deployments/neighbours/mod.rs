@@ -53,7 +53,7 @@ use self::rest::Rest;
 use self::rules::FAIR;
 pub(super) use self::rules::RULES_OF_NEIGHBOURS;
 pub(super) use self::scene::User;
-use self::scene::{Conduct, Plan, Scene, Worker};
+use self::scene::{Conduct, Plan, Scene};
 use super::world::World;
 use crate::observation::Violation;
 use crate::setup::Rng;
@@ -106,7 +106,7 @@ fn play(plan: Plan) -> (Rest, Vec<Violation>) {
 
     group.round = 2 * TICK;
     group.run_for(SETTLING_TIME);
-    let mut rest = Rest::observe(&mut group, &scene, unruly);
+    let rest = Rest::observe(&mut group, &scene, unruly);
     rest.judge(&scene);
 
     if plan.user != User::Member {

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
-use futures_util::future::{try_join, try_join_all};
+use futures_util::future::try_join;
 use hamok::clients::{AtMost, Rights};
 use hamok::{Codec, Jobs, Lock, Map, Postcard, Queue, Service, Transaction};
 use hamok_app::{AppNode, Job};

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use hamok::{Problem, ProblemKind};
 
 use super::group::Cost;
+use super::scene::Worker;
 use super::*;
 use crate::deployments::process::Clock;
 use crate::setup::{Draws, Stream};

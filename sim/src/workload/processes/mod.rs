@@ -180,7 +180,6 @@ impl<P: Program> Process<P> {
         }
 
         context.exchange_node(id, self.node.host.lent().node.take());
-        self.node.host.lent().notes.drain(..).for_each(|text| context.note_at(id, text));
         if let Err(text) = result {
             context.fail_at(id, text);
         }

@@ -30,7 +30,6 @@ pub(super) struct Lent {
     pub(super) now: Duration,
     pub(super) confirmed_for: Duration,
     pub(super) blocked_until: Duration,
-    pub(super) notes: Vec<String>,
 }
 
 impl SimulatedNode {
@@ -38,11 +37,6 @@ impl SimulatedNode {
     #[must_use]
     pub(crate) fn id(&self) -> NodeId {
         self.id
-    }
-
-    /// Adds a line to what the [picture](crate::reports::Picture) shows of the node.
-    pub(crate) fn note(&self, text: impl Into<String>) {
-        self.host.lent().notes.push(text.into());
     }
 
     /// Simulates a computation that blocks all threads of the application. The node continues.

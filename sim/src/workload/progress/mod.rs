@@ -10,7 +10,7 @@ mod trials;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok::{Event, Failure, Index, NodeId, NotExecuted, Reply, WaitsFor};
+use hamok::{Event, Index, NodeId, Reply, WaitsFor};
 
 use self::trials::{Continuation, Step, TRIAL_OF_JOBS, TRIALS, Trial};
 use super::context::Context;

@@ -4,6 +4,7 @@ use std::future::{Ready, pending, ready};
 use std::sync::{Arc, Mutex};
 use std::{fs, io};
 
+use hamok::stores::RemoteResult;
 use hamok_tokio::{PostgresStore, RedisStore, RemoteStore};
 
 use super::probe::Probe;

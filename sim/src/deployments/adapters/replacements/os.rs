@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use hamok::{Config, Incarnation, Input};
 use hamok_server::Error;
-use hamok_server::disk::{DiskJob, Done, File, Folder};
+use hamok_server::disk::{DiskJob, Done, Folder};
 
 use super::net::{TcpStream, ToSocketAddrs};
 use super::node::Node;
@@ -45,7 +45,7 @@ impl LogFile {
     pub fn open(folder: impl AsRef<Path>, mut config: Config) -> Result<(Self, Node), Error> {
         with_kernel(|kernel| kernel.setup.shorten_log_and_steps(&mut config));
         let mut handles = Handles::new(folder.as_ref().to_owned());
-        let perform = Box::new(move |operation: &_| handles.perform(operation, &File::name));
+        let perform = Box::new(move |operation: &_| handles.perform(operation));
         let (file, node) =
             hamok_server::LogFile::open_with(folder.as_ref(), config.clone(), perform)?;
         Ok((Self(file), Node::observed(node, config, Location::caller())))

@@ -5,7 +5,6 @@ use std::time::Duration;
 use hamok_server::Level;
 
 use super::stage::ServerStage;
-use crate::deployments::journal::Act;
 use crate::deployments::scripted::runner::tests;
 use crate::deployments::spec::Spec;
 
