@@ -123,11 +123,7 @@ impl Visit {
                 return Ok(Outcome::Complete);
             }
 
-            match network.sockets.access(socket) {
-                Some(Access::Member) => {}
-                Some(Access::Operator) => return Err(HandshakeError::Operator),
-                None => return Err(HandshakeError::NotOpened),
-            }
+            require_member(network, socket)?;
             self.gate = Some(Gate::new(handshake::read_hello(network, socket, &frame)?));
         }
 
@@ -136,11 +132,9 @@ impl Visit {
             && let Some(verdict) = gate.poll(network)
         {
             handshake::welcome(network, socket, progress(), verdict.as_ref().err());
-            if gate.hello.purpose == Purpose::Trunk && gate.hello.is_old_player {
-                trunks.add_old(network, socket.clone(), &gate.hello.card);
-            } else if gate.hello.purpose == Purpose::Trunk {
+            if gate.hello.purpose == Purpose::Trunk {
                 // Also with another group, so that surveys find a recovered lobby.
-                trunks.add(network, socket.clone(), &gate.hello.card, None);
+                trunks.accept(network, socket.clone(), &gate.hello);
             }
             if gate.hello.purpose != Purpose::Messages {
                 network.arrivals += 1;
@@ -178,6 +172,14 @@ impl Visit {
         } else {
             Ok(Outcome::Pending)
         }
+    }
+}
+
+fn require_member(network: &mut Network, socket: &Socket) -> Result<(), HandshakeError> {
+    match network.sockets.access(socket) {
+        Some(Access::Member) => Ok(()),
+        Some(Access::Operator) => Err(HandshakeError::Operator),
+        None => Err(HandshakeError::NotOpened),
     }
 }
 

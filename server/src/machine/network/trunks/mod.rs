@@ -23,10 +23,10 @@ use std::time::Duration;
 
 use self::dialer::{Answer, Dialer};
 use self::trunk::{Arrival, MAX_TRUNKS, PING_INTERVAL, Trunk};
+use super::handshake::Hello;
 use super::players::Presence;
 use super::shared::Network;
 use super::sockets::{Socket, WantedTunnel};
-use crate::machine::identity::card::Card;
 use crate::machine::io::{Cause, Level};
 
 #[derive(Default)]
@@ -47,21 +47,10 @@ pub(super) struct Entrance {
 }
 
 impl Trunks {
-    /// Takes a connection whose handshake has asked for a trunk. `dialed_at` is set if this player has asked.
-    pub(super) fn add(
-        &mut self,
-        network: &mut Network,
-        socket: Socket,
-        card: &Card,
-        dialed_at: Option<String>,
-    ) {
-        self.insert(network, Trunk::new(socket, card.process(), dialed_at, network.context.now));
-    }
-
-    /// Takes the trunk of an [old player](super::old_players).
-    pub(super) fn add_old(&mut self, network: &mut Network, socket: Socket, card: &Card) {
-        let mut trunk = Trunk::new(socket, card.process(), None, network.context.now);
-        trunk.is_old = true;
+    /// Takes a connection whose introduction has asked for a trunk.
+    pub(super) fn accept(&mut self, network: &mut Network, socket: Socket, hello: &Hello) {
+        let mut trunk = Trunk::new(socket, hello.card.process(), None, network.context.now);
+        trunk.is_old = hello.is_old_player;
         self.insert(network, trunk);
     }
 
@@ -82,8 +71,10 @@ impl Trunks {
         }
 
         for Answer { address, greeted } in self.dialer.take_answers(network) {
-            if !self.dialed().any(|trunk| trunk.process == greeted.card.process()) {
-                self.add(network, greeted.socket, &greeted.card, Some(address));
+            let process = greeted.card.process();
+            if !self.dialed().any(|trunk| trunk.process == process) {
+                let now = network.context.now;
+                self.insert(network, Trunk::new(greeted.socket, process, Some(address), now));
             }
         }
 
