@@ -36,7 +36,9 @@ const PAGE = `
 export async function startTabs(world: World, ...versions: ('current' | 'released')[]) {
   const site = world.folder();
   mkdirSync(site);
-  await Promise.all(versions.map((version) => buildPage(site, version)));
+  for (const version of versions) {
+    await buildPage(site, version, PAGE, version === 'released' ? '0.1.1' : undefined);
+  }
   const { url, close } = await serve(site);
   world.defer(close);
   const open = startBrowser(world);
@@ -66,10 +68,11 @@ export function startBrowser(world: World, ...options: string[]) {
   };
 }
 
-async function buildPage(site: string, version: string): Promise<void> {
+/** Writes `NAME.html` with this script. It uses the package of a release, or else the current one. */
+export async function buildPage(site: string, name: string, script: string, version?: string) {
   const [alias, plugins] = [{} as Record<string, string>, new Array<Plugin>()];
-  if (version === 'released') {
-    const release = releasedPackage('0.1.1');
+  if (version) {
+    const release = releasedPackage(version);
     copyFileSync(join(release, 'released.wasm'), join(site, 'released.wasm'));
     alias.hamok = join(release, 'js/src/index.ts');
     const contents = `
@@ -78,10 +81,10 @@ async function buildPage(site: string, version: string): Promise<void> {
     const filter = /engine.module\.ts$/;
     plugins.push({ name: 'engine', setup: (it) => it.onLoad({ filter }, () => ({ contents })) });
   }
-  const [stdin, outfile] = [{ contents: PAGE, resolveDir: PACKAGE }, join(site, `${version}.js`)];
+  const [stdin, outfile] = [{ contents: script, resolveDir: PACKAGE }, join(site, `${name}.js`)];
   await build({ stdin, outfile, alias, plugins, bundle: true, format: 'esm' });
-  const html = `<meta charset="utf-8"><script type="module" src="${version}.js"></script>`;
-  writeFileSync(join(site, `${version}.html`), html);
+  const html = `<meta charset="utf-8"><script type="module" src="${name}.js"></script>`;
+  writeFileSync(join(site, `${name}.html`), html);
 }
 
 function startChromium(world: World, options: string[]) {

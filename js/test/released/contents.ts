@@ -1,8 +1,8 @@
-// The collections in the recorded data folder.
+// The collections in the recorded data folders and databases.
 
 import { cbor, type Hamok } from 'hamok';
 
-/** The folder contains all collections twice: in the snapshot, and in the log after it. */
+/** A recording contains all collections twice: in the snapshot, and in the log after it. */
 export const PLACES = ['snapshot', 'log'] as const;
 /** Longer than any test. */
 export const LONG = 3_600_000;
@@ -19,6 +19,27 @@ export function openAll(hamok: Hamok, place: string) {
     leases: hamok.createLeases<string>({ leasesId: `${place} leases` }),
     schedule: hamok.createSchedule({ scheduleId: `${place} schedule` }),
   };
+}
+
+export async function fill(hamok: Hamok, place: string): Promise<void> {
+  const { map, queue, record, emitter, lock, jobs, leases, schedule } = openAll(hamok, place);
+  const lease = await leases.open('ada', LONG);
+  await map.set('stays', { name: 'stays', level: 1 });
+  await map.set('expires', { name: 'expires', level: 2 }, { expiresInMs: LONG });
+  await map.set('of a lease', { name: 'of a lease', level: 3 }, { lease });
+  await map.set('of a process', { name: 'of a process', level: 4 }, { owned: true });
+  await queue.push('popped', 'first', 'second');
+  await queue.pop();
+  await record.set('round', 7);
+  await record.set('more', VALUES);
+  await emitter.subscribe('news', () => {});
+  await lock.acquire('holds');
+  await jobs.push('ready');
+  await jobs.push('delayed', { delayInMs: LONG });
+  const push = (text: string) => ({ calls: [queue.calls.push(text)] });
+  await schedule.after('once', LONG, push('once'));
+  await schedule.whenLeaseEnds('lease', lease, push('lease ended'));
+  await schedule.whenProcessEnds('process', push('process ended'));
 }
 
 /** The types that the default codec stores. */
