@@ -1,7 +1,7 @@
 // The log of the voter of a group of tabs, and the number that decides which voter may use it.
 //
-// Release 0.1.1 opens version 1 of the database, and joins all records of its only store. So a number
-// is an empty record of that store with the key `[number]`. Each write is a record with a numeric key.
+// The database has one store. Each write is a record with a numeric key, and a number is an empty record
+// with the key `[number]`. A database of release 0.1.1 has a log, but no number.
 //
 // A tab can freeze at any moment, and an open transaction would then block all other tabs. So each
 // transaction makes all its requests at once and commits, which needs nothing further from the tab. For
@@ -87,7 +87,7 @@ export class Database implements HamokStorage {
       store.getAllKeys(IDBKeyRange.lowerBound([0])),
       store.getAllKeys(writes(), 1),
     ]);
-    // Release 0.1.1 cannot open a number without a log. So the first write stores the first number.
+    // In an empty database, the first write stores the first number.
     if (any!.result.length === 0) return;
     this.#number += (numbers!.result.at(-1) as [number] | undefined)?.[0] ?? 0;
     const parts = await this.#transact('readwrite', (store) => {

@@ -12,8 +12,6 @@ const MAX_MESSAGE_BYTES = 32 << 20;
 
 /** The socket between a page and its relay. */
 export class Link {
-  /** Whether the other side has announced that it accepts pieces. */
-  sendsPieces = false;
   /** The message that is arriving, and the number of its bytes that have arrived. */
   #incoming: Uint8Array | undefined;
   #received = 0;
@@ -29,7 +27,7 @@ export class Link {
   send(message: string | Uint8Array): void {
     const { socket } = this;
     if (socket.readyState !== 1 || socket.bufferedAmount > MAX_QUEUED_BYTES) return;
-    if (typeof message === 'string' || message.length <= PIECE_BYTES || !this.sendsPieces) {
+    if (typeof message === 'string' || message.length <= PIECE_BYTES) {
       return socket.send(message);
     }
     socket.send(`${message.length}`);

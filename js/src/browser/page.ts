@@ -151,7 +151,7 @@ class PageNode extends Hamok {
       if (link !== this.#link) return;
       this.#isSilent = false;
       const message = link.receive(data);
-      if (typeof message === 'string') this.#onGreeting(link, message);
+      if (typeof message === 'string') this.#onGreeting(message);
       else if (message) this.accept(message);
       if (performance.now() - this.#reportedAt > REPORT_INTERVAL) this.#report(false);
     });
@@ -164,11 +164,10 @@ class PageNode extends Hamok {
     this.#timer = setTimeout(onTime, MAX_SILENCE);
   }
 
-  #onGreeting(link: Link, text: string): void {
+  #onGreeting(text: string): void {
     try {
-      const { hamok, contacts, pieces } = JSON.parse(text) as RelayGreeting;
+      const { hamok, contacts } = JSON.parse(text) as RelayGreeting;
       if (hamok !== PROTOCOL) throw new RangeError();
-      link.sendsPieces = pieces === true;
       this.#isAdmitted = contacts.length > 0;
       if (this.#isAdmitted) this.setContacts(contacts, false);
     } catch {

@@ -36,8 +36,8 @@ export interface RelayGreeting {
   hamok: number;
   /** Empty until the relay has admitted the page. */
   contacts: string[];
-  /** Whether the relay accepts messages in pieces. That of release 0.1.1 does not. */
-  pieces?: boolean;
+  /** Without it, a page of release 0.1.6 would send large messages whole. */
+  pieces: true;
 }
 
 export interface PageReport {
@@ -49,8 +49,8 @@ export interface PageReport {
   ready: boolean;
   /** Whether the page ends. */
   leaves: boolean;
-  /** Whether the page accepts messages in pieces. That of release 0.1.1 does not. */
-  pieces?: boolean;
+  /** Without it, a relay of release 0.1.6 would send large messages whole. */
+  pieces: true;
 }
 
 export const PROTOCOL = 1;

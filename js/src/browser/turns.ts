@@ -3,9 +3,8 @@
 // The *host* is the tab that has the Web Lock `host`. It sends a beat in each round, and at once if a
 // tab asks for one. A tab takes the lock away if the beats end, or if it is visible and the host is not.
 //
-// A tab of release 0.1.1 checks no number, so its voter must never run beside another one. It runs one
-// while it has the lock of the voter's id. A newer tab only becomes the host while it has a *share* of
-// that lock, and no tab ever takes that lock away.
+// A tab only becomes the host while it has a *share* of the lock of the voter's id, and no tab ever takes
+// that lock away. So the shares show in which tabs a former voter may still run.
 
 import { nextTurn } from '../engine/time.js';
 import { HamokError } from '../error.js';
@@ -19,17 +18,14 @@ const ROUND = 400;
 /** The rounds without a beat before a takeover. With few, the other tabs keep their locks. */
 const PATIENCE = 3;
 const MAX_PATIENCE = 64 * PATIENCE;
-/** The rounds without a leader before a report, if an older tab is in the way, and otherwise. */
-const ROUNDS_TO_REPORT = { older: 8, other: 30 };
+/** The rounds without a leader before a report. */
+const ROUNDS_TO_REPORT = 30;
 const PAUSE_AFTER_FAILURE = 5000;
 
 export class Turns {
   readonly #hosts: BroadcastChannel;
-  /** A hidden tab of release 0.1.1 gives up the lock, and its place in the queue, at any message. */
-  readonly #olderTabs: BroadcastChannel;
   #share = new AbortController();
   #turn = new AbortController();
-  #hasShare = false;
   #isHost = false;
   #isHostHidden = false;
   /** Whether a problem was reported since the tab last had a leader. */
@@ -48,7 +44,6 @@ export class Turns {
     private readonly report: (problem: HamokError) => void,
   ) {
     this.#hosts = new BroadcastChannel(nameOf(group, 'host'));
-    this.#olderTabs = new BroadcastChannel(nameOf(group));
     this.#hosts.onmessage = ({ data }) => this.#onMessage(data as Message);
     tab.onInternal('leader-changed', (leader) => leader && this.#onLeader());
   }
@@ -57,7 +52,7 @@ export class Turns {
   async run(): Promise<void> {
     const withdraw = () => [this.#share, this.#turn].forEach((it) => it.abort());
     this.closed.addEventListener('abort', withdraw);
-    // Not every browser emits this. It saves the others their wait, and lets an older tab continue.
+    // Not every browser emits this. It saves the others their wait.
     globalThis.document?.addEventListener?.('freeze', withdraw);
     this.#planRound();
     while (!this.closed.aborted) {
@@ -66,7 +61,7 @@ export class Turns {
       try {
         const options = { mode: 'shared', signal } as const;
         await navigator.locks.request(nameOf(this.group, VOTER), options, async () => {
-          [this.#hasShare, this.#roundsWithoutBeat] = [true, 0];
+          this.#roundsWithoutBeat = 0;
           while (!signal.aborted) await this.#takeTurn();
         });
       } catch (error) {
@@ -75,13 +70,12 @@ export class Turns {
           this.#report('StorageFailed', `cannot use the database "${this.group}": ${error}`);
         }
       }
-      this.#hasShare = false;
       // No timer runs in a frozen tab, so that stays out of the queue.
       if (!this.closed.aborted) await sleep(pause, this.closed);
     }
     globalThis.document?.removeEventListener?.('freeze', withdraw);
     clearTimeout(this.#timer);
-    [this.#hosts, this.#olderTabs].forEach((channel) => channel.close());
+    this.#hosts.close();
   }
 
   /** Waits for the lock `host` or takes it away, and runs the voter. Returns when that has ended. */
@@ -133,10 +127,6 @@ export class Turns {
     nextTurn(() => this.#planRound());
     this.#watchLeader();
     if (this.#isHost) return this.#beat();
-    if (!this.#hasShare) {
-      if (!isHidden() || this.#roundsWithoutLeader > PATIENCE) this.#olderTabs.postMessage(0);
-      return;
-    }
     if (++this.#roundsWithoutBeat > 1) this.#hosts.postMessage('ask' satisfies Message);
     if (this.#shouldTakeOver()) this.#turn.abort();
   }
@@ -146,11 +136,8 @@ export class Turns {
     if (leaderId || !this.tab.run || membership === 'removed') {
       return this.#onLeader();
     }
-    const { older, other } = ROUNDS_TO_REPORT;
-    if (++this.#roundsWithoutLeader < (this.#hasShare ? other : older) || this.#hasReported) return;
-    const reason = this.#hasShare
-      ? 'its database does not respond; close the other tabs of this site'
-      : 'a frozen tab is in the way, and tabs of hamok 0.1.1 prevent a takeover; reload or close them';
+    if (++this.#roundsWithoutLeader < ROUNDS_TO_REPORT || this.#hasReported) return;
+    const reason = 'its database does not respond; close the other tabs of this site';
     this.#report('Waiting', `the voter of "${this.group}" does not respond: ${reason}`);
   }
 

@@ -229,7 +229,6 @@ class Page {
     if (objection) return this.close(objection);
     pages.all.forEach((page) => page.id === report.peerId && page.close());
     this.id = report.peerId;
-    this.link.sendsPieces = report.pieces === true;
     this.#listen(report).catch((problem: HamokError) => {
       this.close('Refused: the relay has no free port');
       pages.server.report(problem);

@@ -37,7 +37,7 @@ export async function startTabs(world: World, ...versions: ('current' | 'release
   const site = world.folder();
   mkdirSync(site);
   for (const version of versions) {
-    await buildPage(site, version, PAGE, version === 'released' ? '0.1.1' : undefined);
+    await buildPage(site, version, PAGE, version === 'released' ? '0.1.6' : undefined);
   }
   const { url, close } = await serve(site);
   world.defer(close);

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
-import { scenario, until, type World } from '../servers/support.js';
-import { isTested } from '../support/needs.js';
+import { scenario, until } from '../servers/support.js';
 import { startTabs, type RealTab } from './devtools.js';
 
 const read = (tab: RealTab, key: string) =>
@@ -91,31 +90,25 @@ scenario('a tab takes over from a frozen one, and from a dialog', ['chromium'], 
   await assertNoProblems(first, second);
 });
 
-if (isTested('0.1.1')) {
-  const needs = ['chromium', 'HAMOK_RELEASED_NODEJS'];
-  scenario('no tab takes over from release 0.1.1, which shares the data', needs, withOlderTab);
-}
+const WITH_RELEASE = ['chromium', 'HAMOK_RELEASED_NODEJS'];
 
-async function withOlderTab(world: World): Promise<void> {
+scenario('tabs of release 0.1.6 and current ones take over in turn', WITH_RELEASE, async (world) => {
   const open = await startTabs(world, 'current', 'released');
   const older = await open('released');
   await older.run(`map.set('a', 1)`);
   await setState(older, 'frozen');
   const newer = await open();
-  await until('it is reported', async () => /0\.1\.1/.test(await newer.run('problems.join()')));
-  assert.equal(await newer.run('hamok.status.ready'), false);
+  await hosts(newer);
+  assert.equal(await newer.run(`map.set('a', 2)`), 1);
 
   await setState(older, 'active');
-  await hosts(newer);
-  assert.equal(await read(newer, 'a'), 1);
-  await newer.run(`map.set('a', 2)`);
   assert.equal(await read(older, 'a'), 2);
-
-  // The older tab continues from the log of the newer one, and the other way round.
   await setState(newer, 'frozen');
+  await hosts(older);
   assert.equal(await older.run(`map.set('a', 3)`), 2);
+
   await older.run('hamok.close()');
   await setState(newer, 'active');
   assert.equal(await read(newer, 'a'), 3);
   await assertNoProblems(older, newer);
-}
+});

@@ -23,21 +23,14 @@ class SlowSocket extends EventTarget {
   readyState = 1;
   bufferedAmount = 0;
   mostBuffered = 0;
-  longest = 0;
   other!: SlowSocket;
   readonly #queue: { data: string | ArrayBuffer; size: number; due: number }[] = [];
 
-  /** `rewrite` changes the texts that this end sends. */
-  constructor(private readonly rewrite: (text: string) => string) {
-    super();
-  }
-
   send(message: string | Uint8Array): void {
     const data =
-      typeof message === 'string' ? this.rewrite(message) : new Uint8Array(message).buffer;
+      typeof message === 'string' ? message : new Uint8Array(message).buffer;
     const due = (this.#queue.at(-1)?.due ?? performance.now()) + message.length / BYTES_PER_MS;
     this.mostBuffered = Math.max(this.mostBuffered, (this.bufferedAmount += message.length));
-    this.longest = Math.max(this.longest, message.length);
     if (this.#queue.push({ data, size: message.length, due }) === 1) this.#plan();
   }
 
@@ -63,10 +56,10 @@ class SlowSocket extends EventTarget {
   }
 }
 
-function openPage(world: World, relay: Pick<Relay, 'accept'>, rewrite = (text: string) => text) {
+function openPage(world: World, relay: Pick<Relay, 'accept'>) {
   const [sockets, problems] = [new Array<SlowSocket>(), new Array<HamokError>()];
   const open = () => {
-    const [near, far] = [new SlowSocket(rewrite), new SlowSocket(rewrite)];
+    const [near, far] = [new SlowSocket(), new SlowSocket()];
     [near.other, far.other] = [far, near];
     sockets.push(near);
     relay.accept(far as unknown as WebSocketLike);
@@ -101,15 +94,6 @@ scenario('a page with 400 kbit/s receives and writes values of 1 MB', [], async 
   assert.ok(Buffer.from(file).equals(await until('it has arrived', () => files.get('up'))));
   const most = Math.max(...page.sockets.map((socket) => socket.mostBuffered));
   assert.ok(most < 2.5 * file.length, `copies of the call fill the socket: ${most} bytes`);
-});
-
-scenario('a page or a relay of release 0.1.1 only receives whole messages', [], async (world) => {
-  const { files, relay } = await startRelay(world);
-  const page = openPage(world, relay, (text) => text.replace(',"pieces":true', ''));
-  await page.hamok.waitUntilReady();
-  await page.files.set('up', fileOf(40_000));
-  assert.equal(files.get('up')?.length, 40_000);
-  assert.ok(page.sockets.some((it) => it.longest > 40_000 && it.other.longest > 40_000));
 });
 
 scenario('a page reports a silent relay, and connects again', [], async (world) => {
