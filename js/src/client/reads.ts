@@ -126,5 +126,4 @@ const READS_OF_DETAILS = ['timeLeft', 'waiting'];
 const JOB_STATES = ['ready', 'delayed', 'blocked', 'running', 'failed'];
 
 const NOT_FOLLOWED = 'the client does not follow this; await client.follow() first';
-const NO_DETAILS =
-  'this needs a trusted client that follows the whole collection, at a server from release 0.1.3 on';
+const NO_DETAILS = 'this needs a trusted client that follows the whole collection';

@@ -65,26 +65,18 @@ export class Transport {
     const pass = (input: ClientInput): void => {
       if (isCurrent()) this.#onInput(input);
     };
-
-    // A server of release 0.1.2 ends the connection without a reason if the token is too long.
-    let hint = '';
-    const fail = (reason: string): void => pass({ type: 'Closed', reason: reason + hint });
-    const present = (token: string): void => {
-      if (token.length > FIRST_TOKEN_BYTES) hint = LONG_TOKEN_HINT;
-      pass({ type: 'Opened', token });
-    };
+    const fail = (reason: string): void => pass({ type: 'Closed', reason });
 
     socket.binaryType = 'arraybuffer';
     socket.addEventListener('error', () => fail(`the connection to ${url} has failed`));
     socket.addEventListener('close', () => fail(`${url} has closed the connection`));
     socket.addEventListener('message', (event) => {
-      hint = '';
       pass({ type: 'Received', frame: frameOf(event) });
     });
     socket.addEventListener('open', () => {
       void this.tokens.provide({
         isWaiting: isCurrent,
-        present,
+        present: (token) => pass({ type: 'Opened', token }),
         fail: (error) => fail(`the token function has failed: ${reasonOf(error)}`),
       });
     });
@@ -98,6 +90,3 @@ function frameOf(event: object): Uint8Array {
 
 /** Stands for a text message, which the protocol does not have. */
 const MALFORMED_FRAME = Uint8Array.of(0);
-
-const FIRST_TOKEN_BYTES = 4000;
-const LONG_TOKEN_HINT = `; release 0.1.2 accepts no token above ${FIRST_TOKEN_BYTES} bytes`;

@@ -2,7 +2,7 @@
 //
 // | bytes | what |
 // |---|---|
-// | 1 | `BEACON`, which begins no message of the engine. So all earlier releases ignore a beacon. |
+// | 1 | `BEACON`, which begins no message of the engine. |
 // | 4 | checksum of the body |
 // | … | the body, as CBOR. Unknown fields are ignored. |
 

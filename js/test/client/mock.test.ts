@@ -190,7 +190,7 @@ test('a worker extends its attempt, and stops once the group refuses that', asyn
     assert.deepEqual(await gateway.answer(['Flag', isExtended]), [
       'Command',
       'jobs',
-      ['Jobs', ['Extend', [7, 1], 600]],
+      ['Jobs', ['Extend', [7, 1], 24_000]],
     ]);
   }
   assert.equal(started[0]!.signal.reason.code, 'JobLost');

@@ -1,7 +1,6 @@
 // Claims one job, and extends its attempt while the application executes it.
 
 import type { HamokError } from '../../error.js';
-import type { Connection } from '../connection.js';
 import type { HeldJob } from '../protocol/held.js';
 import { type Index, type Wire, type WireVariant, deferred } from '../protocol/wire.js';
 import type { FenceValue, Holding } from './holding.js';
@@ -11,7 +10,7 @@ import type { Keeper } from './keeper.js';
 export async function runWorker(keeper: Keeper, holding: Holding): Promise<void> {
   const { connection } = holding;
   const waits = true;
-  const time = deferred(() => connection.toTicks(attemptTime(connection)));
+  const time = deferred(() => connection.toTicks(ATTEMPT_TIME));
 
   while (!holding.isEnded) {
     const claim = await keeper.request(holding, ['Claim', WORKER_LIMIT, time, waits]);
@@ -29,12 +28,6 @@ export async function runWorker(keeper: Keeper, holding: Holding): Promise<void>
     if (!connection.mayBeLimited) holding.claimNext?.();
     await removed;
   }
-}
-
-/** Returns how long an attempt lasts without an extension. The lease returns the jobs of a silent client. */
-function attemptTime(connection: Connection): number {
-  // From version 2 of the protocol on, the job or an extension may wait behind a long transfer.
-  return connection.machine.terms.version > 1 ? LONG_ATTEMPT_TIME : ATTEMPT_TIME;
 }
 
 function usableJob(holding: Holding, claim: Index): HeldJob | undefined {
@@ -100,21 +93,17 @@ class Attempt {
 
   async #extend(sentAt: number): Promise<void> {
     const holding = this.#holding;
-    const time = attemptTime(holding.connection);
 
     // The group gives an attempt years once its result waits for room.
     const job = holding.ownRequest()?.job;
-    if (job && this.#timeLeft(job, sentAt) > 2 * LONG_ATTEMPT_TIME)
-      return this.#setDeadlines(sentAt, time);
+    if (job && this.#timeLeft(job, sentAt) > 2 * ATTEMPT_TIME)
+      return this.#setDeadlines(sentAt, ATTEMPT_TIME);
 
-    const ticks = holding.connection.toTicks(time);
-    // After a move to an older server, this call shortens the attempt.
-    this.#validUntil = Math.min(this.#validUntil, sentAt + time / 2);
-
+    const ticks = holding.connection.toTicks(ATTEMPT_TIME);
     this.#isExtending = true;
     try {
       const isExtended = await holding.call(['Extend', this.#receipt(), ticks]);
-      if (isExtended) this.#setDeadlines(sentAt, time);
+      if (isExtended) this.#setDeadlines(sentAt, ATTEMPT_TIME);
       else holding.isRevoked = true;
     } catch (error) {
       // After an unknown outcome, the extension is still due, so it is repeated.
@@ -133,7 +122,7 @@ class Attempt {
   /** Uses only half of the time, since the clocks of the group may be faster than this one. */
   #setDeadlines(start: number, timeLeft: number): void {
     this.#validUntil = start + timeLeft / 2;
-    this.#extendAt = start + Math.min(timeLeft, ATTEMPT_TIME) / 4;
+    this.#extendAt = start + Math.min(timeLeft / 4, EXTENSION_INTERVAL);
   }
 
   #isOver(): boolean {
@@ -160,8 +149,12 @@ class Attempt {
 /** Asks for one job, but none of a user whose results wait for room. */
 const WORKER_LIMIT = 0;
 
-const ATTEMPT_TIME = 30_000;
-const LONG_ATTEMPT_TIME = 1_200_000;
+/**
+ * How long an attempt lasts without an extension. The job or an extension may wait behind a long transfer, and the
+ * lease returns the jobs of a silent client.
+ */
+const ATTEMPT_TIME = 1_200_000;
+const EXTENSION_INTERVAL = 7500;
 
 /** The delay before a failed job runs again. It doubles up to the longest one. */
 const FIRST_DELAY = 1000;
