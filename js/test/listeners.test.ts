@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { execFileSync } from 'node:child_process';
 import { type TestContext, test } from 'node:test';
 import type { Hamok, HamokConfig, HamokError, Job, MapChange } from 'hamok';
 import { Group, record } from './support/group.js';
@@ -27,16 +26,6 @@ test('listeners and jobs run in the context in which they were registered', asyn
   await group.until(() => seen.length === 8);
   const expected = ['nobody undefined', 'listener ada', 'job bob', 'subscriber eve'];
   assert.deepEqual(new Set(seen), new Set(expected));
-});
-
-test('the context is kept on a Node.js without getBuiltinModule', () => {
-  const program = `
-    delete process.getBuiltinModule;
-    const user = new (require('node:async_hooks').AsyncLocalStorage)();
-    const node = new (require('hamok').Hamok)();
-    user.run('ada', () => node.on('joined', () => process.stdout.write(user.getStore())));
-    user.run('bob', () => node.emit('joined'));`;
-  assert.equal(execFileSync(process.execPath, ['-e', program], { encoding: 'utf8' }), 'ada');
 });
 
 test('a new listener gets only the changes after what it could read', async (t) => {

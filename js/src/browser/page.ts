@@ -142,8 +142,8 @@ class PageNode extends Hamok {
       return this.#reconnect(`InvalidConfig: cannot open a WebSocket: ${withoutUrl(error)}`);
     }
     this.#link = link;
-    // After a failed attempt, the WebSocket of Node.js 20 and 22 emits no `close`.
-    link.socket.addEventListener('error', () => link === this.#link && this.#reconnect());
+    // `close` follows each error. Without a listener, the package `ws` would throw the error.
+    link.socket.addEventListener('error', () => {});
     link.socket.addEventListener('close', ({ code, reason }) => {
       if (link === this.#link) this.#reconnect(code === REFUSED ? reason : undefined);
     });

@@ -244,7 +244,7 @@ function checkOwnPort(port: ClientPortConfig, require: Require): void {
 
 function checkSharedPort(port: SharedPortConfig, require: Require): void {
   const { server, path = '/', origins = [] } = port;
-  const isHttp = server instanceof Server && typeof server.setTimeout === 'function';
+  const isHttp = server instanceof Server && 'shouldUpgradeCallback' in server;
   const advice = 'with Express, pass the result of `app.listen()`';
   require(isHttp, `\`clients.server\` must be a server of node:http or node:https; ${advice}`);
 

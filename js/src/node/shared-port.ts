@@ -1,13 +1,13 @@
 // A path on the HTTP server of the application. Its check gets cookies, so the origin of a page is always checked.
 
-import type { IncomingMessage, Server } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import type { ClientRequest, SharedPortConfig } from './config.js';
+import type { ClientRequest, HttpServerLike, SharedPortConfig } from './config.js';
 import type { Accepted, ClientListener } from './listener.js';
 import { isOwnOrigin } from './origins.js';
 import { isLoopback } from './sockets.js';
-import { UpgradeRouter } from './upgrades.js';
+import { type HttpServer, UpgradeRouter } from './upgrades.js';
 
 /** The gateway shortens a long reason, which must keep its advice. */
 const MAX_QUOTED_CHARS = 64;
@@ -20,7 +20,7 @@ export class SharedPort implements ClientListener {
     private readonly config: SharedPortConfig,
     private readonly accept: (accepted: Accepted) => void,
   ) {
-    this.#router = UpgradeRouter.of(config.server as Server);
+    this.#router = UpgradeRouter.of(config.server as HttpServerLike & HttpServer);
     this.#path = config.path ?? '/hamok';
   }
 

@@ -3,12 +3,11 @@
 import type { EventEmitter } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { Server as TlsServer } from 'node:tls';
 import { HamokError } from '../index.js';
 
-interface HttpServer extends EventEmitter {
-  /** Node.js 20 does not have it. */
-  shouldUpgradeCallback?: (request: IncomingMessage) => boolean;
+/** The types of Node.js only have this property as an option. */
+export interface HttpServer extends EventEmitter {
+  shouldUpgradeCallback: (request: IncomingMessage) => boolean;
 }
 
 /** Gets a socket from which the whole request can be read again. */
@@ -23,9 +22,7 @@ const routers = new WeakMap<HttpServer, UpgradeRouter>();
 export class UpgradeRouter {
   readonly #handlers = new Map<string, UpgradeHandler>();
   /** Node.js only emits `upgrade` while that event has a listener. */
-  readonly #listener = (...upgrade: Upgrade): void => {
-    if (this.#isOnlyListener()) this.#serveWithoutUpgrade(...upgrade);
-  };
+  readonly #listener = (): void => {};
 
   static of(server: HttpServer): UpgradeRouter {
     const router = routers.get(server) ?? new UpgradeRouter(server);
@@ -42,8 +39,9 @@ export class UpgradeRouter {
       return emit(event, ...args);
     };
 
-    const shouldUpgrade = server.shouldUpgradeCallback?.bind(server);
-    if (!shouldUpgrade) return;
+    // Without our listener, Node.js would treat other upgrades as ordinary requests. Some clients depend on that, such
+    // as `curl --http2`, which offers an upgrade to HTTP/2.
+    const shouldUpgrade = server.shouldUpgradeCallback.bind(server);
     server.shouldUpgradeCallback = (request) => {
       if (this.#handlerOf(request)) return true;
       return !this.#isOnlyListener() && shouldUpgrade(request);
@@ -75,7 +73,7 @@ export class UpgradeRouter {
     const handler = this.#handlerOf(request);
     if (!handler) return false;
 
-    unread(socket, request, request.headers, rest);
+    unread(socket, request, rest);
     handler(request, socket);
     return true;
   }
@@ -87,26 +85,11 @@ export class UpgradeRouter {
 
     return this.#handlers.get(url.split('?', 1)[0]!);
   }
-
-  /**
-   * Without our listener, Node.js would have treated this as an ordinary request. Some clients depend on that, such as
-   * `curl --http2`, which offers an upgrade to HTTP/2. With `shouldUpgradeCallback`, no request gets here.
-   */
-  #serveWithoutUpgrade(request: IncomingMessage, socket: Socket, rest: Buffer): void {
-    // Node.js drops headers beyond a limit, which may include the length of the body. With `close`, a body is never
-    // read as a further request.
-    unread(socket, request, { ...request.headers, connection: 'close', upgrade: undefined }, rest);
-    this.server.emit(this.server instanceof TlsServer ? 'secureConnection' : 'connection', socket);
-  }
 }
 
-/** Puts a parsed request back into its socket, with these headers. */
-function unread(
-  socket: Socket,
-  { method, url, httpVersion }: IncomingMessage,
-  headers: IncomingMessage['headers'],
-  rest: Buffer,
-): void {
+/** Puts a parsed request back into its socket. */
+function unread(socket: Socket, request: IncomingMessage, rest: Buffer): void {
+  const { method, url, httpVersion, headers } = request;
   let text = `${method} ${url} HTTP/${httpVersion}\r\n`;
   for (const [name, values = []] of Object.entries(headers)) {
     for (const value of [values].flat()) text += `${name}: ${value}\r\n`;

@@ -92,23 +92,27 @@ scenario('a tab takes over from a frozen one, and from a dialog', ['chromium'], 
 
 const WITH_RELEASE = ['chromium', 'HAMOK_RELEASED_NODEJS'];
 
-scenario('tabs of release 0.1.6 and current ones take over in turn', WITH_RELEASE, async (world) => {
-  const open = await startTabs(world, 'current', 'released');
-  const older = await open('released');
-  await older.run(`map.set('a', 1)`);
-  await setState(older, 'frozen');
-  const newer = await open();
-  await hosts(newer);
-  assert.equal(await newer.run(`map.set('a', 2)`), 1);
+scenario(
+  'tabs of release 0.1.6 and current ones take over in turn',
+  WITH_RELEASE,
+  async (world) => {
+    const open = await startTabs(world, 'current', 'released');
+    const older = await open('released');
+    await older.run(`map.set('a', 1)`);
+    await setState(older, 'frozen');
+    const newer = await open();
+    await hosts(newer);
+    assert.equal(await newer.run(`map.set('a', 2)`), 1);
 
-  await setState(older, 'active');
-  assert.equal(await read(older, 'a'), 2);
-  await setState(newer, 'frozen');
-  await hosts(older);
-  assert.equal(await older.run(`map.set('a', 3)`), 2);
+    await setState(older, 'active');
+    assert.equal(await read(older, 'a'), 2);
+    await setState(newer, 'frozen');
+    await hosts(older);
+    assert.equal(await older.run(`map.set('a', 3)`), 2);
 
-  await older.run('hamok.close()');
-  await setState(newer, 'active');
-  assert.equal(await read(newer, 'a'), 3);
-  await assertNoProblems(older, newer);
-});
+    await older.run('hamok.close()');
+    await setState(newer, 'active');
+    assert.equal(await read(newer, 'a'), 3);
+    await assertNoProblems(older, newer);
+  },
+);

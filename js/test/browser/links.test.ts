@@ -27,8 +27,7 @@ class SlowSocket extends EventTarget {
   readonly #queue: { data: string | ArrayBuffer; size: number; due: number }[] = [];
 
   send(message: string | Uint8Array): void {
-    const data =
-      typeof message === 'string' ? message : new Uint8Array(message).buffer;
+    const data = typeof message === 'string' ? message : new Uint8Array(message).buffer;
     const due = (this.#queue.at(-1)?.due ?? performance.now()) + message.length / BYTES_PER_MS;
     this.mostBuffered = Math.max(this.mostBuffered, (this.bufferedAmount += message.length));
     if (this.#queue.push({ data, size: message.length, due }) === 1) this.#plan();
@@ -100,23 +99,6 @@ scenario('a page reports a silent relay, and connects again', [], async (world) 
   const page = openPage(world, { accept() {} });
   await reports(page, 'Waiting');
   await until('it has a second socket', () => page.sockets.length > 1);
-});
-
-scenario('a page does not wait for `close` after an attempt has failed', [], async (world) => {
-  const sockets: EventTarget[] = [];
-  let closed = 0;
-  // Like the WebSocket of Node.js 20 and 22, which also emits `error` within `close`.
-  const fail = () => void sockets.at(-1)!.dispatchEvent(new Event('error'));
-  const open = () => {
-    const methods = { send() {}, close: () => (closed++, fail()) };
-    sockets.push(Object.assign(new EventTarget(), { readyState: 0 }, methods));
-    return sockets.at(-1) as never;
-  };
-  const page = connectToRelay(open, { onProblem() {} });
-  world.defer(() => page.close());
-  fail();
-  assert.equal(closed, 1);
-  await until('it tries again', () => sockets.length > 1);
 });
 
 scenario('a server, its relay and a page need no listener of the program', [], async (world) => {

@@ -37,17 +37,21 @@ if (recorded) {
 
 // The database of release 0.1.1 lacks the number of its voter.
 for (const release of ['0.1.1', '0.1.6']) {
-  scenario(`the database of tabs of release ${release} opens whole`, ['chromium'], async (world) => {
-    const recording = readFileSync(fileOf(release), 'utf8');
-    const tab = await openTab(world);
-    const places = await tab.run<{ record: number[] }[]>(`tab.open(${recording})`);
+  scenario(
+    `the database of tabs of release ${release} opens whole`,
+    ['chromium'],
+    async (world) => {
+      const recording = readFileSync(fileOf(release), 'utf8');
+      const tab = await openTab(world);
+      const places = await tab.run<{ record: number[] }[]>(`tab.open(${recording})`);
 
-    assert.equal(places.length, PLACES.length);
-    for (const { record, ...others } of places) {
-      assert.deepEqual(cbor.any.decode(Uint8Array.from(record)), { round: 7, more: VALUES });
-      assert.deepEqual(others, EXPECTED);
-    }
-  });
+      assert.equal(places.length, PLACES.length);
+      for (const { record, ...others } of places) {
+        assert.deepEqual(cbor.any.decode(Uint8Array.from(record)), { round: 7, more: VALUES });
+        assert.deepEqual(others, EXPECTED);
+      }
+    },
+  );
 }
 
 function fileOf(release: string): string {
