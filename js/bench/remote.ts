@@ -1,7 +1,7 @@
-// Measures the changes per second of a remote map in Redis, with batches and without them.
+// Measures the changes per second of a remote map in Redis.
 //
 // Three nodes run in one thread, without a disk. The callers are spread over them, and a value has 256 bytes. Redis has
-// `appendfsync always`. A group with format version 5 makes no batches.
+// `appendfsync always`.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -57,9 +57,9 @@ async function turn(maps: HamokRemoteMap<number, string>[], change: Change): Pro
   return (total / (performance.now() - begun)) * 1000;
 }
 
-async function measure(redis: Redis, formatVersion: number, change: Change): Promise<number> {
+async function measure(redis: Redis, change: Change): Promise<number> {
   await redis.flushall();
-  const nodes = await startGroup(() => new Hamok({ formatVersion }));
+  const nodes = await startGroup(() => new Hamok());
   const remoteMap = createRemoteMap<string>(redis, 'map');
   const config = { mapId: 'map', remoteMap, requestTimeoutInMs: 60_000 };
   const maps = nodes.map((node) => node.createRemoteMap(config));
@@ -89,9 +89,7 @@ try {
 
   const rows = [];
   for (const [name, change] of Object.entries({ set, mix })) {
-    const single = await measure(redis, 5, change);
-    const batches = await measure(redis, 6, change);
-    rows.push({ name, single, batches, ratio: Number((batches / single).toFixed(1)) });
+    rows.push({ name, perSecond: await measure(redis, change) });
   }
   console.table(rows);
   await redis.quit();

@@ -63,8 +63,8 @@ export interface HamokConfig<AppData = Record<string, unknown>> {
   /** The unit of time, to which all others are rounded up. Default 50, as in Rust. */
   tickInMs?: number | undefined;
   /**
-   * The latest format version that the node accepts, by default that of this release. A lower one keeps the
-   * group open to servers of earlier releases. The manual's page on upgrades lists the versions.
+   * The latest format version that the node accepts: at least 8, and by default that of this release. The
+   * manual's page on upgrades says when to set it.
    */
   formatVersion?: number | undefined;
   /** The version of the types that the program stores. The group uses the lowest of all members. */

@@ -49,12 +49,6 @@ test('a window begins with the first addition', async (t) => {
   assert.deepEqual(counts, [1, 2, 1]);
 });
 
-test('a group of an earlier format version refuses counters', async (t) => {
-  const group = await Group.of(t, 1, () => ({ formatVersion: 3 }));
-  const map = group.leader.createMap<string, number>({ mapId: 'm' });
-  await assert.rejects(group.run(map.add('a', 1)), { code: 'GroupTooOld' });
-});
-
 test('a prefix selects, observes and removes the entries of one game', async (t) => {
   const group = await Group.of(t, 3);
   const keyCodec = cbor.tuple(cbor.u32, cbor.string, cbor.u32);
@@ -154,6 +148,6 @@ test('the option formatVersion accepts the latest version', async (t) => {
   const group = await Group.of(t, 1);
   await group.run(group.leader.createMap({ mapId: 'any' }).buildIndex());
   const { formatVersion } = group.leader.status;
-  assert(formatVersion >= 5);
+  assert(formatVersion >= 8);
   await Group.of(t, 1, () => ({ formatVersion }));
 });

@@ -254,20 +254,6 @@ test('a result that gets no room for ten minutes is given up', async (t) => {
   assert.match(errors[0]!.message, /no room for its result/);
 });
 
-test('in a full state of format version 5, answer repeats only the storing', async (t) => {
-  const { group, node, rules } = await start(t, { stateLimitInBytes: 10_000, formatVersion: 5 });
-  await assert.rejects(group.run(rules.request('')), { code: 'GroupTooOld' });
-  const asked = rules.ask('', { maxAttempts: 1 });
-  const map = node.createMap({ mapId: 'map' });
-  await group.run(map.set(1, 'x'.repeat(20_000)));
-
-  let runs = 0;
-  void rules.answer(() => `${++runs}`);
-  await group.pass(40_000);
-  await group.run(map.clear());
-  assert.deepEqual([await group.run(asked), runs], ['1', 1]);
-});
-
 test('a request runs again after a fault of its worker, but not without end', async (t) => {
   const { group, rules, errors } = await start(t);
   const runs = { once: 0, always: 0 };

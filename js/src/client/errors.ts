@@ -64,8 +64,7 @@ function explain(reason: Variant, request: Request | undefined): Explanation {
   if (method === 'Follow') {
     // All other calls get the name of their collection from their method.
     const [collection] = subject as [string, Wire];
-    const advice = reason.name === 'NotForClients' ? NOT_SUBSCRIBED : adviceFor(reason);
-    return { collection, advice };
+    return { collection, advice: adviceFor(reason) };
   }
 
   // No quota applies to a read, so the removal of items would not help.
@@ -80,9 +79,6 @@ function adviceFor(reason: Variant): string | undefined {
 const LIMITS: unknown[] = ['Full', 'TooFast'];
 
 const OUTCOMES = { Refused: 'refused', NotExecuted: 'not executed', Unknown: 'outcome unknown' };
-
-const NOT_SUBSCRIBED =
-  'before format version 5, the program of the server must subscribe to the event';
 
 const ADVICE = new Map<unknown, string>([
   ['NoRight', 'the server must grant this right, which may require `owned` or `expiresInMs`'],

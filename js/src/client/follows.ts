@@ -61,16 +61,10 @@ export class Follows {
     return follow.started;
   }
 
-  /** Like `add`, but follows the whole prefix in a group that has no bounds yet. Returns what it follows. */
-  async addForStore(subject: Subject, user: StoreUser): Promise<Subject> {
-    try {
-      user.subjects.set(idOf(subject), subject);
-      if (!user.isEnded) await this.add(subject, user);
-      return subject;
-    } catch (error) {
-      if (!subject.bounds || !isHamokError(error, 'GroupTooOld')) throw error;
-      return this.addForStore({ ...subject, bounds: undefined }, user);
-    }
+  /** Like `add`, and lists the subject for the end of the user. */
+  async addForStore(subject: Subject, user: StoreUser): Promise<void> {
+    user.subjects.set(idOf(subject), subject);
+    if (!user.isEnded) await this.add(subject, user);
   }
 
   /** Follows again after each failure, until the user has ended. */
@@ -79,9 +73,8 @@ export class Follows {
     const isEnded = (): boolean => user.isEnded;
 
     while (!isEnded()) {
-      let id: string;
       try {
-        id = idOf(await this.addForStore(subject, user));
+        await this.addForStore(subject, user);
       } catch (error) {
         user.onAttempt(error as HamokError);
         await backoff.wait(isEnded);
@@ -90,7 +83,7 @@ export class Follows {
 
       user.onAttempt(undefined);
       backoff.reset();
-      if (this.#wanted.get(id)?.users.has(user)) {
+      if (this.#wanted.get(idOf(subject))?.users.has(user)) {
         await new Promise<void>((resolve) => (user.onRemoved = resolve));
       }
     }

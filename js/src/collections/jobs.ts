@@ -193,7 +193,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   }
 
   /**
-   * Makes a request, and returns the result of {@link serve}. Needs format version 6.
+   * Makes a request, and returns the result of {@link serve}.
    *
    * The request is pushed at most once. If its user has too many requests or results, it waits for room, and may then
    * overtake earlier ones. Once it is pushed, the call waits across reconnections and restarts of servers.
@@ -239,9 +239,9 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
    * continues, so pass that signal to what it awaits.
    *
    * If the group has no room for a result, the result waits, and the time limit does not pass. Requests of other users
-   * continue. After ten minutes, the wait of a request counts as an exceeded time limit, and so does that of an asked job
-   * before format version 7. No further request begins while the results that wait have 64 MiB, unless one user alone
-   * could have that many. Each counts as at least 64 KiB. This object then emits the `error` `ResultsFull`.
+   * continue. After ten minutes, the wait of a request counts as an exceeded time limit. No further request begins while
+   * the results that wait have 64 MiB, unless one user alone could have that many. Each counts as at least 64 KiB.
+   * This object then emits the `error` `ResultsFull`.
    *
    * A job that was asked or pushed is tried again after an error, but its pusher does not get the text. After the time
    * limit, an asked job is removed, and a pushed one is tried again.
@@ -270,8 +270,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
 
   /**
    * Adds a job at most once, and returns the result of its [worker]{@link answer}. It waits across reconnections and
-   * restarts of servers, without a time limit. Needs format version 5. If somebody is waiting for the result, use
-   * {@link request} instead.
+   * restarts of servers, without a time limit. If somebody is waiting for the result, use {@link request} instead.
    *
    * While the results of this user leave no room, the push waits.
    *

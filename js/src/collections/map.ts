@@ -74,7 +74,7 @@ export interface MapCalls<K, V> {
 export interface MapConditions<K, V> {
   /** The key has a value with this encoding. `equalValues` does not apply. */
   equals(key: K, value: V): Condition;
-  /** The key has a value. Needs format version 3. */
+  /** The key has a value. */
   has(key: K): Condition;
   /** The key has no value. */
   lacks(key: K): Condition;
@@ -322,7 +322,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
 
   /**
    * Adds an integer to the value of a key, and returns the sum. A key without a value counts as 0.
-   * Concurrent calls do not conflict. Needs format version 4.
+   * Concurrent calls do not conflict.
    *
    * It changes nothing and returns `undefined` if the sum is no safe integer, or exceeds 64 bits for a
    * `bigint`. With an unsigned `valueCodec`, the same holds for a negative sum.

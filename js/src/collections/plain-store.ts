@@ -48,8 +48,7 @@ export interface PlainRemoteMap<K, V> {
    * - `'unavailable'`: the call is repeated, and later changes wait, as they should during a failover.
    * - `undefined`, also without this method: the same, unless `setAll` throws while the store still
    *   reads its old values. The call then fails with `StoreFailed`, and blocks nothing. The write may
-   *   still arrive, so the outcome is `unknown`, and the map emits `missed`. Before format version 7,
-   *   the code is `ResultUnavailable`. A change also fails
+   *   still arrive, so the outcome is `unknown`, and the map emits `missed`. A change also fails
    *   if `getAll` keeps throwing for its keys while other reads work.
    */
   classifyError?(error: unknown): 'rejected' | 'unavailable' | undefined;

@@ -64,7 +64,7 @@ export interface RecordCalls<T> {
 export interface RecordConditions<T> {
   /** The field has a value with this encoding. `equalValues` does not apply. */
   equals<K extends Key<T>>(key: K, value: T[K]): Condition;
-  /** The field has a value. Needs format version 3. */
+  /** The field has a value. */
   has(key: Key<T>): Condition;
   /** The field has no value. */
   lacks(key: Key<T>): Condition;

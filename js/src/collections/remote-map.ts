@@ -120,7 +120,7 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
    *
    * Its call fails with `ResultUnavailable`, and the map emits `missed`. A store with a token must first
    * accept a `commit` without entries, which excludes a late copy. A plain store may still finish a
-   * write that it has begun. Needs format version 7.
+   * write that it has begun.
    */
   giveUp(): Promise<boolean> {
     return this.run(() => this.call('giveUp', this.modifiers(), same<boolean>));

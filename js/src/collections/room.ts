@@ -52,10 +52,7 @@ export class Room {
     return read.catch((error: HamokError) => error);
   }
 
-  /**
-   * Returns when there is room, or when the group cannot say so. A server of release 0.1.4 lacks this read.
-   * Returns whether it has waited.
-   */
+  /** Returns when there is room, or when the read fails. Returns whether it has waited. */
   async wait(
     subject: RoomFor,
     signal: AbortSignal | undefined,

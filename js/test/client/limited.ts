@@ -26,7 +26,7 @@ export function greetingsOf(node: Hamok | HamokClient) {
 }
 
 /** By default, a lease outlasts the patience of a test. So only a call can remove an owned entry. */
-export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE, formatVersion = 5) {
+export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE) {
   const [address, listen] = await world.addresses();
   const urls = [`ws://${listen}`];
   const access = { isGranted: true, isAvailable: true };
@@ -48,7 +48,6 @@ export async function startLimited(world: World, leaseTimeInMs = 2 * PATIENCE, f
   const { hamok } = await world.local({
     address,
     clients,
-    formatVersion,
     requestTimeoutInMs: PATIENCE,
   });
   const notes = notesOf(hamok);

@@ -11,8 +11,8 @@ const valuesOf = ({ data }: { data?: readonly [unknown, number][] | undefined })
   data?.map(([, value]) => value);
 
 /** The hall has 600 messages. `received` lists those that the client has got. */
-async function startChat(world: World, formatVersion?: number) {
-  const server = await startLimited(world, undefined, formatVersion);
+async function startChat(world: World) {
+  const server = await startLimited(world);
   await server.chat.buildIndex();
   await server.chat.setAll(numbers(0, 600).map((number) => [['hall', number], number]));
 
@@ -72,28 +72,23 @@ scenario('the latest entries return after their removal, and after a denial', []
   await becomes(() => valuesOf(getSnapshot()), [257, 256]);
 });
 
-for (const [version, loaded] of [
-  [4, 600],
-  [5, 6],
-]) {
-  scenario(`stores load ${loaded} entries in format version ${version}`, [], async (world) => {
-    const { hamok, client, map, hall, received } = await startChat(world, version);
-    const range = client.watch(hall.range({ above: 254, max: 257 }));
-    const key = client.watch(map.only(['hall', 7]));
-    const latest = client.watchLatest(hall, 2);
-    const ends = [range, key, latest].map((store) => store.subscribe(() => {}));
+scenario('stores load only the entries that they show', [], async (world) => {
+  const { hamok, client, map, hall, received } = await startChat(world);
+  const range = client.watch(hall.range({ above: 254, max: 257 }));
+  const key = client.watch(map.only(['hall', 7]));
+  const latest = client.watchLatest(hall, 2);
+  const ends = [range, key, latest].map((store) => store.subscribe(() => {}));
 
-    await becomes(() => valuesOf(range.getSnapshot()), [255, 256, 257]);
-    await becomes(() => key.getSnapshot().data, 7);
-    await becomes(() => valuesOf(latest.getSnapshot()), [598, 599]);
-    assert.equal(received.length, loaded);
+  await becomes(() => valuesOf(range.getSnapshot()), [255, 256, 257]);
+  await becomes(() => key.getSnapshot().data, 7);
+  await becomes(() => valuesOf(latest.getSnapshot()), [598, 599]);
+  assert.equal(received.length, 6);
 
-    for (const end of ends) end();
-    await becomes(() => hamok.clientStatus?.follows, 0);
-    await client.follow(hall.range({ max: 1 }));
-    assert.equal(hall.size, 600);
-  });
-}
+  for (const end of ends) end();
+  await becomes(() => hamok.clientStatus?.follows, 0);
+  await client.follow(hall.range({ max: 1 }));
+  assert.equal(hall.size, 600);
+});
 
 scenario('a key needs no index, and skips the values that were replaced', [], async (world) => {
   const { notes, open } = await startLimited(world);

@@ -323,7 +323,7 @@ const CASES =
   `a reload, OwnershipLost, close Malformed, close TimedOut, close Unauthorized, close Expired,
   NotExecuted TimedOut, NotExecuted TooLarge, NotExecuted Denied, Unknown TimedOut, Unknown SessionExpired,
   Refused WrongKind, version 1, version 2, wss://c:1, close TokenTooLong, Reconnected, LeaseLost,
-  NotExecuted Replaced, NotExecuted GroupTooOld,
+  NotExecuted Replaced,
   NotExecuted ClientRefused, NotExecuted UserChanged, Unknown UserChanged`.split(/,\s+/);
 
 test(`the clients of ${RUNS} runs behave as those of Rust, and use the whole protocol`, async (t) => {

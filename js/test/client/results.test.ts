@@ -119,7 +119,7 @@ test('an aborted ask is withdrawn, and is only unknown if it was sent', async (t
 });
 
 scenario('the requests of a user, failed or waiting, only limit that user', [], async (world) => {
-  const { hamok, greetings, open } = await startLimited(world, undefined, 6);
+  const { hamok, greetings, open } = await startLimited(world);
   const [ada, bob] = [greetingsOf(open()), greetingsOf(open({ token: 'bob' }))];
   const patient = { deadlineInMs: PATIENCE };
   let release!: () => void;
@@ -148,7 +148,7 @@ scenario('the requests of a user, failed or waiting, only limit that user', [], 
 });
 
 scenario('an abort removes a request, even while its push is under way', [], async (world) => {
-  const { greetings, access, open } = await startLimited(world, undefined, 6);
+  const { greetings, access, open } = await startLimited(world);
   const client = open();
   const ada = greetingsOf(client);
   const pushed: string[] = [];
@@ -171,7 +171,7 @@ scenario('an abort removes a request, even while its push is under way', [], asy
 });
 
 scenario('a request that waits for room is not made for the next user', [], async (world) => {
-  const { greetings, open } = await startLimited(world, undefined, 6);
+  const { greetings, open } = await startLimited(world);
   let user = 'ada';
   const client = open({ token: () => user });
   const jobs = greetingsOf(client);
@@ -201,21 +201,8 @@ test('waits for results take no place from other calls', async (t) => {
   assert.deepEqual([count(200), count(0), count(false)], [256, 16, 1]);
 });
 
-test('a request is not sent to a group before format version 6', async (t) => {
-  const gateway = new Gateway(t);
-  const refused = assert.rejects(greetingsOf(gateway.client).request(''), {
-    code: 'GroupTooOld',
-    message: /needs format version 6, but the group uses \d; upgrade all servers/,
-  });
-  await gateway.connect();
-  await gateway.update();
-
-  await refused;
-  assert.deepEqual(await gateway.calls(), []);
-});
-
 scenario('a user without room learns that, and delays no other user', [], async (world) => {
-  const { hamok, greetings, open } = await startLimited(world, undefined, 7);
+  const { hamok, greetings, open } = await startLimited(world);
   await hamok.setStateLimit(1_000_000);
   const client = open();
   const [ada, bob] = [greetingsOf(client), greetingsOf(open({ token: 'bob' }))];
@@ -235,7 +222,7 @@ scenario('a user without room learns that, and delays no other user', [], async 
 });
 
 scenario('a request that expires offline does not blame the workers', [], async (world) => {
-  const { access, open } = await startLimited(world, undefined, 7);
+  const { access, open } = await startLimited(world);
   access.isAvailable = false;
 
   const request = greetingsOf(open()).request('', { deadlineInMs: 300 });

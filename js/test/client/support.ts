@@ -27,15 +27,6 @@ export async function startServers(world: World, count: number): Promise<Servers
     world.defer(() => connected.close());
     return connected;
   };
-  // A new group refuses the commands of clients until all of its founders have responded.
-  const probe = await client();
-  for (
-    const map = probe.createMap({ mapId: 'probe' });
-    !(await map.drop().then(() => true, retry));
-  ) {
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-  await probe.close();
   return { urls, programs, client };
 }
 
@@ -45,9 +36,4 @@ export async function becomes<T>(read: () => T | Promise<T>, expected: T): Promi
     assert.deepEqual(await read(), expected);
     return true;
   });
-}
-
-function retry(error: { code: string }): boolean {
-  if (error.code !== 'GroupTooOld') throw error;
-  return false;
 }

@@ -118,7 +118,7 @@ export class Calls {
       if (this.#held.size === 0) this.#sendUnnumbered(terms, moment);
     }
 
-    this.#sendOthers(now, terms, moment);
+    this.#sendOthers(now, terms);
 
     if (!isPaused) {
       for (const call of this.#urgent) this.#sendOther(call, now, terms);
@@ -271,12 +271,6 @@ export class Calls {
 
   /** Numbers and sends the first command without a number, or ends it. */
   #sendNextCommand(call: Pending, terms: Terms, moment: Moment): Sending {
-    const tooNew = call.tooNewFor(moment.version);
-    if (tooNew) {
-      this.#finish(call, tooNew);
-      return 'Continues';
-    }
-
     // A frame that no gateway accepts would end each connection.
     if (call.bytes > terms.maxEntryBytes) {
       this.#finish(call, notExecuted('TooLarge', call.bytes, terms.maxEntryBytes));
@@ -289,7 +283,7 @@ export class Calls {
     if (oldest?.closesSession()) return 'Stops';
 
     if (call.closesSession()) {
-      if (!session || moment.version < RESULT_LIMITS_FROM_VERSION) {
+      if (!session) {
         this.#finish(call, done('Nothing'));
         return 'Continues';
       }
@@ -354,7 +348,7 @@ export class Calls {
   }
 
   /** Sends the other calls that no pending command precedes. */
-  #sendOthers(now: number, terms: Terms, { version }: Moment): void {
+  #sendOthers(now: number, terms: Terms): void {
     const firstCommand = firstOf(this.#numbered) ?? firstOf(this.#unnumbered);
     // Earlier commands may be behind it.
     if (firstCommand?.request.overtakes) return;
@@ -363,9 +357,7 @@ export class Calls {
       if (this.#sentOthers >= MAX_PENDING_CALLS || this.#outbox.sender.isFull()) break;
       if (firstCommand && firstCommand.id < call.id) break;
 
-      const tooNew = call.tooNewFor(version);
-      if (tooNew) this.#finish(call, tooNew);
-      else this.#sendOther(call, now, terms);
+      this.#sendOther(call, now, terms);
     }
   }
 
@@ -475,5 +467,3 @@ const LONGEST_PAUSE = 320;
 const PAUSE_AFTER_LOOKUP = 200;
 const MAX_LOOKUPS = 16;
 const MAX_PENDING_CALLS = 1024;
-/** The first format version in which a client can close its session. */
-const RESULT_LIMITS_FROM_VERSION = 5;

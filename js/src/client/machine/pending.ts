@@ -1,12 +1,11 @@
 // One call of a client that has no outcome yet.
 
-import { asFollow } from '../protocol/follow.js';
 import type { CallId } from '../protocol/messages.js';
-import { type Outcome, isTemporary, isTooFast, notExecuted } from '../protocol/outcome.js';
+import { type Outcome, isTemporary, isTooFast } from '../protocol/outcome.js';
 import type { Index, Ticks, WireVariant } from '../protocol/wire.js';
 import { type Comparison, withStoredForm } from './comparisons.js';
 import type { OnReply } from './io.js';
-import { type Class, type Request, classOf, pushesRequest, sizeOf } from './request.js';
+import { type Class, type Request, classOf, sizeOf } from './request.js';
 
 /** The place of a command in its session. */
 export interface CommandId {
@@ -85,16 +84,6 @@ export class Pending {
     return method === 'CloseOwnSession';
   }
 
-  /** Returns why it must not be sent to a group with this format version. Older gateways refuse the other calls themselves. */
-  tooNewFor(version: number): Outcome | undefined {
-    const [method, follow] = this.request.method;
-    let needed = 0;
-    if (method === 'Follow' && asFollow(follow).bounds !== undefined) needed = BOUNDS_FROM_VERSION;
-    if (pushesRequest(this.request)) needed = REQUESTS_FROM_VERSION;
-
-    return version < needed ? notExecuted('GroupTooOld', version, needed) : undefined;
-  }
-
   awaitsJob(): boolean {
     const [method, query] = this.request.method;
     return method === 'Read' && (query as WireVariant)[0] === 'JobResult';
@@ -123,8 +112,3 @@ export class Pending {
     return ['Call', [this.id, session, timeout ?? null, namedShapes, method]];
   }
 }
-
-/** Before this format version, a gateway may ignore the bounds of a follow. */
-const BOUNDS_FROM_VERSION = 5;
-/** Before this one, a gateway may be unable to decode the push of a request. */
-const REQUESTS_FROM_VERSION = 6;

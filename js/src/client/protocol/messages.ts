@@ -82,8 +82,6 @@ export interface Moment {
   readonly time: Ticks;
   /** The lease of this client, while it is open. */
   readonly lease: Index | undefined;
-  /** The format version of the group. */
-  readonly version: number;
 }
 
 export interface Pong {
@@ -203,12 +201,11 @@ function asRenewal(renewal: unknown): Renewal {
 }
 
 function asMoment(moment: unknown): Moment {
-  const [index, time, lease, , version] = asList(moment);
+  const [index, time, lease] = asList(moment);
   return {
     index: asInteger(index),
     time: asInteger(time),
     lease: asOptional(lease, asInteger),
-    version: asInteger(version ?? 0),
   };
 }
 
