@@ -210,7 +210,7 @@ test('the engine ignores a beacon, and a damaged one is ignored', async (t) => {
   const beacons = record(seeker, 'message');
   await network.run(seeker.fetchRemotePeers(50));
   const [beacon, events] = [beacons[0]![1] as Uint8Array, record(member, 'message', 'error')];
-  // With another first byte it reaches the engine, which is all that an earlier release has.
+  // With another first byte it reaches the engine.
   assert(![1, 0x81].includes(beacon[0]!));
   for (let at = 0; at < beacon.length; at++) {
     member.accept(beacon.subarray(0, at));

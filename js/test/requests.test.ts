@@ -221,18 +221,6 @@ for (const isOnce of [false, true]) {
   });
 }
 
-test('the results that wait have a bound, also in a group that pauses no user', async (t) => {
-  const { group, node, rules, errors } = await start(t, { formatVersion: 6 });
-  await group.run(Promise.all(Array.from({ length: 100 }, () => rules.submit(''))));
-  await group.run(node.setStateLimit(0));
-
-  const runs: string[] = [];
-  void rules.serve(answerWith(node, 1_000_000, false, runs), { concurrency: 4 });
-  await group.pass(5000);
-  assert(68 <= runs.length && runs.length <= 72, `${runs.length} runs`);
-  assert.match(errors[0]!.message, /"rules" is not served while 64 MiB/);
-});
-
 test('the result of an asked job waits for longer than ten minutes', async (t) => {
   const { group, node, rules, errors } = await start(t, { tickInMs: 100 });
   void rules.serve(() => node.setStateLimit(0).then(() => 'result'));

@@ -388,7 +388,7 @@ scenario('a failed read only ends the updates that began before it', [], async (
 });
 
 scenario('close of a client waits for its earlier updates', [], async (world) => {
-  const { notes, open } = await startLimited(world, PATIENCE, 7);
+  const { notes, open } = await startLimited(world, PATIENCE);
   await notes.buildIndex();
   const page = open();
   const own = notesOf(page);
@@ -436,7 +436,7 @@ scenario('members and trusted clients take turns, and leave no queue', [], async
 });
 
 scenario('a limited client updates, and a server answers once', [], async (world) => {
-  const { notes, greetings, open } = await startLimited(world, PATIENCE, 7);
+  const { notes, greetings, open } = await startLimited(world, PATIENCE);
   await notes.buildIndex();
   const pages = [open(), open()];
   const append = (note: UpdatedEntry<string>) => void (note.value = `${note.value ?? ''}x`);

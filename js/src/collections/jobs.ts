@@ -9,7 +9,7 @@ import { Call, type Condition } from '../transaction.js';
 import { optionalSignal, optionsOf, requireFunction, requireToken } from './arguments.js';
 import { Collection, type CollectionConfig, same } from './collection.js';
 import { type JobResult, Results } from './results.js';
-import { LACKS_OF_ROOM, Room } from './room.js';
+import { Room } from './room.js';
 import { Server } from './serving.js';
 import { type OnUnstored, Storing, sentResults } from './storing.js';
 import { unlessRefused } from './waiting.js';
@@ -156,7 +156,7 @@ type Counts = [number, number, number, number, number];
 export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   static {
     traceMethods(this, ['push', 'work', 'get', 'counts', 'remove', 'retryFailed']);
-    traceMethods(this, ['request', 'serve', 'ask', 'submit', 'resultOf', 'answer']);
+    traceMethods(this, ['request', 'serve', 'ask', 'submit', 'resultOf']);
   }
 
   /** Changes for a [transaction]{@link Hamok.transaction}. */
@@ -269,7 +269,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   }
 
   /**
-   * Adds a job at most once, and returns the result of its [worker]{@link answer}. It waits across reconnections and
+   * Adds a job at most once, and returns the result of its [worker]{@link serve}. It waits across reconnections and
    * restarts of servers, without a time limit. If somebody is waiting for the result, use {@link request} instead.
    *
    * While the results of this user leave no room, the push waits.
@@ -304,21 +304,6 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
     return unlessRefused(this.driver, optionalSignal(signal), (end) =>
       this.#results.resultOf(ticket, end),
     );
-  }
-
-  /**
-   * Like {@link work}, and completes each asked job with the result that `execute` returns.
-   *
-   * After an error, the job is tried again. So return the refusal of a request as a result. If the group has no room
-   * for a result, the worker waits with it, which delays all users. For requests, use {@link serve}.
-   */
-  async answer(
-    execute: (job: ClaimedJob<T, R>) => R | PromiseLike<R>,
-    options?: WorkOptions,
-  ): Promise<void> {
-    requireFunction('execute', execute);
-
-    return this.work(async (job) => this.#store(job, await execute(job)), options);
   }
 
   /**
@@ -460,7 +445,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
     try {
       const completion = job.completionWith(result);
       const send = () => this.#retry(completion);
-      const isStored = await this.#storing.store(sentResults.get(completion)!, send, LACKS_OF_ROOM);
+      const isStored = await this.#storing.store(sentResults.get(completion)!, send);
       return isStored ? COMPLETED : undefined;
     } catch (cause) {
       if (!job.held) return undefined;

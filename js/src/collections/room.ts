@@ -67,7 +67,7 @@ export class Room {
           // The wait for the user's earlier requests is no problem.
           if (shortage) this.#shortages.delete(shortage);
           shortage = undefined;
-        } else if (refusal && LACKS_OF_ROOM.includes(refusal.code)) {
+        } else if (refusal?.code === 'ResultsFull') {
           shortage ??= this.#list(refusal);
         } else {
           return pauses > 0;
@@ -100,9 +100,6 @@ export function lackOfRoom(driver: Host): Problem | undefined {
 export function sharedInterval(shortest: number, waiters: number): number {
   return Math.max(shortest, waiters * TIME_PER_READ);
 }
-
-/** Before format version 6, results count as part of the state. */
-export const LACKS_OF_ROOM: readonly string[] = ['ResultsFull', 'StateFull'];
 
 const PATIENCE = 1000;
 const LONGEST_PAUSE = 800;

@@ -39,8 +39,7 @@ export function runTransaction<Calls extends readonly Call<unknown>[]>(
   // `callOf` reports invalid arguments.
   const calls: Call<unknown>[] = Array.isArray(transaction?.calls) ? transaction.calls : [];
   const result = sentResultOf(calls);
-  // With `StateFull`, it may be refused for its other calls.
-  return result ? result.storing.store(result, send, ['ResultsFull']) : send();
+  return result ? result.storing.store(result, send) : send();
 }
 
 /** Returns the result of a job among the calls of a transaction. */
@@ -64,8 +63,8 @@ export class Storing {
     this.#room = room;
   }
 
-  /** Waits for room after these codes. It throws the refusal if the attempt ends meanwhile. */
-  async store<T>(result: SentResult, send: () => Promise<T>, codes: readonly string[]): Promise<T> {
+  /** Waits for room after `ResultsFull`. It throws the refusal if the attempt ends meanwhile. */
+  async store<T>(result: SentResult, send: () => Promise<T>): Promise<T> {
     const { driver } = this.#room;
     const { pusher, receipt, signal } = result.attempt;
     let turn: Turn | undefined;
@@ -76,10 +75,10 @@ export class Storing {
         try {
           return await this.#sendWhenAdmitted(send, signal);
         } catch (refusal) {
-          if (hasOtherCause || !codes.includes((refusal as HamokError).code)) throw refusal;
+          if (hasOtherCause || (refusal as HamokError).code !== 'ResultsFull') throw refusal;
 
           if (turn) {
-            // Another result has taken the room, or the server cannot check for it.
+            // Another result has taken the room, or the check for it has failed.
             await new Pause(driver, delay(pauses, LONGEST_PAUSE), signal).ended;
           } else {
             turn = this.#joinLine(`${Math.clz32(result.bytes)} ${String(pusher)}`);

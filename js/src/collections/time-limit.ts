@@ -1,7 +1,7 @@
 // The limits of time for one request that `serve` runs.
 
 import type { Value } from '../engine/values.js';
-import { LACKS_OF_ROOM, type Room } from './room.js';
+import type { Room } from './room.js';
 import { Pause } from './waiting.js';
 
 export interface Overdue {
@@ -47,7 +47,8 @@ export class TimeLimit {
       if (pause !== this.#pause) return;
 
       const what = `has had no room for its result for ${STORING_TIME} ms`;
-      const isAtStop = !REFUSALS.includes(refusal?.code);
+      // After any other error of the read, the result waits, so that it is not lost by accident.
+      const isAtStop = refusal?.code !== 'ResultsFull';
       const exceed = (): void => this.#exceed({ what, isAtStop });
       if (isAtStop && !this.#isStopping) this.#atStop = exceed;
       else exceed();
@@ -78,6 +79,3 @@ export class TimeLimit {
 
 /** By then, the results of a caller that has crashed have expired. Its further ones must not take their room in turn. */
 export const STORING_TIME = 600_000;
-
-/** After any other error of the read, the result waits, so that it is not lost by accident. */
-const REFUSALS: unknown[] = [...LACKS_OF_ROOM, 'NotForClients'];

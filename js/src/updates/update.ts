@@ -63,7 +63,7 @@ async function withRoom(send: () => Promise<Outcome>): Promise<unknown> {
   // `store` begins with a call, whose outcome is already known.
   const known = [first];
   const again = async (): Promise<unknown> => resultOf(known.pop() ?? (await send()));
-  return first.lacksRoom.storing.store(first.lacksRoom, again, ['ResultsFull']);
+  return first.lacksRoom.storing.store(first.lacksRoom, again);
 }
 
 /** Returns a function that refuses a promise as the result. */

@@ -237,7 +237,8 @@ const PROGRAMS: Record<string, Program> = {
 
     const stop = new AbortController();
     const seen: unknown[] = [];
-    const worker = jobs.answer(
+    jobs.on('error', () => {});
+    const worker = jobs.serve(
       async ({ value, pusher, isAsked, completion, completionWith }) => {
         seen.push([value.length, pusher.kind, isAsked]);
         if (value === 'bad') throw new Error('it is bad');
@@ -245,7 +246,7 @@ const PROGRAMS: Record<string, Program> = {
         if (value === 'together') await node.transaction({ calls: [completionWith(99)] });
         return value.length;
       },
-      { signal: stop.signal },
+      { concurrency: 1, signal: stop.signal },
     );
 
     await jobs.push('pushed');

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
 import type { HamokError } from 'hamok/client';
 import { PATIENCE, scenario, until } from '../servers/support.js';
 import { greetingsOf, startLimited } from './limited.js';
@@ -21,7 +21,8 @@ scenario('only its user gets a result, also after a reconnection', [], async (wo
   const asked = Promise.all(texts.map((text) => ada.ask(text)));
   const ticket = await ada.submit('later');
   client.reconnect();
-  void greetings.answer(
+  greetings.on('error', () => {});
+  void greetings.serve(
     ({ value, pusher }) => {
       if (value === 'bad') throw new Error('it is bad');
       return `${value} ${pusher.kind} ${pusher.user}`;
@@ -38,7 +39,7 @@ scenario('only its user gets a result, also after a reconnection', [], async (wo
   await assert.rejects(greetingsOf(open({ token: 'eve' })).resultOf(ticket), { code: 'JobGone' });
   await assert.rejects(ada.ask('bad'), {
     code: 'JobFailed',
-    result: /it is bad/,
+    result: /the worker's log has the reason/,
     message: /^ask\(\) on/,
   });
 });
@@ -65,7 +66,7 @@ scenario('a wait that ends early returns its ticket, and leaves the job', [], as
   assert(performance.now() - begun < 5000, 'it has waited for the results');
 
   assert.equal(greetings.counts().ready, 2);
-  void greetings.answer((job) => job.value);
+  void greetings.serve((job) => job.value);
   for (const { code, outcome, result, message } of await errors) {
     assert.doesNotMatch(message, /not executed/);
     assert.deepEqual([code, outcome], [await greetings.resultOf(result as string), 'unknown']);
@@ -82,7 +83,7 @@ scenario(
       const stop = new AbortController();
       const asked = greetings.ask(text, { maxAttempts: 1, signal: AbortSignal.timeout(9000) });
       await until('it has the job', () => greetings.counts().ready === 1);
-      const worker = greetings.answer((job) => job.value, { signal: stop.signal });
+      const worker = greetings.serve((job) => job.value, { signal: stop.signal });
 
       assert.equal(await asked, text);
       stop.abort();
@@ -219,6 +220,24 @@ scenario('a user without room learns that, and delays no other user', [], async 
   await hamok.setStateLimit(100_000_000);
   assert.equal(Number(await last), 21);
   await becomes(() => client.problem, undefined);
+});
+
+scenario('the results that wait have a bound, also with many users', [], async (world) => {
+  const { hamok, greetings, open } = await startLimited(world);
+  const users = Array.from({ length: 50 }, (_, user) => greetingsOf(open({ token: `${user}` })));
+  // The group pauses a user at its second waiting result.
+  await Promise.all(users.flatMap((jobs) => [jobs.submit(''), jobs.submit('')]));
+  await hamok.setStateLimit(0);
+
+  let runs = 0;
+  const errors: HamokError[] = [];
+  greetings.on('error', (error) => errors.push(error));
+  void greetings.serve(() => `${++runs}`.padEnd(1_000_000), { concurrency: 4 });
+  const error = await until('it has stopped serving', () => errors[0]);
+  assert.match(error.message, /"greetings" is not served while 64 MiB/);
+
+  await sleep(1000);
+  assert(68 <= runs && runs <= 72, `${runs} runs`);
 });
 
 scenario('a request that expires offline does not blame the workers', [], async (world) => {
