@@ -17,7 +17,7 @@ const EXEMPT = {
   'src/cbor': 'any.ts format.ts type.ts types.ts',
   'src/collections': `collection.ts emitter.ts jobs.ts keyed.ts leases.ts lock.ts map.ts queue.ts
     record.ts remote-map.ts remote-store.ts schedule.ts worker.ts`,
-  'src/engine': 'driver.ts instance.ts lzma.ts module.ts time.ts values.ts writes.ts',
+  'src/engine': 'driver.ts instance.ts module.ts time.ts values.ts writes.ts',
   'src/node': 'index.ts lock.ts relay.ts sockets.ts',
   test: `cbor.test.ts collections.test.ts coordination.test.ts examples.test.ts
     hamok.test.ts package.test.ts playground.test.ts remote-map.test.ts

@@ -8,7 +8,6 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import zlib from 'node:zlib';
-import { compress } from 'lzma1';
 import { tsImport } from 'tsx/esm/api';
 import { writeClient, writeReact } from './client.mjs';
 import { notices } from './notices.mjs';
@@ -17,15 +16,11 @@ import { write, writeCode } from './parts.mjs';
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 const { splitOperands } = await tsImport('../src/engine/operands.ts', import.meta.url);
 const { HAMOK_WASM, HAMOK_SERVER_WASM } = process.env;
-// An engine that is not optimized is several times as large, and is only used during development.
-const effort = (wasm, highest) => (wasm.length < 5e6 ? highest : 1);
-const engine = pack('engine', HAMOK_WASM ?? compile('wasm'), (wasm) =>
-  compress(wasm, effort(wasm, 8)),
-);
+const engine = pack('engine', HAMOK_WASM ?? compile('wasm'), deflate);
 const serverEngine = pack(
   'server',
   HAMOK_SERVER_WASM ?? compile('wasm-server', '--features=server'),
-  (wasm) => brotli(wasm, effort(wasm, 11)),
+  brotli,
 );
 fs.mkdirSync('dist', { recursive: true });
 
@@ -55,7 +50,7 @@ function pack(name, file, compress) {
   const [wasm, copy, packed] = [
     fs.readFileSync(file),
     `build/${name}.wasm`,
-    `build/${name}.4-streams.packed`,
+    `build/${name}.${compress.name}`,
   ];
   if (!fs.existsSync(packed) || !wasm.equals(fs.readFileSync(copy))) {
     fs.mkdirSync('build', { recursive: true });
@@ -67,7 +62,13 @@ function pack(name, file, compress) {
   return fs.readFileSync(packed);
 }
 
-function brotli(bytes, quality) {
+function deflate(bytes) {
+  return zlib.deflateRawSync(bytes, { level: 9, memLevel: 9 });
+}
+
+function brotli(bytes) {
+  // An engine that is not optimized is several times as large, and is only used during development.
+  const quality = bytes.length < 5e6 ? 11 : 1;
   const { BROTLI_PARAM_QUALITY: QUALITY, BROTLI_PARAM_LGWIN: WINDOW } = zlib.constants;
   return zlib.brotliCompressSync(bytes, { params: { [QUALITY]: quality, [WINDOW]: 24 } });
 }

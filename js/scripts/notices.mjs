@@ -1,4 +1,4 @@
-// Collects the licences of the crates in the engines, which must accompany its copies.
+// Collects the licences of the crates in the engines and of `fflate`, which must accompany copies of the package.
 
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -20,11 +20,13 @@ export function notices() {
     crates.set(text, [...(crates.get(text) ?? []), name]);
   }
   const parts = [...crates].map(([text, names]) => `## ${names.join(', ')}\n\n${text}`);
+  parts.push(`## fflate\n\n${licenceIn('node_modules/fflate')}`);
   return [INTRODUCTION, ...parts].join('\n\n');
 }
 
 const INTRODUCTION = `The engines contain the crates below. They also contain the standard library of Rust, which is
-copyright The Rust Project Contributors, under the terms of LICENSE-MIT or LICENSE-APACHE.`;
+copyright The Rust Project Contributors, under the terms of LICENSE-MIT or LICENSE-APACHE.
+The package fflate unpacks the engine for browsers.`;
 
 function licenceIn(folder) {
   const files = ['LICENSE-MIT', 'LICENSE'].map((name) => path.join(folder, name));

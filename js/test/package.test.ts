@@ -95,7 +95,7 @@ test('the package is small, and has no dependencies', (t) => {
   const entry = gzipSync(Buffer.concat(files.map(read))).length;
   const sizes = `${packed.size} bytes, and ${entry} for browsers`;
   t.diagnostic(sizes);
-  assert(entry <= 515_000, sizes);
+  assert(entry <= 615_000, sizes);
   const installed = fs.readdirSync(join(project, 'node_modules'));
   assert.deepEqual(
     installed.filter((name) => !name.startsWith('.')),
@@ -125,6 +125,7 @@ test('the package has the licences of the crates in its engines', () => {
   assert.match(notices, /^## litemap\n\nUNICODE LICENSE/m);
   assert.match(notices, /^## .*\bserde\b/m);
   assert.match(notices, /^## .*\bbytes\b/m);
+  assert.match(notices, /^## fflate\n\nMIT License/m);
   assert.doesNotMatch(notices, /^## .*\btokio\b/m);
 });
 
@@ -213,12 +214,26 @@ test('the asynchronous entry works with the conditions and the target of Vite 6'
   assert.equal(await bundled(program, { format: 'esm', ...options }), WRITTEN);
 });
 
+test('`load` unpacks the engine for browsers while other tasks run', async () => {
+  const program = `
+    import { Hamok, load } from 'hamok';
+    WebAssembly.Module = undefined;
+    let turns = 0;
+    const count = () => (turns++, setImmediate(count).unref());
+    const { compile } = WebAssembly;
+    WebAssembly.compile = (bytes) => (console.log(turns > 10), compile(bytes));
+    count();
+    await load();
+    ${writing('new Hamok({ found: true })')}`;
+  assert.equal(await bundled(program, { format: 'esm' }), `true\n${WRITTEN}`);
+});
+
 test('the package works with the few globals that Jest has with jsdom', async () => {
   const contents = `const { Hamok } = require('hamok'); ${writing('new Hamok({ found: true })')}`;
   const outfile = join(project, 'jsdom.js');
   // Jest selects the entry for browsers, and runs it in another realm.
   await build({ stdin: { contents, resolveDir: project }, bundle: true, outfile });
-  const globals = `console, setTimeout, clearTimeout, queueMicrotask, performance, atob,
+  const globals = `console, setTimeout, clearTimeout, queueMicrotask, performance,
     AbortController, crypto: require('node:crypto').webcrypto`;
   const program = `vm.runInNewContext(fs.readFileSync('jsdom.js', 'utf8'), { ${globals} })`;
   assert.equal(await run(process.execPath, '-e', program), WRITTEN);

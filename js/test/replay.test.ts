@@ -3,10 +3,9 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { brotliDecompressSync } from 'node:zlib';
+import { brotliDecompressSync, inflateRawSync } from 'node:zlib';
 import { Instance } from '../src/engine/instance.js';
 import { joinOperands } from '../src/engine/operands.js';
-import { Lzma } from '../src/engine/lzma.js';
 import type { Value } from '../src/engine/values.js';
 import { nativeProgram, runs } from './support/native.js';
 
@@ -17,9 +16,7 @@ function shippedModules(): WebAssembly.Module[] {
   const read = (name: string) => readFileSync(new URL(`../${name}`, import.meta.url));
   const packedIn = (name: string) =>
     Buffer.from(/const ENGINE = `([^`]*)`/.exec(`${read(name)}`)![1]!, 'base64');
-  const lzma = new Lzma(packedIn('dist/engine.js'));
-  lzma.decode(Infinity);
-  const small = joinOperands(lzma.output);
+  const small = joinOperands(inflateRawSync(packedIn('dist/engine.js')));
   const server = joinOperands(brotliDecompressSync(packedIn('dist/server-engine.js')));
   assert(read('build/engine.wasm').equals(small) && read('build/server.wasm').equals(server));
   return [new WebAssembly.Module(small), new WebAssembly.Module(server)];

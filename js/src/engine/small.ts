@@ -1,32 +1,37 @@
 // The engine for browsers. It has no server, and is optimized for size.
+//
+// `new Hamok()` must be able to unpack it at once, which `DecompressionStream` cannot.
 
-import { Lzma } from './lzma.js';
+import { Inflate, inflateSync } from 'fflate';
 import { packedEngine } from './packed.js';
 import { nextTurn } from './time.js';
 
 /** The build inserts the module, compressed and in Base64. */
 declare const ENGINE: string;
 
-/** While the engine is unpacked in the background, a constructor continues that work. */
-let begun: Lzma | undefined;
+/** The compressed bytes that are unpacked in one turn of the event loop. */
+const BYTES_PER_TURN = 16 << 10;
 
 export const { compile, compileInBackground } = packedEngine(
-  () => {
-    const lzma = begun ?? decoder();
-    lzma.decode(Infinity);
-    return lzma.output;
-  },
-  async () => {
-    const lzma = (begun = decoder());
-    while (!lzma.decode(32 << 10)) await new Promise<void>(nextTurn);
-    begun = undefined;
-    return lzma.output;
-  },
+  () => inflateSync(Uint8Array.fromBase64(ENGINE)),
+  unpackInTurns,
 );
 
-function decoder(): Lzma {
-  const text = atob(ENGINE);
-  const bytes = new Uint8Array(text.length);
-  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
-  return new Lzma(bytes);
+async function unpackInTurns(): Promise<Uint8Array> {
+  const packed = Uint8Array.fromBase64(ENGINE);
+  const pieces: Uint8Array[] = [];
+  const inflate = new Inflate((piece) => pieces.push(piece));
+  for (let start = 0; start < packed.length; start += BYTES_PER_TURN) {
+    const end = start + BYTES_PER_TURN;
+    inflate.push(packed.subarray(start, end), end >= packed.length);
+    await new Promise<void>(nextTurn);
+  }
+
+  const whole = new Uint8Array(pieces.reduce((length, piece) => length + piece.length, 0));
+  let position = 0;
+  for (const piece of pieces) {
+    whole.set(piece, position);
+    position += piece.length;
+  }
+  return whole;
 }
