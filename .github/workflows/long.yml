@@ -15,7 +15,7 @@ jobs:
     outputs:
       parts: ${{ steps.list.outputs.parts }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - id: list
@@ -37,14 +37,15 @@ jobs:
       image: rust:1.100-bookworm
       options: --init --privileged --shm-size=1g
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The releases are built from the history.
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: rustup component add clippy llvm-tools rustfmt && rustup target add wasm32-unknown-unknown
+      - run: rustup component add clippy llvm-tools rustfmt
+      - run: rustup target add wasm32-unknown-unknown x86_64-pc-windows-gnu aarch64-apple-darwin thumbv7em-none-eabihf
       - run: .ci/long ${{ matrix.part }}
