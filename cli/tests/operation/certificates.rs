@@ -44,11 +44,12 @@ fn every_authority_of_a_file_is_used() -> Result {
     let [needed, other] =
         ["servers.crt", "operators.crt"].map(|it| fs::read_to_string(root.path().join(it)));
     let (needed, other) = (needed?, other?);
-    let forms: [fn(&str) -> Vec<u8>; 7] = [
+    let forms: [fn(&str) -> Vec<u8>; 8] = [
         |text| format!("\u{feff}{text}").into(),
         |text| text.trim_end().into(),
         |text| format!("\u{feff}{} ", text.trim_end().replace('\n', " \r\n")).into(),
         |text| text.replace('\n', "\r").into(),
+        |text| text.replace('\n', "\n\n  ").into(),
         |text| [b"# Z\xfcrich\n\nsubject=CN = x\n", text.as_bytes(), b"\x1a"].concat(),
         |text| text.replace("CERTIFICATE", "X509 CERTIFICATE").into(),
         |text| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
@@ -79,7 +80,10 @@ fn an_error_names_the_file_the_cause_and_the_remedy() -> Result {
         openssl crl2pkcs7 -nocrl -certfile servers.crt | cat root.crt - >bundle
         openssl x509 -in servers.crt -addtrust serverAuth | cat root.crt - >trusted
         openssl req -new -key alice.key -subj /CN=alice -out request
-        sed 's/^/  /' servers.crt | cat root.crt - >indented
+        sed '1s/^/#/' servers.crt | cat root.crt - >disabled
+        sed '1d;$d' servers.crt | cat root.crt - >unmarked
+        iconv -t UTF-16 root.crt | cat - servers.crt >appended
+        iconv -t UTF-16LE servers.crt | cat root.crt - >wide
         sed '$d' servers.crt | cat - root.crt >unfinished
         sed 1d servers.crt | cat root.crt - >headless
         sed 3d servers.crt | cat root.crt - >shortened
@@ -93,7 +97,10 @@ fn an_error_names_the_file_the_cause_and_the_remedy() -> Result {
         ("ca", "mixed", "DER", "convert"),
         ("ca", "bundle", "PKCS #7", "-print_certs"),
         ("ca", "trusted", "trust settings", "openssl x509"),
-        ("ca", "indented", "indented", "remove"),
+        ("ca", "disabled", "follows other text", "remove"),
+        ("ca", "unmarked", "truncated", "copy it again"),
+        ("ca", "appended", "not text in UTF-8", "save it"),
+        ("ca", "wide", "not text in UTF-8", "save it"),
         ("ca", "unfinished", "line 1 is truncated", "copy it again"),
         ("ca", "headless", "truncated", "copy it again"),
         ("ca", "shortened", "damaged", "copy it again"),

@@ -10,7 +10,7 @@ const KEY: &str = "-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY---
 #[test]
 fn a_secret_in_an_argument_or_a_variable_is_not_printed() -> Result {
     let (root, [address]) = (TempDir::new()?, addresses());
-    fs::write(root.path().join("flat"), KEY.replace('\n', " "))?;
+    fs::write(root.path().join("flat"), KEY.replace('\n', "\\n"))?;
     let check = |arguments: &[&str], (name, value): (&str, &str), code, advice| {
         let mut command = Command::new("sh");
         command.args(["-c", r#""$0" "$@" 2>&1"#, HAMOK]).args(arguments).current_dir(&root);
@@ -19,7 +19,7 @@ fn a_secret_in_an_argument_or_a_variable_is_not_printed() -> Result {
         assert!(!text.contains("hunter2") && !text.contains("104, 117, 110"), "{text}");
     };
     let flat = ("HAMOK_KEY", "flat");
-    check(&["status", &address, "--json"], flat, 6, "replaced by spaces");
+    check(&["status", &address, "--json"], flat, 6, "line ends were replaced");
     for name in ["HAMOK_CA", "HAMOK_CERT", "HAMOK_KEY"] {
         check(&["status", "--help"], (name, KEY), 0, name);
         check(&["status", &address, "--json"], (name, KEY), 1, name);

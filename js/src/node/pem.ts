@@ -1,4 +1,4 @@
-// Splits PEM texts into blocks, by the rules of `tokio/src/tls/pem.rs`.
+// Reads certificates and keys from PEM texts, by the rules of `tokio/src/tls/pem.rs`.
 //
 // OpenSSL skips a block that it does not recognize, and all after a damaged one. Here, a text is used
 // whole or refused. A reason contains no part of it, since any text may contain a key.
@@ -47,9 +47,7 @@ export function keyIn(config: TlsConfig): { key: KeyObject; pem: string } {
   const blocks = blocksIn(config, 'key').filter(({ label }) => label.endsWith('PRIVATE KEY'));
   const [first, second] = [blocks[0], blocks.find(({ body }) => body !== blocks[0]!.body)];
   if (!first) throw refusal('key', SWAPPED);
-  if (first.label.startsWith('ENCRYPTED') || first.body.startsWith('Proc-Type:')) {
-    throw refusal('key', 'it is encrypted; decrypt it with `openssl pkey -in FILE -out NEW`');
-  }
+  if (first.label.startsWith('ENCRYPTED')) throw refusal('key', ENCRYPTED);
   if (second) {
     const advice = 'keep only the key of the certificate';
     throw refusal('key', `a second key begins in line ${second.line}; ${advice}`);
@@ -64,7 +62,7 @@ export function keyIn(config: TlsConfig): { key: KeyObject; pem: string } {
 }
 
 export function toPem(label: string, base64: string): string {
-  const lines = base64.replace(/\s/g, '').replace(/.{1,64}/g, '$&\n');
+  const lines = base64.replace(/.{1,64}/g, '$&\n');
   return `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`;
 }
 
@@ -75,32 +73,21 @@ export function refusal(name: Name, reason: string): HamokError {
 /** Returns at least one block. */
 function blocksIn(config: TlsConfig, name: Name): Block[] {
   const text = textOf(config, name);
-  // A tool that replaces each LF of a text from Windows leaves its CRs.
-  const hasReplacedLf = /\r( |\\n)-----END /.test(text);
+  const mistake = MISTAKES.find(([sign]) => text.includes(sign));
+  if (mistake) throw refusal(name, mistake[1]);
+
   const blocks: Block[] = [];
-  let open: Block | undefined;
-  for (const [index, whole] of text.split(/\r\n|\r|\n/).entries()) {
-    let line = whole.replace(MARKS, '').trimEnd();
-    if (hasReplacedLf || /-----BEGIN .*-----END /.test(line)) {
-      const fault = 'are missing, or were replaced by spaces or `\\n`';
-      throw refusal(name, `the line ends of \`${name}\` ${fault}; restore them`);
-    }
-    if (open) {
-      const end = `-----END ${open.label}-----`;
-      if (!line.startsWith(end)) {
-        if (line.includes('-----')) throw refusal(name, damaged(open.line));
-        open.body += line;
-        continue;
-      }
-      blocks.push(open);
-      // `cat` continues this line if the first file lacks its last line end.
-      line = line.slice(end.length).trimStart().replace(MARKS, '');
-    }
-    const label = /^-----BEGIN (.*)-----$/.exec(line)?.[1];
-    open = label === undefined ? undefined : { line: index + 1, label, body: '' };
-    if (!open) requireComment(name, line, index + 1);
+  let end = 0;
+  for (const { 0: whole, 1: label, 2: body, index } of text.matchAll(BLOCK)) {
+    const line = lineAt(text, index);
+    requireComment(name, text, end, index);
+    requireStartOfLine(name, text.slice(0, index), line);
+
+    blocks.push({ line, label: label!, body: body!.replace(/\s/g, '') });
+    end = index + whole.length;
   }
-  if (open) throw refusal(name, damaged(open.line));
+  requireComment(name, text, end, text.length);
+
   if (blocks.length > 0) return blocks;
   if (!text.trim()) throw refusal(name, 'it is empty; check the step that writes it');
   if (/^\s*LS0tLS1/.test(text)) {
@@ -109,6 +96,7 @@ function blocksIn(config: TlsConfig, name: Name): Block[] {
   throw refusal(name, 'it has no BEGIN line; pass the contents of a PEM file, not its path');
 }
 
+/** Malformed characters are replaced, so a comment may have another encoding. */
 function textOf(config: TlsConfig, name: Name): string {
   let bytes: Buffer;
   try {
@@ -116,26 +104,34 @@ function textOf(config: TlsConfig, name: Name): string {
   } catch {
     throw refusal(name, 'it is neither a string nor bytes; pass the contents of a PEM file');
   }
-  // Reading DER as UTF-8 has replaced the bytes of its length.
-  const text = bytes.toString();
-  if (DER.test(bytes.toString('latin1')) || /^0(\ufffd|.\x02\x01)/s.test(text)) {
-    const commands =
-      '`openssl x509 -inform der`, `openssl pkey -inform der` or `openssl pkcs12 -nodes`';
-    throw refusal(name, `it contains DER or PKCS #12 instead of PEM; convert it with ${commands}`);
-  }
-  // Without its zeros, UTF-16 is ASCII.
-  return text.replaceAll('\0', '');
+
+  const encoding = ENCODINGS_BY_MARK[bytes.toString('hex', 0, 2)] ?? 'utf-8';
+  const text = new TextDecoder(encoding).decode(bytes).replace(MARKS, '');
+  // If a file in UTF-8 is appended to one in UTF-16, its certificates would look like a Chinese comment.
+  const isMixed = encoding !== 'utf-8' && /\P{ASCII}/u.test(text);
+  if (isMixed || BINARY.test(text)) throw refusal(name, NO_TEXT);
+  return text;
 }
 
-/** Refuses a line between blocks if it is a part of one. */
-function requireComment(name: Name, line: string, number: number): void {
-  if (line.indexOf('-----BEGIN ') > 0) {
-    const fault = 'is indented or follows other text; remove that text';
-    throw refusal(name, `the BEGIN in line ${number} ${fault}`);
-  }
-  if (/-----(BEGIN|END)|BEGIN CERTIFICATE|^MI[A-Za-z\d+/=]{62,}$/.test(line)) {
-    throw refusal(name, damaged(number));
-  }
+/** Refuses the text between two blocks if it contains a part of a further one. */
+function requireComment(name: Name, text: string, start: number, end: number): void {
+  const position = text.slice(start, end).search(PART_OF_BLOCK);
+  if (position >= 0) throw refusal(name, damaged(lineAt(text, start + position)));
+}
+
+/** A `#` before a BEGIN hides the block from OpenSSL, so its authority must not be trusted here. */
+function requireStartOfLine(name: Name, before: string, line: number): void {
+  const prefix = before
+    .split(/[\r\n]/)
+    .at(-1)!
+    .trim();
+  // `cat` continues the line of an END if the first file lacks its last line end.
+  if (prefix === '' || /-----END .*-$/.test(prefix)) return;
+  throw refusal(name, `the BEGIN in line ${line} follows other text; remove that text`);
+}
+
+function lineAt(text: string, offset: number): number {
+  return text.slice(0, offset).split('\n').length;
 }
 
 function damaged(line: number): string {
@@ -143,10 +139,22 @@ function damaged(line: number): string {
   return `the block in line ${line} is truncated or damaged; ${advice}`;
 }
 
-/** Byte order marks of UTF-8 and UTF-16, and the end of a file that `copy` has joined. */
-const MARKS = /^[\ufeff\ufffd\x1a]+/;
-/** The start of a sequence, and the tag of its first item. No text in UTF-8 contains them. */
-const DER = /0(\x82..[0\x02\x06]|\x81.[0\x02]|.\x02\x01)/s;
+const BLOCK = /-----BEGIN ([^-]+)-----([A-Za-z\d+/=\s]*)-----END \1-----/g;
+const PART_OF_BLOCK = /-----(BEGIN|END)|BEGIN CERTIFICATE|(?<!\S)MI[A-Za-z\d+/=]{62,}(?!\S)/;
+const ENCODINGS_BY_MARK: Record<string, string> = { fffe: 'utf-16le', feff: 'utf-16be' };
+/** What joined files contain between their blocks: a byte order mark, and the end of a file from `copy`. */
+const MARKS = /[\ufeff\x1a]/g;
+const BINARY = /[\0-\x08\x0e-\x1f\x7f]/;
+
+const ENCRYPTED = 'the key is encrypted; decrypt it with `openssl pkey -in FILE -out NEW`';
+/** What a text contains after a common mistake, and the reason for its refusal. */
+const MISTAKES: [string, string][] = [
+  ['\\n-----END ', 'its line ends were replaced by `\\n`; restore them'],
+  ['Proc-Type: 4,ENCRYPTED', ENCRYPTED],
+];
+const NO_TEXT =
+  'it is not text in UTF-8; save it in that encoding, or convert DER or PKCS #12 with ' +
+  '`openssl x509 -inform der`, `openssl pkey -inform der` or `openssl pkcs12 -nodes`';
 const SWAPPED = 'the PEM text is of another kind; check that certificate and key are not swapped';
 const OTHER_BLOCKS: [RegExp, string][] = [
   [/^PKCS7$/, 'is a PKCS #7 bundle; convert it with `openssl pkcs7 -print_certs -in FILE`'],

@@ -65,8 +65,11 @@ scenario('every authority of a file is used', ['openssl'], async (world) => {
     (text: string) => Buffer.from(text.trimEnd()),
     (text: string) => Buffer.from(`\ufeff${text.trimEnd().replaceAll('\n', ' \r\n')} `),
     (text: string) => Buffer.from(text.replaceAll('\n', '\r')),
+    (text: string) => Buffer.from(text.replaceAll('\n', '\n\n  ')),
+    (text: string) => Buffer.from(text.replaceAll('\n', ' ')),
     (text: string) => Buffer.from(`# Zürich\n\nsubject=CN = x\n${text}\x1a`, 'latin1'),
     (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le'),
+    (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
   ]) {
     for (const pair of [`${needed}|${other}`, `${other}|${needed}`]) {
       const ca = Buffer.concat(pair.split('|').map(form));
@@ -88,7 +91,10 @@ scenario('an error names the setting, the cause and the remedy', ['openssl'], as
     openssl crl2pkcs7 -nocrl -certfile servers.crt | cat root.crt - >bundle
     openssl req -new -key server.key -subj /CN=server -out request
     openssl x509 -req -in request -CA servers.crt -CAkey servers.key -out bare
-    sed 's/^/  /' servers.crt | cat root.crt - >indented
+    sed '1s/^/#/' servers.crt | cat root.crt - >disabled
+    sed '1d;$d' servers.crt | cat root.crt - >unmarked
+    iconv -t UTF-16 root.crt | cat - servers.crt >appended
+    iconv -t UTF-16LE servers.crt | cat root.crt - >wide
     sed '$d' servers.crt | cat - root.crt >unfinished
     sed 1d servers.crt | cat root.crt - >headless
     sed 3d servers.crt | cat root.crt - >shortened
@@ -97,9 +103,12 @@ scenario('an error names the setting, the cause and the remedy', ['openssl'], as
   );
   for (const [name, file, message] of [
     ['ca', 'ca.der', /DER.*openssl x509 -inform der/],
-    ['ca', 'mixed', /DER.*convert/],
+    ['ca', 'mixed', /convert DER/],
     ['ca', 'bundle', /PKCS #7.*-print_certs/],
-    ['ca', 'indented', /indented.*remove/],
+    ['ca', 'disabled', /follows other text.*remove/],
+    ['ca', 'unmarked', /truncated.*copy it again/],
+    ['ca', 'appended', /not text in UTF-8.*save it/],
+    ['ca', 'wide', /not text in UTF-8.*save it/],
     ['ca', 'unfinished', /line 1 is truncated.*copy it again/],
     ['ca', 'headless', /truncated.*copy it again/],
     ['ca', 'shortened', /damaged.*copy it again/],

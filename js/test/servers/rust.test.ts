@@ -39,9 +39,7 @@ scenario('no error and no object shows a key or a password', ['openssl'], async 
   const { hamok } = await world.local({ address, tls: { ...tls, key } });
   assertHides([hamok, createRelay(hamok)]);
   for (const [config, message] of [
-    [{ tls: { ...tls, key: key.replaceAll('\n', ' ') } }, /line ends of `key`/],
-    [{ tls: { ...tls, key: key.replaceAll('\n', '\r ') } }, /line ends of `key`/],
-    [{ tls: { ...tls, key: key.replaceAll('\n', '\\n') } }, /line ends of `key`/],
+    [{ tls: { ...tls, key: key.replaceAll('\n', '\\n') } }, /`tls.key`.*line ends/],
     [{ tls: { ...tls, cert: key } }, /as PEM/],
     [{ seeds: ['redis://:hunter2@localhost'] }, /a host and a port/],
   ] as const) {

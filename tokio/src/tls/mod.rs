@@ -1,6 +1,6 @@
 //! Encrypted connections between nodes that authenticate each other.
 //!
-//! `pem.rs` splits the files, and `certificate.rs` reads the names and dates of a certificate. `clients.rs` encrypts
+//! `pem.rs` reads the files, and `certificate.rs` reads the names and dates of a certificate. `clients.rs` encrypts
 //! the connections of clients, and `key.rs` those of a lobby with a key.
 
 pub(crate) mod certificate;
@@ -109,7 +109,8 @@ impl Tls {
     /// - `key` contains the private key of this node, without a password.
     ///
     /// Every certificate in `authority` is trusted, also an intermediate one. Its issuer is not. A text is used
-    /// whole or refused. It may contain comments, and both a key and its certificates.
+    /// whole or refused. It may contain comments, and both a key and its certificates. Its encoding is UTF-8, or
+    /// UTF-16 with a byte order mark and only ASCII.
     ///
     /// # Errors
     /// See [`TlsError`].
@@ -359,10 +360,6 @@ fn certificates_in(
     text: &[u8],
     expected: &'static str,
 ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    // Programs for release 0.1.1 compare the text of this error.
-    if text.is_empty() && expected == OWN {
-        return Err(TlsError::Pem { expected, error: PemError::NoItemsFound });
-    }
     pem::certificates(text).map_err(refusal(expected))
 }
 

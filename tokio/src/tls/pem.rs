@@ -1,9 +1,13 @@
-//! Splits PEM texts into blocks (RFC 7468). `js/src/node/pem.ts` applies the same rules in Node.js.
+//! Reads certificates and keys from PEM texts (RFC 7468). `js/src/node/pem.ts` applies the same rules in Node.js.
 //!
-//! The parser of rustls skips a block that it does not recognize, and its errors quote the text. Here, a
-//! text is used whole or refused. A reason contains no part of it, since any text may contain a key.
+//! A parser of PEM skips what it does not recognize, and its errors quote the text. Here, a text is used
+//! whole or refused. A reason contains no part of it, since any text may contain a key.
 
-use rustls::pki_types::pem::PemObject;
+use std::borrow::Cow;
+use std::ops::Range;
+
+use encoding_rs::UTF_8;
+use pem::Pem;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::certificate::Fields;
@@ -11,17 +15,16 @@ use super::certificate::Fields;
 struct Block {
     /// The number of its first line.
     line: usize,
-    label: String,
-    body: String,
+    pem: Pem,
 }
 
 /// Returns all certificates of a text. There is at least one. The text may also contain a key.
 pub(crate) fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
     let mut certificates = Vec::new();
     for block in blocks(text)? {
-        let fault = match block.label.as_str() {
+        let fault = match block.pem.tag() {
             "CERTIFICATE" | "X509 CERTIFICATE" => {
-                let certificate = block.decode::<CertificateDer<'_>>("CERTIFICATE")?;
+                let certificate = CertificateDer::from(block.pem.into_contents());
                 Fields::of(&certificate).ok_or_else(|| damaged(block.line))?;
                 certificates.push(certificate);
                 continue;
@@ -43,14 +46,16 @@ pub(crate) fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, 
 /// Returns the only private key of a text. The text may also contain certificates.
 pub(crate) fn key(text: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
     let mut found = None;
-    for block in blocks(text)?.iter().filter(|block| block.label.ends_with("PRIVATE KEY")) {
-        if block.label.starts_with("ENCRYPTED") || block.body.starts_with("Proc-Type:") {
-            return Err("it is encrypted; decrypt it with `openssl pkey -in FILE -out NEW`".into());
-        }
-        if !matches!(&*block.label, "PRIVATE KEY" | "EC PRIVATE KEY" | "RSA PRIVATE KEY") {
-            return Err(UNUSABLE_KEY.to_owned());
-        }
-        let key: PrivateKeyDer<'_> = block.decode(&block.label)?;
+    for block in blocks(text)? {
+        let contents = block.pem.contents().to_vec();
+        let key = match block.pem.tag() {
+            "PRIVATE KEY" => PrivateKeyDer::Pkcs8(contents.into()),
+            "EC PRIVATE KEY" => PrivateKeyDer::Sec1(contents.into()),
+            "RSA PRIVATE KEY" => PrivateKeyDer::Pkcs1(contents.into()),
+            "ENCRYPTED PRIVATE KEY" => return Err(ENCRYPTED.to_owned()),
+            label if label.ends_with("PRIVATE KEY") => return Err(UNUSABLE_KEY.to_owned()),
+            _ => continue,
+        };
         if found.as_ref().is_some_and(|first| *first != key) {
             let advice = "keep only the key of the certificate";
             return Err(format!("a second key begins in line {}; {advice}", block.line));
@@ -60,90 +65,76 @@ pub(crate) fn key(text: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
     found.ok_or_else(|| SWAPPED.to_owned())
 }
 
-impl Block {
-    fn decode<T: PemObject>(&self, label: &str) -> Result<T, String> {
-        let text = format!("{BEGIN}{label}{DASHES}\n{}\n{END}{label}{DASHES}\n", self.body);
-        T::from_pem_slice(text.as_bytes()).map_err(|_| damaged(self.line))
-    }
-}
-
 /// Returns at least one block.
 fn blocks(bytes: &[u8]) -> Result<Vec<Block>, String> {
-    if is_binary(bytes) {
-        return Err(BINARY.to_owned());
-    }
-    // Without its zeros, UTF-16 is ASCII.
-    let ascii: Vec<u8> = bytes.iter().copied().filter(|&byte| byte != 0).collect();
-    let text = String::from_utf8_lossy(&ascii).replace("\r\n", "\n");
-    // A tool that replaces each LF of a text from Windows leaves its CRs.
-    if ["\r ", "\r\\n"].iter().any(|remains| text.contains(&format!("{remains}{END}"))) {
-        return Err(JOINED.to_owned());
+    let text = decode(bytes)?;
+    if let Some((_, reason)) = MISTAKES.iter().find(|(sign, _)| text.contains(sign)) {
+        return Err((*reason).to_owned());
     }
 
-    let (mut blocks, mut open) = (Vec::new(), None::<Block>);
-    for (line, number) in text.split(['\n', '\r']).zip(1..) {
-        let mut line = line.trim_start_matches(is_mark).trim_end();
-        if line.split_once(BEGIN).is_some_and(|(_, rest)| rest.contains(END)) {
-            return Err(JOINED.to_owned());
-        }
-        if let Some(mut block) = open.take() {
-            let Some(rest) = line.strip_prefix(&format!("{END}{}{DASHES}", block.label)) else {
-                if line.contains(DASHES) {
-                    return Err(damaged(block.line));
-                }
-                block.body.push_str(line);
-                open = Some(block);
-                continue;
-            };
-            blocks.push(block);
-            // `cat` continues this line if the first file lacks its last line end.
-            line = rest.trim_start_matches(|it: char| is_mark(it) || it.is_whitespace());
-        }
-        match line.strip_prefix(BEGIN).and_then(|rest| rest.strip_suffix(DASHES)) {
-            Some(label) => {
-                open = Some(Block { line: number, label: label.into(), body: "".into() })
-            }
-            None => require_comment(line, number)?,
-        }
-    }
-    match open {
-        Some(block) => Err(damaged(block.line)),
-        None if !blocks.is_empty() => Ok(blocks),
-        None if text.trim_matches(is_mark).trim().is_empty() => Err(EMPTY.to_owned()),
-        None if text.trim_start().starts_with("LS0tLS1") => Err(BASE64.to_owned()),
-        None => Err(NO_PEM.to_owned()),
-    }
-}
+    // The parser would take the lines before an empty one for headers.
+    let one_line = text.replace('\n', " ");
+    let mut blocks = Vec::new();
+    let mut end = 0;
+    for (start, _) in text.match_indices(BEGIN) {
+        let line = line_at(&text, start);
+        require_comment(&text, end..start)?;
+        require_start_of_line(&text[..start], line)?;
 
-/// Refuses a line between blocks if it is a part of one.
-fn require_comment(line: &str, number: usize) -> Result<(), String> {
-    let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
-    if line.find(BEGIN).is_some_and(|offset| offset > 0) {
-        Err(format!(
-            "the BEGIN in line {number} is indented or follows other text; remove that text"
-        ))
-    } else if ["-----BEGIN", "-----END", "BEGIN CERTIFICATE"].iter().any(|it| line.contains(it))
-        || (line.starts_with("MI") && line.len() >= 64 && line.bytes().all(is_base64))
-    {
-        Err(damaged(number))
+        let pem = pem::parse(&one_line[start..]).map_err(|_| damaged(line))?;
+        blocks.push(Block { line, pem });
+        end = start + text[start..].find(END).ok_or_else(|| damaged(line))? + END.len();
+    }
+    require_comment(&text, end..text.len())?;
+
+    if !blocks.is_empty() {
+        Ok(blocks)
+    } else if text.trim().is_empty() {
+        Err(EMPTY.to_owned())
+    } else if text.trim_start().starts_with("LS0tLS1") {
+        Err(BASE64.to_owned())
     } else {
-        Ok(())
+        Err(NO_PEM.to_owned())
     }
 }
 
-/// Whether a character is a byte order mark of UTF-8 or UTF-16, or the end of a file that `copy` has joined.
-fn is_mark(character: char) -> bool {
-    matches!(character, '\u{feff}' | char::REPLACEMENT_CHARACTER | '\x1a')
+/// Malformed characters are replaced, so a comment may have another encoding.
+fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
+    let (text, encoding, _) = UTF_8.decode(bytes);
+    let is_binary = |it: char| it.is_ascii_control() && !it.is_whitespace() && !MARKS.contains(&it);
+    // If a file in UTF-8 is appended to one in UTF-16, its certificates would look like a Chinese comment.
+    let is_mixed = encoding != UTF_8 && !text.replace(MARKS, "").is_ascii();
+    if is_mixed || text.contains(is_binary) { Err(NO_TEXT.to_owned()) } else { Ok(text) }
 }
 
-/// Finds the start of a sequence of DER and the tag of its first item. No text in UTF-8 contains them.
-fn is_binary(bytes: &[u8]) -> bool {
-    bytes.windows(5).any(|start| {
-        matches!(
-            start,
-            [0x30, 0x82, _, _, 0x30 | 2 | 6] | [0x30, 0x81, _, 0x30 | 2, _] | [0x30, _, 2, 1, _]
-        )
-    })
+/// Refuses the text between two blocks if it contains a part of a further one.
+fn require_comment(text: &str, range: Range<usize>) -> Result<(), String> {
+    let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
+    let is_der =
+        |word: &str| word.starts_with("MI") && word.len() >= 64 && word.bytes().all(is_base64);
+    let is_part = |line: &str| {
+        ["-----BEGIN", "-----END", "BEGIN CERTIFICATE"].iter().any(|it| line.contains(it))
+            || line.split_whitespace().any(is_der)
+    };
+
+    match text[range.clone()].lines().position(is_part) {
+        Some(position) => Err(damaged(line_at(text, range.start) + position)),
+        None => Ok(()),
+    }
+}
+
+/// A `#` before a BEGIN hides the block from OpenSSL, so its authority must not be trusted here.
+fn require_start_of_line(before: &str, line: usize) -> Result<(), String> {
+    let prefix = before.rsplit(['\n', '\r']).next().unwrap_or_default().replace(MARKS, "");
+    // `cat` continues the line of an END if the first file lacks its last line end.
+    if prefix.trim().is_empty() || (prefix.contains(END) && prefix.trim_end().ends_with('-')) {
+        return Ok(());
+    }
+    Err(format!("the BEGIN in line {line} follows other text; remove that text"))
+}
+
+fn line_at(text: &str, offset: usize) -> usize {
+    text[..offset].matches('\n').count() + 1
 }
 
 fn damaged(line: usize) -> String {
@@ -154,10 +145,15 @@ fn damaged(line: usize) -> String {
 
 const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
-const DASHES: &str = "-----";
-const JOINED: &str = "its line ends are missing, or were replaced by spaces or `\\n`; restore them";
-const BINARY: &str = "it contains DER or PKCS #12 instead of PEM; convert it with `openssl x509 -inform der`, \
-    `openssl pkey -inform der` or `openssl pkcs12 -nodes`";
+/// What joined files contain between their blocks: a byte order mark, and the end of a file from `copy`.
+const MARKS: [char; 2] = ['\u{feff}', '\x1a'];
+/// What a text contains after a common mistake, and the reason for its refusal.
+const MISTAKES: [(&str, &str); 2] =
+    [("\\n-----END ", ESCAPED), ("Proc-Type: 4,ENCRYPTED", ENCRYPTED)];
+const ESCAPED: &str = "its line ends were replaced by `\\n`; restore them";
+const ENCRYPTED: &str = "the key is encrypted; decrypt it with `openssl pkey -in FILE -out NEW`";
+const NO_TEXT: &str = "it is not text in UTF-8; save it in that encoding, or convert DER or PKCS #12 with \
+    `openssl x509 -inform der`, `openssl pkey -inform der` or `openssl pkcs12 -nodes`";
 const EMPTY: &str = "it is empty; check the step that writes it";
 const BASE64: &str = "the whole PEM text is encoded in base64; decode it with `base64 -d`";
 const NO_PEM: &str = "it has no BEGIN line; it must be the contents of a PEM file";

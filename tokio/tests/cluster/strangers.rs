@@ -79,7 +79,10 @@ async fn with_tls_only_nodes_with_a_certificate_are_members() {
     let error = Tls::from_pem(&certificate, &other, &key).expect_err("other key");
     assert!(matches!(error, TlsError::Certificate(_)), "{error}");
     let error = Tls::from_pem(&certificate, "", &key).expect_err("no certificate");
-    assert_eq!(error.to_string(), "no valid certificate of the node: no items found");
+    assert_eq!(
+        error.to_string(),
+        "no valid certificate of the node: it is empty; check the step that writes it"
+    );
 }
 
 #[tokio::test]
@@ -108,11 +111,13 @@ fn errors_about_a_key_name_the_fault_and_contain_no_part_of_it() {
     // rcgen writes the line ends of the system.
     let key = key.replace("\r\n", "\n");
     let crlf = key.replace('\n', "\r\n");
-    Tls::from_pem(&certificate, &certificate, &crlf).expect("both line ends are valid");
+    let indented: String = key.lines().map(|line| format!("  {line}\n")).collect();
+    for good in [&crlf, &indented, &key.replace('\n', " "), &key.replace('\n', "\n\n")] {
+        Tls::from_pem(&certificate, &certificate, good).expect("white space is ignored");
+    }
 
     let body = key.lines().nth(1).expect("the key has a body");
     let as_bytes = format!("{:?}", &body.as_bytes()[50..60]);
-    let indented: String = key.lines().map(|line| format!("  {line}\n")).collect();
     let assert_explains = |result: Result<Tls, TlsError>, advice: &str| {
         let error = result.expect_err("it is not valid");
         let text = format!("{error} {error:?}");
@@ -120,17 +125,13 @@ fn errors_about_a_key_name_the_fault_and_contain_no_part_of_it() {
         assert!(!text.contains(&body[50..60]) && !text.contains(as_bytes.trim_matches(['[', ']'])));
     };
     for (bad, advice) in [
-        (key.replace('\n', " "), "replaced by spaces"),
-        (key.replace('\n', "\\n"), r"or `\n`"),
-        (key.replace('\n', ""), "line ends are missing"),
-        (key.replacen('\n', " ", 1), "truncated or damaged"),
+        (key.replace('\n', "\\n"), r"replaced by `\n`"),
+        (crlf.replace('\n', "\\n"), r"replaced by `\n`"),
+        (crlf.replace("\r\n", "\\r\\n"), r"replaced by `\n`"),
         (key[..100].to_owned(), "truncated or damaged"),
-        (crlf.replace('\n', " "), "replaced by spaces"),
-        (crlf.replace('\n', "\\n"), r"or `\n`"),
-        (crlf.replace("\r\n", "\\r\\n"), r"or `\n`"),
         (crlf[..100].to_owned(), "truncated or damaged"),
-        (indented.replace('\n', "\r\n"), "indented"),
-        (indented, "indented"),
+        (key.replace("\n-----END", "!\n-----END"), "truncated or damaged"),
+        (format!("KEY={key}"), "follows other text"),
     ] {
         assert_explains(Tls::from_pem(&certificate, &certificate, &bad), advice);
         assert_explains(Tls::from_pem(&certificate, &bad, &key), advice);
