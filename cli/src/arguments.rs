@@ -16,7 +16,7 @@ pub(crate) struct TokenFile {
     ///
     /// A token has 16 to 8,192 ASCII characters. A line that begins with # is a comment.
     ///
-    /// The text is UTF-8 or UTF-16. A byte order mark, CRLF and spaces around a token are ignored.
+    /// The text is UTF-8, or UTF-16 with a byte order mark. That mark, CRLF and spaces around a token are ignored.
     ///
     /// A running `lock`, `watch` or `subscribe` reads the file again for each connection.
     #[arg(

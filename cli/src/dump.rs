@@ -3,7 +3,7 @@
 //! `import` also reads *plain* lines, as `get` prints them. They lack some fields, and their data is CBOR.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, BufRead, BufReader, ErrorKind, Read};
+use std::io::{self, BufRead, ErrorKind, Read};
 
 use hamok::backup::Contents;
 use hamok::describe::Type;
@@ -193,7 +193,7 @@ pub(crate) fn lines_of(collection: Contents<'_>) -> impl Iterator<Item = Value> 
 
 /// Reads and checks a whole dump. `default_name` is for the lines without a collection.
 pub(crate) fn read(source: impl Read, default_name: Option<&str>) -> Result<Dump> {
-    let mut source = BufReader::new(text::in_utf8(source).map_err(unreadable)?);
+    let mut source = text::in_utf8(source);
     let mut dump = Dump::new();
     for number in 1.. {
         let at_line = |failure: Failure| failure.at(&format!("line {number}"));
@@ -222,11 +222,11 @@ fn next_line(source: &mut impl BufRead) -> io::Result<Option<String>> {
     }
 
     let line = limited::read_line(source, MAX_LINE_BYTES)?;
-    String::from_utf8(line).map(Some).map_err(|_| invalid("it is not valid UTF-8"))
+    text::decode(&line).map(Some)
 }
 
 fn add(dump: &mut Dump, number: usize, text: &str, default_name: Option<&str>) -> Result<()> {
-    let text = text.trim_start_matches(text::BYTE_ORDER_MARK).trim();
+    let text = text.trim();
     if text.is_empty() {
         return Ok(());
     }

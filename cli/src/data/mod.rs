@@ -49,7 +49,7 @@ pub(crate) enum DataCommand {
     ///
     /// A warning reports a string that looks like broken JSON, such as True, and an object that repeats a name.
     ///
-    /// Standard input is UTF-8 or UTF-16, with or without a byte order mark. --string keeps its last line break.
+    /// Standard input is UTF-8, or UTF-16 with a byte order mark. --string keeps its last line break.
     ///
     /// A plain set removes the expiry of the entry. With --if-value and without --ttl, it keeps it.
     ///

@@ -218,7 +218,12 @@ fn plain_lines_are_imported_or_change_nothing() -> Result {
         json!({ "collection": "m", "kind": "map", "key": "long", "value": long })
     );
     let utf16: Vec<u8> = lines.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    served.pipe(utf16, &["import", "-", "--collection", "m"]).ends(0, "");
+    let import =
+        |parts: &[&[u8]]| served.pipe(parts.concat(), &["import", "-", "--collection", "m"]);
+    let (mark, half_of_pair) = (b"\xff\xfe", b"\x3d\xd8");
+    import(&[&utf16]).ends(6, "line 1: ").ends(6, "save it as UTF-8");
+    import(&[mark, &utf16, half_of_pair]).ends(6, "line 3: ").ends(6, "save it as UTF-8");
+    import(&[mark, &utf16]).ends(0, "");
     assert_eq!(served.output(&["get", "m", "a"]), "null\n");
     assert_eq!(served.output(&["get", "m", "[1]"]).trim(), deepest);
     assert_eq!(served.output(&["get", "m", "long", "--bytes"]), long);

@@ -23,6 +23,9 @@ fn a_token_works_in_each_encoding_and_from_each_source() {
             printf "$mark# Zürich\r\n\r\n$mark\t$A \r\n" >text; with "$(<text)"
             for encoding in UTF-8 UTF-16LE UTF-16BE; do
                 iconv -f UTF-8 -t $encoding text >saved
+                if [[ -z $mark && $encoding != UTF-8 ]]; then
+                    exits 1 with $C --token-file saved 2>errors; grep 'byte order mark' errors; continue
+                fi
                 with $C --token-file saved; with $C --token-file - <saved
             done
         done

@@ -120,14 +120,14 @@ pub(crate) fn any_json(random: &mut Rng, levels: u8) -> Value {
 
 /// Returns a text as editors and shells save it.
 pub(crate) fn saved_forms(text: &str) -> Vec<Vec<u8>> {
-    let mut forms = Vec::new();
-    for mark in ["", "\u{feff}"] {
-        let text = format!("{mark}{text}\n").replace('\n', "\r\n");
-        forms.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
-        forms.push(text.encode_utf16().flat_map(u16::to_be_bytes).collect());
-        forms.push(text.into());
-    }
-    forms
+    let text = format!("{text}\n").replace('\n', "\r\n");
+    let marked = format!("\u{feff}{text}");
+    vec![
+        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        marked.into(),
+        text.into(),
+    ]
 }
 
 #[track_caller]
@@ -143,7 +143,7 @@ fn any_json_survives_set_and_get() -> Result {
     for round in 0..28 {
         let key = any_json(&mut random, 2).to_string();
         let value: Value = (0..40).map(|_| any_json(&mut random, 4)).collect();
-        let set = match saved_forms(&format!("{value:#}")).get(round % 7) {
+        let set = match saved_forms(&format!("{value:#}")).get(round % 5) {
             Some(input) => served.pipe(input, &["set", "m", "--", &key, "-"]),
             None => served.run(&["set", "m", "--", &key, &format!("\u{feff}{value}\r")]),
         };
@@ -179,6 +179,7 @@ fn a_number_that_would_lose_its_value_is_refused() -> Result {
     }
     served.run(&["set", "m", "0.10000000000000001", "v"]).ends(2, "would become 0.1;");
     served.pipe(b"\"\xe4\"", &["set", "m", "k", "-"]).ends(1, "save it as UTF-8");
+    served.pipe(b"1\0", &["set", "m", "k", "-"]).ends(1, "save it as UTF-8");
     assert_eq!(served.run(&["get", "m"]).ends(0, "").output, "");
     Ok(())
 }
