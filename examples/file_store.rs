@@ -28,7 +28,7 @@ impl FileStore {
 
     /// Returns the folder of a map, which it creates if necessary.
     fn folder(&self, map: &str) -> io::Result<PathBuf> {
-        let folder = self.0.join(hex(map.as_bytes()));
+        let folder = self.0.join(name_of(map.as_bytes()));
         fs::create_dir_all(&folder)?;
         Ok(folder)
     }
@@ -37,7 +37,7 @@ impl FileStore {
     fn keys(&self, map: &str) -> io::Result<Vec<Bytes>> {
         let mut keys = Vec::new();
         for entry in fs::read_dir(self.folder(map)?)? {
-            keys.extend(entry?.file_name().to_str().and_then(unhex));
+            keys.extend(entry?.file_name().to_str().and_then(bytes_of));
         }
         keys.sort();
         Ok(keys)
@@ -48,7 +48,7 @@ impl PlainStore for FileStore {
     async fn read(&self, map: &str, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>, PlainError> {
         let mut values = Vec::new();
         for key in keys {
-            let value = if_found(fs::read(self.folder(map)?.join(hex(key))))?;
+            let value = if_found(fs::read(self.folder(map)?.join(name_of(key))))?;
             values.push(value.map(|bytes| Bytes::copy_from(&bytes)));
         }
         Ok(values)
@@ -59,14 +59,14 @@ impl PlainStore for FileStore {
         let new = self.folder(map)?.join(format!("new-{}", std::process::id()));
         for (key, value) in entries {
             fs::write(&new, &**value)?;
-            fs::rename(&new, new.with_file_name(hex(key)))?;
+            fs::rename(&new, new.with_file_name(name_of(key)))?;
         }
         Ok(())
     }
 
     async fn remove(&self, map: &str, keys: &[Bytes]) -> Result<(), PlainError> {
         for key in keys {
-            if_found(fs::remove_file(self.folder(map)?.join(hex(key))))?;
+            if_found(fs::remove_file(self.folder(map)?.join(name_of(key))))?;
         }
         Ok(())
     }
@@ -107,19 +107,11 @@ fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 }
 
 /// The `x` gives an empty key a name.
-fn hex(bytes: &[u8]) -> String {
-    let mut name = String::from("x");
-    for byte in bytes {
-        name += &format!("{byte:02x}");
-    }
-    name
+fn name_of(bytes: &[u8]) -> String {
+    format!("x{}", hex::encode(bytes))
 }
 
-fn unhex(name: &str) -> Option<Bytes> {
-    let digits = name.strip_prefix('x')?;
-    let mut bytes = Vec::new();
-    for start in (0..digits.len()).step_by(2) {
-        bytes.push(u8::from_str_radix(digits.get(start..start + 2)?, 16).ok()?);
-    }
+fn bytes_of(name: &str) -> Option<Bytes> {
+    let bytes = hex::decode(name.strip_prefix('x')?).ok()?;
     Some(Bytes::copy_from(&bytes))
 }

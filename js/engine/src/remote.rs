@@ -82,7 +82,7 @@ impl RemoteCalls {
         };
 
         let RemoteRow { group, term, last, outcome } = fence.row(outcome);
-        let outcome = to_hex(&outcome.encode());
+        let outcome = hex::encode(outcome.encode());
         Ok(format!("{}.{}.{}.{outcome}", group.get(), term.get(), last.get()).into())
     }
 
@@ -203,43 +203,11 @@ fn parse(token: &str) -> Option<RemoteRow> {
     let mut parts = token.split('.');
     let mut number = || parts.next()?.parse::<u64>().ok();
     let (group, term, last) = (number()?, number()?, number()?);
-    let bytes = from_hex(parts.next()?)?;
+    let bytes = hex::decode(parts.next()?).ok()?;
     Some(RemoteRow {
         group: GroupId::new(group),
         term: Term::try_from(term).ok()?,
         last: Index::try_from(last).ok()?,
         outcome: RemoteOutcome::decode(&bytes)?,
     })
-}
-
-// The token of a batch contains all of its old values, so these loops work on bytes and use tables.
-
-const DIGITS: &[u8; 16] = b"0123456789abcdef";
-
-fn to_hex(bytes: &[u8]) -> String {
-    let mut hex = vec![0; 2 * bytes.len()];
-    for (pair, byte) in hex.as_chunks_mut::<2>().0.iter_mut().zip(bytes) {
-        pair[0] = DIGITS[usize::from(byte >> 4)];
-        pair[1] = DIGITS[usize::from(byte & 15)];
-    }
-    String::from_utf8(hex).expect("digits are ASCII")
-}
-
-fn from_hex(hex: &str) -> Option<Vec<u8>> {
-    const INVALID: u8 = 16;
-    let mut values = [INVALID; 256];
-    for (value, digit) in (0..INVALID).zip(DIGITS) {
-        values[usize::from(*digit)] = value;
-        values[usize::from(digit.to_ascii_uppercase())] = value;
-    }
-
-    let mut bytes = vec![0; hex.len() / 2];
-    let mut all = 0;
-    for (byte, pair) in bytes.iter_mut().zip(hex.as_bytes().as_chunks::<2>().0) {
-        let high = values[usize::from(pair[0])];
-        let low = values[usize::from(pair[1])];
-        all |= high | low;
-        *byte = (high << 4) | low;
-    }
-    (all < INVALID && hex.len() == 2 * bytes.len()).then_some(bytes)
 }

@@ -162,8 +162,7 @@ export class Reader {
   integer(): number | bigint {
     if (this.peek() >> 5 === TAG && this.hasInteger()) {
       const isNegative = this.head(TAG) !== BIGNUM;
-      const digits = Array.from(this.byteString(), (byte) => byte.toString(16).padStart(2, '0'));
-      const argument = BigInt(`0x0${digits.join('')}`);
+      const argument = BigInt(`0x0${this.byteString().toHex()}`);
       return narrowed(isNegative ? -1n - argument : argument);
     }
     if (this.peek() >> 5 !== NEGATIVE) return this.head(UNSIGNED);

@@ -101,9 +101,7 @@ impl fmt::Display for Invitation {
         write!(f, "/{}", self.name())?;
         if let Some(key) = &self.key {
             f.write_str(KEY_MARK)?;
-            for byte in key.0 {
-                write!(f, "{byte:02x}")?;
-            }
+            f.write_str(&hex::encode(key.0))?;
         }
         Ok(())
     }
@@ -164,19 +162,8 @@ fn split_off_key(text: &str) -> Result<(&str, Option<LobbyKey>), InvitationError
     }
 
     let (before, digits) = lowercase.split_once(KEY_MARK).ok_or(InvitationError::IncompleteKey)?;
-    let key = decode_key(digits).ok_or(InvitationError::IncompleteKey)?;
-    Ok((&text[SCHEME_WITH_KEY.len()..before.len()], Some(key)))
-}
-
-fn decode_key(mut text: &str) -> Option<LobbyKey> {
-    let mut key = [0; 32];
-    for byte in &mut key {
-        let (digits, rest) = text.split_at_checked(2)?;
-        *byte = hexadecimal(digits, 2)?.try_into().ok()?;
-        text = rest;
-    }
-
-    text.is_empty().then_some(LobbyKey(key))
+    let key = hex::FromHex::from_hex(digits).map_err(|_| InvitationError::IncompleteKey)?;
+    Ok((&text[SCHEME_WITH_KEY.len()..before.len()], Some(LobbyKey(key))))
 }
 
 fn decode(address: &str) -> Option<String> {

@@ -85,7 +85,7 @@ pub(crate) fn print() {
 
 fn line<T: Serialize + DeserializeOwned>(name: &str, value: &T) {
     let bytes = Cbor::encode(value).expect("the value can be encoded");
-    println!("{name}={}", bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>());
+    println!("{name}={}", hex::encode(bytes));
 }
 
 pub(crate) fn print_sorted() {
@@ -104,7 +104,7 @@ pub(crate) fn print_wide() {
     line("nest", &(1..256).fold(Nest(Vec::new()), |inner, _| Nest(vec![inner])));
 }
 
-pub(crate) fn reads(name: &str, hex: &str) -> bool {
+pub(crate) fn reads(name: &str, digits: &str) -> bool {
     fn is<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> bool {
         <Cbor as Codec<T>>::decode(bytes).is_ok()
     }
@@ -113,8 +113,7 @@ pub(crate) fn reads(name: &str, hex: &str) -> bool {
     fn nothing<S: Serializer>(_: &IgnoredAny, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_unit()
     }
-    let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).expect("the text is hexadecimal");
-    let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+    let bytes = hex::decode(digits).expect("the text is hexadecimal");
     match name {
         "nest" => is::<Nest>(&bytes),
         "link" => is::<Link>(&bytes),

@@ -1,7 +1,5 @@
 //! What a lobby stores about itself. It is replicated, so it survives other leaders, restarts and recoveries.
 
-use std::fmt::Write as _;
-
 use hamok::{Call, GroupId, Map, Node, NodeId, Ticks};
 
 use crate::machine::identity::card::Cut;
@@ -110,19 +108,12 @@ fn parse_cut(key: &str, index: u64) -> Option<Cut> {
 }
 
 fn key_of_fork(fork: &Fork) -> String {
-    let mut key = FORK.to_owned();
-    for byte in postcard::to_vec(fork).expect("it is plain data") {
-        write!(key, "{byte:02x}").expect("a text takes all characters");
-    }
-    key
+    let digits = hex::encode(postcard::to_vec(fork).expect("it is plain data"));
+    format!("{FORK}{digits}")
 }
 
 fn parse_fork(key: &str) -> Option<Fork> {
-    let digits = key.strip_prefix(FORK)?;
-    let mut bytes = Vec::new();
-    for position in (0..digits.len()).step_by(2) {
-        bytes.push(u8::from_str_radix(digits.get(position..position + 2)?, 16).ok()?);
-    }
+    let bytes = hex::decode(key.strip_prefix(FORK)?).ok()?;
     postcard::from_bytes(&bytes).ok()
 }
 
