@@ -50,14 +50,9 @@ pub(crate) fn shared_interval(shortest: Duration, waiters: usize) -> Duration {
 }
 
 fn problem_of(queue: &Jobs<()>, refusal: Refusal) -> Option<Problem> {
-    let kind = if matches!(refusal, Refusal::ResultsFull { .. }) {
-        ProblemKind::ResultsFull
-    } else if matches!(refusal, Refusal::StateFull { .. }) {
-        ProblemKind::StateFull
-    } else {
-        return None;
-    };
-    Some(Problem::new(kind, format!("the jobs of a user wait in {:?}: {refusal}", queue.name())))
+    let Refusal::ResultsFull { .. } = refusal else { return None };
+    let text = format!("the jobs of a user wait in {:?}: {refusal}", queue.name());
+    Some(Problem::new(ProblemKind::ResultsFull, text))
 }
 
 impl<'a> Listed<'a> {

@@ -9,7 +9,7 @@ import { createRelay, startServer, type RelayConfig } from 'hamok/node';
 import { WebSocket, WebSocketServer } from 'ws';
 import { asParty, assertShared, insist, portOf, reports, scenario } from '../servers/support.js';
 import { until, type Local, type World } from '../servers/support.js';
-import { isTested } from '../support/needs.js';
+import { RELEASE } from '../support/needs.js';
 
 /** With this, a leader removes no page by itself during a test. */
 const PATIENT = { lockTimeoutInMs: 600_000 };
@@ -234,24 +234,22 @@ describe('a relay', { concurrency: 4 }, () => {
     assert.throws(() => joinTabs('shop'), { code: 'Unsupported' });
   });
 
-  for (const release of ['0.1.0', '0.1.3', '0.1.4', '0.1.5'].filter(isTested)) {
-    scenario(
-      `lets a leader of release ${release} reach a page`,
-      ['HAMOK_RELEASED_SERVER'],
-      async (world) => {
-        const [a, b, web] = await world.addresses();
-        const released = world.released(release, [a, world.folder()]);
-        // The relay is a learner, so only the other server can lead.
-        const server = await world.local({ address: b, seeds: [a], onlyFollower: true });
-        await serve(world, server, web);
-        const page = open(world, web);
-        await assertShared(server, page);
-        await released.kill();
-        released.start();
-        await assertShared(server, page);
-        await page.hamok.close();
-        await until('it is removed', () => !lists(server, page));
-      },
-    );
-  }
+  scenario(
+    `lets a leader of release ${RELEASE} reach a page`,
+    ['HAMOK_RELEASED_SERVER'],
+    async (world) => {
+      const [a, b, web] = await world.addresses();
+      const released = world.released([a, world.folder()]);
+      // The relay is a learner, so only the other server can lead.
+      const server = await world.local({ address: b, seeds: [a], onlyFollower: true });
+      await serve(world, server, web);
+      const page = open(world, web);
+      await assertShared(server, page);
+      await released.kill();
+      released.start();
+      await assertShared(server, page);
+      await page.hamok.close();
+      await until('it is removed', () => !lists(server, page));
+    },
+  );
 });
