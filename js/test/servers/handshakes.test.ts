@@ -65,39 +65,13 @@ describe('connections', { concurrency: 8 }, () => {
     assert.equal(await insist(server, 'get ada'), '7');
   });
 
-  scenario('of a second process in the seat of a member are refused', [], async (world) => {
-    const [a, b, own] = await world.addresses();
-    const start = (address: string) => world.local({ address, seeds: [a, b] });
-    const [one, other] = await Promise.all([start(a), start(b)]);
-    await assertShared(one, other);
-    const id = BigInt(other.hamok.localPeerId);
-    const digits = Array.from({ length: 10 }, (_, place) =>
-      Number((id >> BigInt(7 * place)) & 127n),
-    );
-    const varint = digits.map((digit, place) => (place < 9 ? digit | 128 : digit));
-    const reply = await exchange(a, frame('hamok\x01\x05hamok', varint, [own.length], own, [0]));
-    assert.ok(reply.includes(`process ${process.pid} at ${b}`));
-  });
-
-  scenario('for messages of another group are refused', [], async (world) => {
-    const [a, b, recorder] = await world.addresses();
-    const dataDir = world.folder();
-    const [server, other] = [
-      await world.local({ address: a }),
-      await world.local({ address: b, dataDir }),
-    ];
-    await Promise.all([insist(server, 'set ada 1'), insist(other, 'set ada 2')]);
-    await other.hamok.close();
-    let recorded: Buffer | undefined;
-    await serve(world, recorder, (socket) =>
-      socket.on('data', (it: Buffer) => (recorded = it) && socket.end()),
-    );
-    await world.local({ address: b, dataDir, seeds: [recorder] });
-    const hello = await until('it has asked its seed', () => recorded);
-    // The purpose and the features follow the address. Like release 0.1.2, it sends no checksum.
-    hello.set([0, 3], hello.indexOf(b) + b.length);
-    hello.fill(0, hello.length - 12);
-    assert.ok((await exchange(a, hello)).includes(a));
+  scenario('of a release before 0.1.6 are refused', [], async (world) => {
+    const [address, own] = await world.addresses();
+    const server = await world.local({ address });
+    // Such a server reports this reply as another version of the protocol.
+    const hello = frame('hamok\x01\x05hamok', [7], [own.length], own, [0]);
+    assert.ok((await exchange(address, hello)).includes('hamok\x02'));
+    assert.equal(await insist(server, 'members'), '1');
   });
 
   scenario('to a seed with invalid replies are reported', [], async (world) => {
