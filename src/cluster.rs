@@ -165,7 +165,7 @@ impl Cluster {
     }
 
     /// Like [`call_on`](Cluster::call_on), but returns the reply itself, which has the log position
-    /// and the results of a [partly executed](crate::Ticket::redeem_partial) call.
+    /// and the results of a [partly executed](crate::embedding::Ticket::redeem_partial) call.
     ///
     /// # Panics
     /// If the node is not running.
@@ -390,7 +390,7 @@ impl Cluster {
     }
 
     /// Keeps the entries of [`RemoteMap`](crate::RemoteMap)s in a plain store, such as a
-    /// [`MemoryStore`](crate::MemoryStore).
+    /// [`MemoryStore`](crate::stores::MemoryStore).
     ///
     /// A cluster has no runtime, so the methods of the store must block instead of waiting. A call that would wait
     /// counts as unanswered.

@@ -31,8 +31,8 @@ pub struct Config {
     ///
     /// [`Node::new`](crate::Node::new) uses it as the incarnation of the node.
     /// [`Node::restore`](crate::Node::restore) keeps the stored incarnation. It uses this number to
-    /// mark the new [`Life`](crate::Life), so that peers detect a node that was restored from an old
-    /// copy of its disk. The stored incarnation causes [a warning](crate::Event::IncarnationRepeated).
+    /// mark the new [`Life`](crate::embedding::Life), so that peers detect a node that was restored from an old
+    /// copy of its disk. The stored incarnation causes [a warning](crate::events::Event::IncarnationRepeated).
     pub incarnation: Incarnation,
     /// How the node becomes part of a group when it starts for the first time.
     pub bootstrap: Bootstrap,
@@ -52,7 +52,7 @@ pub struct Config {
     /// The interval between heartbeats of a leader. It must be less than `election_timeout`.
     /// Default 2.
     pub heartbeat_interval: Ticks,
-    /// The timeout of requests that do not [set their own](crate::Request::with_timeout). Default
+    /// The timeout of requests that do not [set their own](crate::embedding::Request::with_timeout). Default
     /// 50.
     pub request_timeout: Ticks,
     /// The maximum size of the log entries in one message. A single larger entry is sent by itself.
@@ -72,7 +72,7 @@ pub struct Config {
     /// The maximum size of a command. At most 16 MiB; default 1 MiB.
     ///
     /// Results of external stores are commands, too. A larger result is replaced by
-    /// [`RemoteAnswer::TooLarge`](crate::RemoteAnswer::TooLarge).
+    /// [`RemoteAnswer::TooLarge`](crate::stores::RemoteAnswer::TooLarge).
     pub max_entry_bytes: u64,
     /// The maximum size of entries that are not committed, or not durable on the leader itself. A
     /// leader that reaches it refuses commands. Default 4 MiB.
@@ -86,7 +86,7 @@ pub struct Config {
     /// request is accepted if no other is pending. Default 8 MiB.
     ///
     /// Partial results of a call that was split count, too. A call that reaches the limit ends as
-    /// [`Outcome::Partial`](crate::Outcome::Partial).
+    /// [`Outcome::Partial`](crate::embedding::Outcome::Partial).
     pub max_pending_bytes: u64,
     /// The maximum number of pending events on this node. A published event is pending until all
     /// subscribers have acknowledged it or its timeout has passed. Default 4,096.
@@ -133,7 +133,7 @@ pub struct Config {
     pub snapshot_chunk_bytes: u64,
     /// The maximum size of a snapshot that the node accepts from a leader. Default 1 GiB.
     pub max_snapshot_bytes: u64,
-    /// The first [limit of the state](crate::set_state_limit) of a group that this node founds. By default,
+    /// The first [limit of the state](crate::operating::set_state_limit) of a group that this node founds. By default,
     /// it is three quarters of `max_snapshot_bytes`, unless that is below 100. It has no effect on a group that
     /// exists.
     pub state_limit: Option<u64>,
@@ -143,7 +143,7 @@ pub struct Config {
     /// Data about this node for the other members, such as its address. At most 1 KiB; default
     /// empty.
     ///
-    /// It is part of the group's [`Configuration`](crate::Configuration). If it differs after a
+    /// It is part of the group's [`Configuration`](crate::operating::Configuration). If it differs after a
     /// restart, the node updates it there.
     ///
     /// With a [table of addresses](crate::manual::bare_core#addresses), a node can join through any member, also with
@@ -159,7 +159,7 @@ pub struct Config {
     ///
     /// It applies where this node and the leader are a majority: with two or three voters, and not during
     /// a change of the members. The leader needs no setting, and the group no format version.
-    /// [`Counters::commits_as_follower`](crate::Counters::commits_as_follower) shows the effect.
+    /// [`Counters::commits_as_follower`](crate::operating::Counters::commits_as_follower) shows the effect.
     ///
     /// All guarantees remain. But the leader applies such a write half a round trip after this node has
     /// acknowledged it:
@@ -184,8 +184,8 @@ pub struct Config {
     /// demoted.
     ///
     /// To return, the member must reach one of the members that it has stored, or a contact in its
-    /// `bootstrap`. A member that was removed before the last 63 must call [`join`](crate::join). If a
-    /// member must not return, also remove it with [`change_members`](crate::change_members).
+    /// `bootstrap`. A member that was removed before the last 63 must call [`join`](crate::operating::join). If a
+    /// member must not return, also remove it with [`change_members`](crate::operating::change_members).
     pub remove_after: Option<Ticks>,
     /// The minimum number of voters that remain after a demotion by `demote_after` or a removal by
     /// `remove_after`. Default 3.
@@ -210,7 +210,7 @@ pub struct Config {
     /// in its form.
     ///
     /// A node with an earlier version than the group cannot join. If it already is a member, it
-    /// [halts](crate::Status::halted).
+    /// [halts](crate::operating::Status::halted).
     pub schema_version: u32,
     /// The time after which a member that does not respond loses its [locks](crate::Lock) and the
     /// entries that it [owns](crate::Map::owned). Fixed when the group is founded. At least twice the
@@ -234,7 +234,7 @@ pub struct Config {
     /// The maximum number of concurrent calls of this node that change external stores. There is at
     /// most one per remote map. Default 1,024.
     pub max_remote_calls: u64,
-    /// Whether the external store of this node executes [batches](crate::RemoteBatch). Default false; `hamok-tokio`
+    /// Whether the external store of this node executes [batches](crate::stores::RemoteBatch). Default false; `hamok-tokio`
     /// asks its store instead.
     ///
     /// A leader makes batches only while all members have this setting. A batch has
@@ -246,10 +246,10 @@ pub struct Config {
     /// The maximum number of values in a command, like `max_keys`. Default 0, which sets no limit
     /// except that a command removes at most 1,024 values from a queue.
     pub max_values: u64,
-    /// Whether to emit [`Event::Difference`](crate::Event::Difference) after a snapshot replaced
+    /// Whether to emit [`Event::Difference`](crate::events::Event::Difference) after a snapshot replaced
     /// the collections. Default `false`.
     pub report_differences: bool,
-    /// Whether to emit verbose [events](crate::Event). Default `false`.
+    /// Whether to emit verbose [events](crate::events::Event). Default `false`.
     pub verbose: bool,
 }
 
@@ -261,7 +261,7 @@ pub enum Bootstrap {
     Found,
     /// Join an existing group. The node retries until it is a member.
     ///
-    /// After it was removed, it joins again only by [`join`](crate::join), unless it was removed
+    /// After it was removed, it joins again only by [`join`](crate::operating::join), unless it was removed
     /// because it did not respond. See [`Config::remove_after`].
     Join {
         /// Members of the group. At least one must be reachable.
@@ -289,8 +289,8 @@ pub enum Admission {
     Open,
     /// Only the listed nodes.
     Only(Vec<NodeId>),
-    /// No nodes. The leader emits [`Event::JoinRequested`](crate::Event::JoinRequested), and the
-    /// application may add the node by [`change_members`](crate::change_members).
+    /// No nodes. The leader emits [`Event::JoinRequested`](crate::events::Event::JoinRequested), and the
+    /// application may add the node by [`change_members`](crate::operating::change_members).
     Manual,
 }
 

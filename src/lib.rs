@@ -88,11 +88,12 @@ mod collections;
 mod commands;
 mod config;
 mod delivery;
-#[doc(hidden)]
-pub mod describe;
+mod describe;
 pub mod embedding;
 pub mod events;
 mod interface;
+#[doc(hidden)]
+pub mod internal;
 mod log;
 pub mod manual;
 mod node;
@@ -122,79 +123,6 @@ pub use crate::interface::{NotExecuted, Unknown};
 pub use crate::node::Node;
 pub use crate::running_node::RunningNode;
 pub use crate::types::{Fence, FenceCheck, Lease, NodeId, Ticks};
-
-// These paths are released, so they must keep compiling. The reference shows each name in its module.
-#[doc(hidden)]
-pub use crate::codecs::{
-    Bytes, Codec, CounterCodec, EncodeAs, Postcard, Shape, SortedCodec, SortedKey, SortedNumber,
-    TupleCodec, Unreadable,
-};
-#[doc(hidden)]
-pub use crate::embedding::{
-    Admission, Answer, Bootstrap, Bundle, ConfigError, DecodeError, Demand, Envelope, Identity,
-    Incarnation, Input, JobClaim, Life, MAX_ENVELOPE_BYTES, OutOfRange, Outcome, Output, Peer,
-    Preceding, Priority, RemoteQueueLimits, Reply, Request, RequestId, RestoreError, Sequence,
-    SessionId, SessionLimits, Stored, Ticker, Ticket, Update, WaitsFor, Write, WriteId, cancel,
-    end_process, open_session, ready, remove_owned_entries, stop, submit,
-};
-#[doc(hidden)]
-pub use crate::events::{
-    Change, Emission, Emitted, EmitterEvent, Event, JobsEvent, LeaseEvent, LockEvent, MapEvent,
-    QueueEvent, RecordEvent, RemoteMapEvent, ScheduleEvent, ScheduleFailure,
-};
-#[doc(hidden)]
-pub use crate::operating::{
-    AdminRefusal, ChangeRefusal, CollectionKind, CollectionStatus, Configuration, Counters,
-    DropCounts, EntryId, Export, GroupId, GroupVersion, ImportError, Index, JoinRefusal, Load,
-    Member, MemberChange, MemberRole, Membership, NextRole, Problem, ProblemKind, Role, Severity,
-    Status, Term, change_members, clear_collection, drop_collection, join, leave, set_state_limit,
-    take_snapshot, transfer_leadership,
-};
-#[doc(hidden)]
-pub use crate::results::{
-    BulkResult, ClaimedJob, ConditionFailed, Cursor, Delivered, Denial, Fields, InstanceError,
-    JobCounts, JobFailure, JobReceipt, JobResult, JobState, JobStatus, JobTicket, LockHolder,
-    LockRequest, NameTooLong, Page, Part, PrefixPage, Pusher, RangePage, RequestState, Results,
-    StoredValue,
-};
-#[doc(hidden)]
-pub use crate::stores::{
-    MemoryStore, PLAIN_STORE_WARNING, PlainError, PlainPage, PlainStore, RemoteAction,
-    RemoteAnswer, RemoteBatch, RemoteCall, RemoteCallId, RemoteFence, RemoteOperation,
-    RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, RemoteRow, RemoteVerdict,
-    StagedChanges, StagedEntries, StoreError,
-};
-#[doc(hidden)]
-pub use crate::views::{
-    EmitterView, JobsView, LeasesView, LockView, MapView, NodeView, QueueView, RangeView,
-    RecordView, RemoteMapView, ScheduleView,
-};
-
-// Applications need not name these types: a `Record` dereferences to the first one, and the others are
-// for the simulator and for diagnostic events. They are released, so they must keep compiling.
-#[doc(hidden)]
-pub use crate::collections::UncheckedRecord;
-#[doc(hidden)]
-pub use crate::commands::RoomFor;
-#[doc(hidden)]
-pub use crate::interface::{
-    AdminRequest, DropReason, EntryContent, ProtocolViolation, VoteRefusal,
-};
-#[doc(hidden)]
-pub use crate::log::{Entry, SnapshotHead};
-// For `hamok-app` and `hamok-server`.
-#[doc(hidden)]
-pub use crate::collections::update as update_parts;
-#[doc(hidden)]
-pub use crate::collections::{SentResult, ServiceLimits};
-#[doc(hidden)]
-pub use crate::commands::{KeySpan, SpanSet};
-#[doc(hidden)]
-pub use crate::interface::EntryWrite;
-#[doc(hidden)]
-pub use crate::types::{LobbyPolicy, RecentMap, Sequential};
-#[doc(hidden)]
-pub use crate::wire::{DurabilityClaim, LogPart};
 
 /// The programs in the README.
 #[cfg(doctest)]

@@ -197,7 +197,8 @@ fn nanoseconds(time: Duration) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Bootstrap, Cluster, Incarnation, NodeId};
+    use crate::embedding::{Bootstrap, Incarnation};
+    use crate::{Cluster, NodeId};
 
     /// Returns whether a node of a group resumes, and its ticks, after each of these times in milliseconds.
     fn inputs(voters: u64, idle: u64, times: &[u64]) -> Vec<(bool, u64)> {

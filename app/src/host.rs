@@ -3,7 +3,9 @@
 use std::panic::RefUnwindSafe;
 use std::time::Duration;
 
-use hamok::{Config, Failure, Node, NodeView, Status, Ticks};
+use hamok::operating::Status;
+use hamok::views::NodeView;
+use hamok::{Config, Failure, Node, Ticks};
 
 use crate::support::tasks::Runtime;
 

@@ -69,5 +69,9 @@ pub use crate::services::requesting::RequestError;
 pub use crate::streams::changes::{Changes, EmittedEvents, Events, Missed, Observe};
 pub use crate::support::pending::Pending;
 pub use crate::support::tasks::{Runtime, Task};
+
+/// What only the other crates of hamok need. Any release may change it.
 #[doc(hidden)]
-pub use crate::support::{observation, panics};
+pub mod internal {
+    pub use crate::support::{observation, panics};
+}

@@ -4,8 +4,10 @@ use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::describe::UntypedCall;
-use hamok::{Call, Collection, Failure, Fence, Index, Lock, LockRequest, Unknown};
+use hamok::internal::describe::UntypedCall;
+use hamok::operating::Index;
+use hamok::results::LockRequest;
+use hamok::{Call, Collection, Failure, Fence, Lock, Unknown};
 
 use crate::holdings::holding::{End, Subject};
 use crate::holdings::keeper::Held;

@@ -7,10 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::Either;
-use hamok::describe::UntypedCall;
+use hamok::codecs::{Codec, EncodeAs};
+use hamok::embedding::{Reply, Request};
+use hamok::internal::describe::UntypedCall;
+use hamok::operating::Status;
+use hamok::results::LockRequest;
 use hamok::{
-    Call, Codec, Collection, Emitter, EncodeAs, EncodeError, Failure, Jobs, Lock, LockRequest, Map,
-    MapRange, Queue, Reply, Request, RunningNode, Status, Ticks,
+    Call, Collection, Emitter, EncodeError, Failure, Jobs, Lock, Map, MapRange, Queue, RunningNode,
+    Ticks,
 };
 
 use crate::calls::inbox::Origin;
@@ -95,7 +99,7 @@ impl AppNode {
     /// # Errors
     /// If the node has stopped or was removed from the group. [`Failure::Problem`] if waiting cannot
     /// help, for example because a majority has lost its data; the node then keeps running. While
-    /// waiting can help, [`Status::problem`](hamok::Status::problem) contains what the node waits for.
+    /// waiting can help, [`Status::problem`](hamok::operating::Status::problem) contains what the node waits for.
     pub async fn ready(&self) -> Result<(), Failure> {
         let observed = Observed::begin(|| Activity::Ready);
         ready::ready(self.shared()).await.inspect_err(|failure| observed.fail(failure))
@@ -201,7 +205,7 @@ impl AppNode {
     ///
     /// `read` sees the state of one moment, with every call that has completed on this node before. It
     /// may take long and may use this handle, since the node continues. Values that are replaced
-    /// meanwhile remain in [memory](hamok::NodeView#memory) until it returns.
+    /// meanwhile remain in [memory](hamok::views::NodeView#memory) until it returns.
     ///
     /// ```
     /// # fn example(node: hamok_app::AppNode) -> Result<(), hamok::ViewError> {
@@ -222,7 +226,7 @@ impl AppNode {
     /// Returns the state of a player, if all calls whose changes it contains have their results. Only for `hamok-tokio`.
     #[doc(hidden)]
     #[must_use]
-    pub fn settled_view(&self) -> Option<hamok::NodeView> {
+    pub fn settled_view(&self) -> Option<hamok::views::NodeView> {
         self.shared().settled_view()
     }
 
@@ -486,7 +490,7 @@ impl AppNode {
     /// Check it after code that may have blocked the thread: the future of a lost job is only dropped
     /// when it yields.
     #[must_use]
-    pub fn has_job(&self, receipt: hamok::JobReceipt) -> bool {
+    pub fn has_job(&self, receipt: hamok::results::JobReceipt) -> bool {
         workers::has_job(self.shared(), receipt)
     }
 }
@@ -521,7 +525,11 @@ impl AppNode {
     ///
     /// The history is not stored: after a restart, it begins at the member's snapshot. A server that serves no
     /// clients needs `Builder::history_bytes` to have one.
-    pub fn changes_after<C: Observe>(&self, collection: &C, index: hamok::Index) -> Changes<C> {
+    pub fn changes_after<C: Observe>(
+        &self,
+        collection: &C,
+        index: hamok::operating::Index,
+    ) -> Changes<C> {
         self.changes(collection).after(index)
     }
 

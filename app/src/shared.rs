@@ -15,9 +15,10 @@ use std::time::Duration;
 
 use futures_channel::oneshot;
 use futures_util::future::{Either, select};
-use hamok::{
-    Call, Failure, Index, Membership, Node, NodeView, NotExecuted, Reply, Request, Unknown,
-};
+use hamok::embedding::{Reply, Request};
+use hamok::operating::{Index, Membership};
+use hamok::views::NodeView;
+use hamok::{Call, Failure, Node, NotExecuted, Unknown};
 
 use crate::calls::inbox::{Origin, Submitted};
 use crate::calls::pops::PopPermit;

@@ -6,7 +6,9 @@ use std::task::Waker;
 use std::time::Duration;
 
 use hamok::clients::{ClientEvent, Goodbye};
-use hamok::{Bootstrap, Config, Denial, Incarnation, Input, Lock, Node, NodeId, Output};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output};
+use hamok::results::Denial;
+use hamok::{Config, Lock, Node, NodeId};
 use tracing::{Event, Level, Metadata, Subscriber, field, span};
 
 use crate::hosting::client_log::ClientLog;

@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use hamok::{Map, Sequence, SessionId, open_session};
+use hamok::Map;
+use hamok::embedding::{Sequence, SessionId, open_session};
 
 use crate::nodes::{Disk, Nodes, processor_time, resident_bytes};
 use crate::systems::Transport;
@@ -116,7 +117,7 @@ fn report(size: u64, time: Duration) {
     println!("{size:>9} {:>9}", time.as_nanos() / u128::from(WRITES));
 }
 
-fn request(map: &Map<u64, Value>, key: u64) -> hamok::Request {
+fn request(map: &Map<u64, Value>, key: u64) -> hamok::embedding::Request {
     let mut value = Value::default();
     value[0][..8].copy_from_slice(&key.to_le_bytes());
     map.set(key, value).into_parts().expect("the key and the value can be encoded").0

@@ -3,7 +3,9 @@
 use std::error::Error;
 
 use clap::ValueEnum;
-use hamok::{Bytes, Call, Field, Jobs, Lock, Map, Queue, Record, Request};
+use hamok::codecs::Bytes;
+use hamok::embedding::Request;
+use hamok::{Call, Field, Jobs, Lock, Map, Queue, Record};
 
 use crate::compare::count;
 use crate::nodes::{Disk, Nodes};

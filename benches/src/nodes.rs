@@ -3,10 +3,12 @@
 use std::fs;
 use std::time::Duration;
 
-use hamok::{
-    Bootstrap, Config, Envelope, Event, Incarnation, Input, Node, NodeId, Outcome, Output, Reply,
-    Request, RequestId, Stored, Ticks, Write,
+use hamok::embedding::{
+    Bootstrap, Envelope, Incarnation, Input, Outcome, Output, Reply, Request, RequestId, Stored,
+    Write,
 };
+use hamok::events::Event;
+use hamok::{Config, Node, NodeId, Ticks};
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::systems::Transport;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hamok::{Bootstrap, Map, NodeId, Ticks};
+use hamok::embedding::Bootstrap;
+use hamok::{Map, NodeId, Ticks};
 
 use crate::nodes::{Disk, Nodes, config, per_second, processor_time};
 use crate::systems::Transport;

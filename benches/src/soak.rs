@@ -3,7 +3,8 @@
 //! The group executes a hundred operations per second and takes snapshots continuously. A node
 //! restarts from its disk every hour, and leadership is transferred every ten minutes.
 
-use hamok::{Config, Map, transfer_leadership};
+use hamok::operating::transfer_leadership;
+use hamok::{Config, Map};
 
 use crate::nodes::{Disk, Nodes, resident_bytes};
 use crate::systems::Transport;

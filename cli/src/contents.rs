@@ -4,8 +4,8 @@ use std::io::{IsTerminal, stderr, stdout};
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
-use hamok::Shape;
 use hamok::backup::{Image, Outline};
+use hamok::codecs::Shape;
 use hamok_tokio::admin::{self, AdminError, Inspection, Origin, Taken};
 use serde_json::{Value, json};
 

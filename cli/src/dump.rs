@@ -5,9 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, ErrorKind, Read};
 
+use hamok::Ticks;
 use hamok::backup::Contents;
-use hamok::describe::Type;
-use hamok::{Shape, Ticks};
+use hamok::codecs::Shape;
+use hamok::internal::describe::Type;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;

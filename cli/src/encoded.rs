@@ -4,8 +4,9 @@ use cbor4ii::core::Value as Item;
 use cbor4ii::core::dec::Decode;
 use cbor4ii::core::types::Bytes;
 use cbor4ii::core::utils::SliceReader;
-use hamok::describe::Type;
-use hamok::{Cbor, Codec, EncodeError, Map, Shape, TupleCodec, ValueError};
+use hamok::codecs::{Codec, Shape, TupleCodec};
+use hamok::internal::describe::Type;
+use hamok::{Cbor, EncodeError, Map, ValueError};
 use serde::de::DeserializeSeed;
 use serde_json::Value;
 

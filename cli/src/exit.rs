@@ -3,7 +3,8 @@
 use std::ffi::OsStr;
 use std::io::{self, ErrorKind};
 
-use hamok::{NameTooLong, Refusal, ValueError, ViewError};
+use hamok::results::NameTooLong;
+use hamok::{Refusal, ValueError, ViewError};
 use hamok_tokio::admin::{AdminError, FileFault, Rejection};
 
 use crate::encoded::OTHER_TYPES;

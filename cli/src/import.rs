@@ -8,8 +8,11 @@ use std::iter::empty;
 use std::path::PathBuf;
 
 use clap::Args;
-use hamok::{Call, Codec, Collection, EncodeError, Field, Map, NotExecuted, Queue, Record};
-use hamok::{Transaction, UncheckedRecord, ValueError};
+use hamok::codecs::Codec;
+use hamok::internal::UncheckedRecord;
+use hamok::{
+    Call, Collection, EncodeError, Field, Map, NotExecuted, Queue, Record, Transaction, ValueError,
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -1,11 +1,11 @@
-//! Converts keys and values to JSON, by the [shape](hamok::Shape) that their collection has recorded.
+//! Converts keys and values to JSON, by the [shape](hamok::codecs::Shape) that their collection has recorded.
 //!
 //! A value only counts as readable if encoding it again gives the same bytes.
 
 use cbor4ii::core::Value as Cbor;
 use cbor4ii::core::enc::Encode;
 use cbor4ii::core::utils::BufWriter;
-use hamok::describe::{Type, Value as Decoded};
+use hamok::internal::describe::{Type, Value as Decoded};
 use serde_json::{Map as Object, Value};
 
 pub(crate) fn decode(known: &Type, bytes: &[u8]) -> Option<Value> {

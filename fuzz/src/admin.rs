@@ -5,9 +5,12 @@
 use std::collections::BTreeMap;
 
 use hamok::backup::{Image, Item};
-use hamok::{Bootstrap, Cbor, Codec, Config, GroupId, Incarnation, Node, NodeId, Peer, Stored};
+use hamok::codecs::Codec;
+use hamok::embedding::{Bootstrap, Incarnation, Peer, Stored};
+use hamok::operating::GroupId;
+use hamok::{Cbor, Config, Node, NodeId};
 use hamok_server::Invitation;
-use hamok_server::http::Request;
+use hamok_server::internal::http::Request;
 use hamok_tokio::admin::{Restoration, decode_status, inspect_stream, reencode_request};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64_with_seed;

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hamok::{
-    Config, Incarnation, Input, Node, NodeId, Output, Request, RequestId, RestoreError, Status,
-    Stored, Ticks, Write, WriteId,
+use hamok::embedding::{
+    Incarnation, Input, Output, Request, RequestId, RestoreError, Stored, Write, WriteId,
 };
-use hamok_sim::{Checker, Cluster, Moment, NodeState, SimTime, Step, checkers};
+use hamok::operating::Status;
+use hamok::{Config, Node, NodeId, Ticks};
+use hamok_sim::workloads::{Checker, Cluster, Moment, NodeState, Step};
+use hamok_sim::{SimTime, checkers};
 
 /// Each node must stay within its limits and reply once to each request, whatever it receives. If all inputs are
 /// genuine, the nodes must also keep the rules of [`FOR_GENUINE_INPUTS`].

@@ -11,9 +11,13 @@ use hamok::clients::{
     AtMost, Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput,
     GatewaySettings, Goodbye, Rights,
 };
+use hamok::codecs::Bytes;
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output, Request, RequestId};
+use hamok::events::Event;
+use hamok::operating::Index;
 use hamok::{
-    Bootstrap, Bytes, Call, Collection, Config, Emitter, Event, Incarnation, Index, Input, Jobs,
-    Leases, Lock, Map, Node, NodeId, Output, Queue, Request, RequestId, Ticks, Transaction,
+    Call, Collection, Config, Emitter, Jobs, Leases, Lock, Map, Node, NodeId, Queue, Ticks,
+    Transaction,
 };
 
 /// What happens to the client and its member.
@@ -423,7 +427,7 @@ fn request(kind: u8, detail: u8, view: &Node) -> Request {
         17 => of(JOBS.claim(detail.into(), ticks)),
         18 => of(LEASES.open(detail, ticks)),
         19 => of(NEWS.publish("news", detail)),
-        20 => of(hamok::end_process()),
+        20 => of(hamok::embedding::end_process()),
         21 => of(prefix.read()),
         22 => of(MAP.remove((detail, 7))),
         23 => of(prefix.delete_up_to(2)),

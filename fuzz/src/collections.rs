@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use arbitrary::{Arbitrary, Result, Unstructured};
-use hamok::{
-    Bytes, Cluster, Collection, Config, Emitter, Export, Field, Map, Node, NodeId, Queue, Record,
-    Ticks,
-};
+use hamok::codecs::Bytes;
+use hamok::operating::Export;
+use hamok::{Cluster, Collection, Config, Emitter, Field, Map, Node, NodeId, Queue, Record, Ticks};
 use hamok_sim::collections::{Kind, Operation};
 
 use crate::calls::execute;

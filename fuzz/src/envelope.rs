@@ -1,6 +1,6 @@
 //! Bytes from the network.
 
-use hamok::Envelope;
+use hamok::embedding::Envelope;
 
 use crate::allocations::peak;
 

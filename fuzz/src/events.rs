@@ -2,7 +2,8 @@
 
 use std::collections::VecDeque;
 
-use hamok::{Change, Event, Map, MapEvent, Queue, QueueEvent};
+use hamok::events::{Change, Event, MapEvent, QueueEvent};
+use hamok::{Map, Queue};
 use hamok_sim::collections::Kind;
 
 use crate::models::Model;

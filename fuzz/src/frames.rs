@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use arbitrary::{Arbitrary, Result, Unstructured};
-use hamok::Bytes;
 use hamok::clients::{Client, ClientInput, Gateway, GatewayInput, GatewaySettings};
+use hamok::codecs::Bytes;
 
 use crate::allocations::peak;
 use crate::clients::{Edit, TICK, config, sample_frames};

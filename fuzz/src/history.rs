@@ -1,10 +1,11 @@
 //! Small histories, judged by the checker for linearizability and by trying all orders.
 
 use arbitrary::{Arbitrary, Result, Unstructured};
+use hamok_sim::SimTime;
 use hamok_sim::collections::{CallResult, Kind, Operation};
 use hamok_sim::history::{Call, CallId, CallOutcome, History};
 use hamok_sim::linearizability::{Verdict, search};
-use hamok_sim::{Moment, SimTime};
+use hamok_sim::workloads::Moment;
 
 use crate::models::Model;
 use crate::operations::operation;

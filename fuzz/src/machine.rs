@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use arbitrary::{Arbitrary, Result, Unstructured};
 use hamok::clients::GatewayInput;
-use hamok::{Call, Collection, Lock, Map, Request, RequestId};
+use hamok::embedding::{Request, RequestId};
+use hamok::{Call, Collection, Lock, Map};
 use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use hamok_server::machine::{Input, Machine};
 use hamok_server::{Access, Cause, Command, Connection, Lookup};
@@ -214,10 +215,10 @@ fn request(u: &mut Unstructured<'_>) -> Result<Request> {
         5 => request_of(VALUES.read(key)),
         6 => request_of(VALUES.follow()),
         7 => request_of(TURN.acquire(key)),
-        8 => request_of(hamok::take_snapshot()),
-        9 => request_of(hamok::transfer_leadership(None)),
-        10 => request_of(hamok::end_process()),
-        _ => request_of(hamok::leave()),
+        8 => request_of(hamok::operating::take_snapshot()),
+        9 => request_of(hamok::operating::transfer_leadership(None)),
+        10 => request_of(hamok::embedding::end_process()),
+        _ => request_of(hamok::operating::leave()),
     })
 }
 

@@ -6,7 +6,8 @@
 use std::cell::RefCell;
 
 use arbitrary::{Result, Unstructured};
-use hamok_sim::{Fault, Override, Plan, RunVerdict, Schedule, Settings, SimTime};
+use hamok_sim::searches::{Override, Plan, Schedule};
+use hamok_sim::{Fault, RunVerdict, Settings, SimTime};
 
 thread_local! {
     /// The random decisions of the latest run. Most of them exist in other runs, too.

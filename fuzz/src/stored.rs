@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use hamok::events::Diagnostic;
 use hamok::backup::FileReader;
-use hamok::{
-    Bootstrap, Config, EntryId, Event, Incarnation, Index, Input, Map, Output, RestoreError,
-    Stored, Ticks,
-};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output, RestoreError, Stored};
+use hamok::events::{Diagnostic, Event};
+use hamok::operating::{EntryId, Index};
+use hamok::{Config, Map, Ticks};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::checked_nodes::CheckedNodes;

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use hamok::{ConfigError, Problem, RestoreError};
+use hamok::embedding::{ConfigError, RestoreError};
+use hamok::operating::Problem;
 
 use crate::address::MAX_ADDRESS_BYTES;
 use crate::disk::DiskError;

@@ -1,6 +1,6 @@
 //! The problems of a server and its group, as [`Server::findings`](crate::Server::findings) returns them.
 //!
-//! [`ProblemKind`](hamok::ProblemKind) lists them. A server logs its own problems and those of its group with
+//! [`ProblemKind`](hamok::operating::ProblemKind) lists them. A server logs its own problems and those of its group with
 //! [`Output::Problem`](crate::Output::Problem). It sends its own ones to the other members, so each member can show all of them.
 //!
 //! The adapter measures what needs IO: the [space on the disk](crate::Server::set_disk_space), and the

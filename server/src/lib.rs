@@ -132,12 +132,10 @@
 pub mod address;
 pub mod disk;
 mod error;
-#[doc(hidden)]
-pub mod guest;
+mod guest;
 pub mod health;
 mod hosted;
-#[doc(hidden)]
-pub mod http;
+mod http;
 mod limits;
 mod lobby;
 mod log_file;
@@ -154,17 +152,28 @@ pub use crate::error::Error;
 pub use crate::hosted::handle::Handle;
 pub use crate::hosted::io::{Input, Output};
 pub use crate::hosted::server::Server;
-#[doc(hidden)]
-pub use crate::limits::Limits;
 pub use crate::lobby::{
     Invitation, InvitationError, KeptMatch, LobbyChanges, LobbyError, LobbyKey, LobbyPhase,
     LobbyPlayer, LobbyRefusal, LobbySplit, LobbyStatus, MatchId, Quit, RecoverError, Ticket,
     TicketError,
 };
-#[doc(hidden)]
-pub use crate::log_file::LogFile;
 pub use crate::machine::identity::card::Release;
 pub use crate::machine::io::{Access, Cause, Command, Connection, Level, Lookup};
 pub use crate::machine::members::MemberReport;
 pub use crate::machine::network::FOR_OPERATORS;
 pub use crate::settings::Settings;
+
+/// What only the other crates of hamok need. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::limits::Limits;
+    pub use crate::log_file::LogFile;
+
+    pub mod guest {
+        pub use crate::guest::*;
+    }
+
+    pub mod http {
+        pub use crate::http::*;
+    }
+}

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, mem};
 
-use hamok::{Config, Input, Life, Node, Write};
+use hamok::embedding::{Input, Life, Write};
+use hamok::{Config, Node};
 
 use crate::disk::{DiskError, DiskJob, Ending, Folder, Job, Operation, Outcome, Reply};
 use crate::error::Error;
@@ -78,7 +79,7 @@ impl LogFile {
         Ok((file, node))
     }
 
-    /// Performs the write of an [`Output::Persist`](hamok::Output::Persist). Returns its confirmation for the next step.
+    /// Performs the write of an [`Output::Persist`](hamok::embedding::Output::Persist). Returns its confirmation for the next step.
     ///
     /// A call takes about one sync. While the log is being shortened, it also writes about 1 MiB of the new file. Only an
     /// image that cannot wait, such as a snapshot from the leader, is written in one call.

@@ -6,7 +6,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use hamok::clients::GatewaySettings;
-use hamok::{Config, GroupId, Ticks};
+use hamok::operating::GroupId;
+use hamok::{Config, Ticks};
 
 use crate::address::{NO_ADDRESS, shown};
 use crate::lobby::{Invitation, Lobby, LobbyKey, Ticket};

@@ -92,7 +92,7 @@ pub mod checkers;
 pub mod collections;
 mod coverage;
 #[doc(hidden)]
-pub mod deployments;
+mod deployments;
 mod exploration;
 mod faults;
 pub mod history;
@@ -120,27 +120,17 @@ pub use setup::{Fault, Profile, Settings, SimTime};
 pub use simulation::{Report, RunVerdict, Simulation, Test};
 pub use world::{KeyFault, StoreOutage};
 
-// These paths are released, so they must keep compiling. The reference shows each name in its module.
-#[doc(hidden)]
-pub use searches::{
-    Bounds, Counts, Coverage, Expected, Exploration, ExplorationReport, ExplorationVerdict, Knobs,
-    Load, Mark, Options, Override, PathStep, Plan, PlanError, RandomEvent, Reached, Recording,
-    RunSize, SHRINK_STEPS, Schedule, ScheduleError, SeedResult, Shrunk, Stopwatch, Stream, Swarm,
-    SwarmReport, UnknownProfile, Usage, shrink,
-};
-#[doc(hidden)]
-pub use workloads::{
-    CatchUpResult, Checker, Clients, Cluster, Context, EndOfRun, Invariant, LivenessResult,
-    LoadResult, Moment, NodeState, Phase, RejoinResult, Step, Subject, TransferResult, Workload,
-};
-
-// For the npm package, whose tests repeat all that a simulated node gets.
-#[doc(hidden)]
-pub use observation::replaceable;
-#[doc(hidden)]
-pub use setup::servers;
-
 /// The examples of the manual's chapter on this crate.
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/simulator.md")]
 mod manual {}
+
+/// What only the other crates of hamok need. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::observation::replaceable;
+
+    pub mod deployments {
+        pub use crate::deployments::*;
+    }
+}

@@ -44,7 +44,7 @@ impl<'a> Contents<'a> {
         self.collection.kind()
     }
 
-    /// Returns its [size](crate::CollectionStatus::bytes).
+    /// Returns its [size](crate::operating::CollectionStatus::bytes).
     #[must_use]
     pub fn bytes(self) -> u64 {
         self.collection.bytes()

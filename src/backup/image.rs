@@ -17,7 +17,7 @@ use crate::types::{Configuration, EntryId, GroupId, GroupVersion, Index, Peer};
 
 /// All collections at one log entry. Returned by [`Node::image`](crate::Node::image).
 ///
-/// It shares the memory of its node, as a [`NodeView`](crate::NodeView) does.
+/// It shares the memory of its node, as a [`NodeView`](crate::views::NodeView) does.
 #[derive(Clone, Debug)]
 pub struct Image {
     group: GroupId,

@@ -258,7 +258,7 @@ impl PendingKind {
     }
 
     /// Returns whether the request fails if the disk keeps this node from receiving entries: it needs
-    /// them, and has had no effect. The purpose of [`ready`](crate::ready) is to wait for them.
+    /// them, and has had no effect. The purpose of [`ready`](crate::embedding::ready) is to wait for them.
     pub(super) fn fails_on_stalled_disk(&self) -> bool {
         match self {
             Self::Command(_) => !self.may_take_effect(),

@@ -171,7 +171,7 @@ impl<R> Call<R> {
         (self.request, self.ticket)
     }
 
-    /// Returns the request for [`Input::Request`](crate::Input::Request), and the ticket for its
+    /// Returns the request for [`Input::Request`](crate::embedding::Input::Request), and the ticket for its
     /// reply.
     ///
     /// # Errors

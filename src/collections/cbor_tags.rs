@@ -50,7 +50,8 @@ mod tests {
     use alloc::string::String;
 
     use super::*;
-    use crate::{Cbor, Codec};
+    use crate::Cbor;
+    use crate::codecs::Codec;
 
     #[test]
     fn a_date_a_set_and_a_map_of_typescript_are_read() {

@@ -42,7 +42,7 @@ pub enum EncodeError {
 }
 
 /// Why a value would not be read as it was written. See
-/// [Attributes of serde](crate::Postcard#attributes-of-serde).
+/// [Attributes of serde](crate::codecs::Postcard#attributes-of-serde).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Unreadable {
@@ -82,7 +82,7 @@ pub enum ValueError {
         expected: Shape,
     },
     /// A call such as `pop` or `remove` has removed values, and one of them cannot be decoded. The error
-    /// contains all of them, since the collection no longer does. [`Codec::decode`](crate::Codec::decode)
+    /// contains all of them, since the collection no longer does. [`Codec::decode`](crate::codecs::Codec::decode)
     /// reads each.
     Removed {
         /// Why the first of them cannot be decoded.

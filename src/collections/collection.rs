@@ -78,7 +78,7 @@ pub trait Collection: sealed::Sealed {
     /// Closes the collection on the node that executes this call. Other nodes are not affected.
     ///
     /// The node ends its pending requests on the collection, rejects later ones with
-    /// [`NotExecuted::Closed`](crate::NotExecuted), and emits [`Event::Closed`](crate::Event) but
+    /// [`NotExecuted::Closed`](crate::NotExecuted), and emits [`Event::Closed`](crate::events::Event) but
     /// no further changes. Local reads still work, and the node still applies changes by other
     /// nodes. The name remains closed until [`reopen`](Collection::reopen) or a restart, even if
     /// the collection is dropped.
@@ -90,7 +90,7 @@ pub trait Collection: sealed::Sealed {
         )
     }
 
-    /// Undoes [`close`](Collection::close). The node emits [`Event::Reopened`](crate::Event), but not the
+    /// Undoes [`close`](Collection::close). The node emits [`Event::Reopened`](crate::events::Event), but not the
     /// changes in the meantime. Read the view instead.
     fn reopen(&self) -> Call<()> {
         Call::new(

@@ -17,9 +17,9 @@ use crate::types::{Index, MemberChange, NodeId, RequestId, SessionId};
 /// The changes describe the desired members, so a retry has no further effect. Changes are made one
 /// at a time, and those of one node in the order of its calls. Waiting removals of different nodes
 /// share one change. A call without an effect needs a majority, too. Every node emits
-/// [`Event::MembersChanged`](crate::Event) for each new configuration.
+/// [`Event::MembersChanged`](crate::events::Event) for each new configuration.
 ///
-/// To remove a dead server, pass `[MemberChange::Remove(id)]`. The [status](crate::Status::configuration) has the ids.
+/// To remove a dead server, pass `[MemberChange::Remove(id)]`. The [status](crate::operating::Status::configuration) has the ids.
 ///
 /// A node sends a change only after its earlier ones have ended. So to remove several members quickly,
 /// pass them to one call. While the members change, the leader keeps one waiting request of each node.
@@ -28,7 +28,7 @@ use crate::types::{Index, MemberChange, NodeId, RequestId, SessionId};
 /// A leader that was replaced without noticing it must neither complete nor refuse this call, a [`join`]
 /// or a transfer. So it first commits an entry, or confirms its leadership with a round of heartbeats.
 ///
-/// An impossible change ([`ChangeRefusal`](crate::ChangeRefusal)), or one whose voters have no
+/// An impossible change ([`ChangeRefusal`](crate::operating::ChangeRefusal)), or one whose voters have no
 /// responsive majority, fails with [`NotExecuted::Declined`](crate::NotExecuted).
 pub fn change_members(changes: impl IntoIterator<Item = MemberChange>) -> Call<()> {
     let changes: Vec<MemberChange> = changes.into_iter().collect();
@@ -41,12 +41,12 @@ pub fn change_members(changes: impl IntoIterator<Item = MemberChange>) -> Call<(
 /// The node joins as a learner. With `voter`, it becomes a voter once it has caught up. This also
 /// promotes a node that already is a learner; `join(false)` does not demote a voter.
 ///
-/// If the leader refuses, the node emits [`Event::JoinRefused`](crate::Event) and retries. It
-/// continues to do so after the call has ended as `Unknown`, and after [`stop`](crate::stop), until
+/// If the leader refuses, the node emits [`Event::JoinRefused`](crate::events::Event) and retries. It
+/// continues to do so after the call has ended as `Unknown`, and after [`stop`](crate::embedding::stop), until
 /// it is a member or another `join` or [`leave`] replaces this one. The replaced call still gets
 /// its reply, which may be a timeout.
 ///
-/// A new node joins a group by [`Bootstrap::Join`](crate::Bootstrap) instead.
+/// A new node joins a group by [`Bootstrap::Join`](crate::embedding::Bootstrap) instead.
 pub fn join(voter: bool) -> Call<()> {
     call(AdminRequest::Join { voter })
 }
@@ -56,7 +56,7 @@ pub fn join(voter: bool) -> Call<()> {
 ///
 /// Any number of members may leave at once. On the leader, the call completes when it has handed over,
 /// or after it has tried that for one election timeout. The last voter cannot leave:
-/// [`NotExecuted::Declined`](crate::NotExecuted). The node emits [`Event::Removed`](crate::Event).
+/// [`NotExecuted::Declined`](crate::NotExecuted). The node emits [`Event::Removed`](crate::events::Event).
 ///
 /// The leader merges all waiting removals into one change, and completes that change before it hands
 /// over. If five of eight members leave together, all calls complete within six round trips. Give them
@@ -79,12 +79,12 @@ pub fn leave() -> Call<()> {
 /// leader.
 ///
 /// Commands wait during the transfer, and none is lost. The leader emits
-/// [`Diagnostic::TransferStarted`](crate::Event). The transfer begins after a change of the members that
+/// [`Diagnostic::TransferStarted`](crate::events::Event). The transfer begins after a change of the members that
 /// is in progress. If `to` has just joined, it waits up to an election timeout for its promotion.
 ///
 /// If `to` is not a voter, the call fails with [`NotExecuted::Declined`](crate::NotExecuted). If
 /// `to` does not become leader within an election timeout, the leader emits
-/// [`Diagnostic::TransferFailed`](crate::Event) and continues to lead. The call then fails with
+/// [`Diagnostic::TransferFailed`](crate::events::Event) and continues to lead. The call then fails with
 /// `Declined`, or with `Unknown` if `to` had already been asked to start an election.
 pub fn transfer_leadership(to: Option<NodeId>) -> Call<()> {
     call(AdminRequest::Transfer(to))
@@ -97,7 +97,7 @@ fn call(admin_request: AdminRequest) -> Call<()> {
 /// Opens a session for [`Call::in_session`], and returns its id.
 ///
 /// A session does not belong to a node, so its commands may be retried through any node. It expires
-/// when it is not used (see [`SessionLimits`](crate::SessionLimits)). That includes a session whose
+/// when it is not used (see [`SessionLimits`](crate::embedding::SessionLimits)). That includes a session whose
 /// id was lost because this call ended as `Unknown`.
 ///
 /// - Store the id and the current number, and another process can continue after a crash.
@@ -147,7 +147,7 @@ pub fn ready() -> Call<()> {
 
 /// Commits the application's own data, and returns its position in the log.
 ///
-/// Each node emits an [`Event::Message`](crate::Event) when it applies the data. A node that
+/// Each node emits an [`Event::Message`](crate::events::Event) when it applies the data. A node that
 /// restores or receives a snapshot does not emit the messages that the snapshot covers. If no
 /// message may be missed, store their effect in a collection. The size limit is
 /// [`Config::max_entry_bytes`](crate::Config).
@@ -182,7 +182,7 @@ pub fn remove_owned_entries() -> Call<bool> {
 }
 
 /// Closes the session of the client that executes this call, after its earlier commands have ended. The group then
-/// [keeps no result](crate::Load::client_result_bytes) for it. A later command opens a new session.
+/// [keeps no result](crate::operating::Load::client_result_bytes) for it. A later command opens a new session.
 ///
 /// Make this call before you drop a bare [`Client`](crate::clients::Client). `hamok-app` and `hamok-tokio` make it for
 /// you. It has no effect on a member, or without a session.
@@ -197,8 +197,8 @@ fn on_process(command: ProcessCommand) -> Request {
 /// Ends all pending requests of the node that executes this call, and rejects later ones with
 /// [`NotExecuted::Stopped`](crate::NotExecuted).
 ///
-/// The node closes its collections and emits an [`Event::Closed`](crate::Event) for each, then
-/// [`Event::Stopped`](crate::Event). It remains a member of its group and takes part in consensus
+/// The node closes its collections and emits an [`Event::Closed`](crate::events::Event) for each, then
+/// [`Event::Stopped`](crate::events::Event). It remains a member of its group and takes part in consensus
 /// as long as it is stepped. To remove it, call [`leave`] first. After a restart the node accepts
 /// requests again.
 pub fn stop() -> Call<()> {

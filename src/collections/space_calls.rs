@@ -13,7 +13,7 @@ use crate::types::{Index, NameTooLong};
 
 /// Sets the limit of the state for the whole group, or removes it with `None`.
 ///
-/// While [`Load::data_bytes`](crate::Load::data_bytes) exceeds the limit, calls that add data fail with
+/// While [`Load::data_bytes`](crate::operating::Load::data_bytes) exceeds the limit, calls that add data fail with
 /// [`Refusal::StateFull`](crate::Refusal::StateFull).
 ///
 /// | while the state exceeds its limit | calls |
@@ -87,7 +87,7 @@ pub fn drop_collection(name: &str, kind: CollectionKind) -> Result<Call<bool>, N
 }
 
 /// Makes the node that executes this call begin a snapshot, which then replaces its log. Returns at once, with
-/// the last applied index. The snapshot is complete when [`Status::snapshot`](crate::Status::snapshot) has
+/// the last applied index. The snapshot is complete when [`Status::snapshot`](crate::operating::Status::snapshot) has
 /// reached that index.
 pub fn take_snapshot() -> Call<Index> {
     Call::new(Request::new(RequestKind::NodeRequest(NodeRequest::Snapshot)), index)

@@ -9,7 +9,7 @@ use super::remote_operation::{RemoteAnswer, RemoteOutcome};
 use super::size::{size_of_entries, size_of_values};
 use crate::types::{Bytes, Digest, Element, Index, KeyValue, List, NodeId, SessionId};
 
-/// The encoded result of a command or a query. A [`Ticket`](crate::Ticket) decodes it.
+/// The encoded result of a command or a query. A [`Ticket`](crate::embedding::Ticket) decodes it.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Answer(pub(crate) AnswerData);
 
@@ -37,7 +37,7 @@ pub(crate) enum AnswerData {
 
 impl Answer {
     /// Returns the size that counts towards
-    /// [`SessionLimits::max_reply_bytes`](crate::SessionLimits).
+    /// [`SessionLimits::max_reply_bytes`](crate::embedding::SessionLimits).
     #[inline(always)]
     pub(crate) fn size(&self) -> u64 {
         let content = match &self.0 {

@@ -112,8 +112,8 @@ impl Change {
         Some(operation)
     }
 
-    /// Returns the index of the [request](crate::LockRequest::index) that has got a lock, or of the
-    /// [claim](crate::JobClaim::index) that has got jobs. Decodes no value.
+    /// Returns the index of the [request](crate::results::LockRequest::index) that has got a lock, or of the
+    /// [claim](crate::embedding::JobClaim::index) that has got jobs. Decodes no value.
     #[must_use]
     pub fn granted(&self) -> Option<Index> {
         if let ChangeKind::Lock(LockChange::Acquired { request: index, .. })

@@ -132,7 +132,7 @@ pub enum JobState {
     Failed(JobFailure),
 }
 
-/// The number of jobs in each [state](JobState). [`JobsView::counts`](crate::JobsView::counts) returns it.
+/// The number of jobs in each [state](JobState). [`JobsView::counts`](crate::views::JobsView::counts) returns it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct JobCounts {

@@ -11,9 +11,9 @@ use super::kind::CollectionKind;
 #[non_exhaustive]
 pub enum Refusal {
     /// The sequence number is not in `answered_below..answered_below + window`. See
-    /// [`Request::in_session`](crate::Request::in_session).
+    /// [`Request::in_session`](crate::embedding::Request::in_session).
     OutsideWindow {
-        /// [`SessionLimits::window`](crate::SessionLimits::window) of the group.
+        /// [`SessionLimits::window`](crate::embedding::SessionLimits::window) of the group.
         window: u64,
     },
     /// A collection of another kind already has this name.
@@ -23,7 +23,7 @@ pub enum Refusal {
     },
     /// A node must be a member of the group to subscribe to events, acquire locks and own entries.
     NotAMember,
-    /// The queue of the remote map has reached its [limit](crate::RemoteQueueLimits). Retry when
+    /// The queue of the remote map has reached its [limit](crate::embedding::RemoteQueueLimits). Retry when
     /// the external store has caught up.
     RemoteQueueFull {
         /// The number of queued operations.
@@ -65,7 +65,7 @@ pub enum Refusal {
     /// A call on a [prefix](crate::MapPrefix) or a [range](crate::MapRange) needs the complete
     /// [index](crate::Map::build_index) of its map.
     NoIndex,
-    /// The call adds data, but the state of the group exceeds its [limit](crate::set_state_limit). The
+    /// The call adds data, but the state of the group exceeds its [limit](crate::operating::set_state_limit). The
     /// same call succeeds once data was removed or the limit was raised.
     StateFull {
         /// The limit in bytes.

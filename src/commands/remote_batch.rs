@@ -15,14 +15,14 @@ use crate::types::{Bytes, Index};
 /// 3. combines their outcomes with [`RemoteOutcome::of_batch`], stores that outcome in the row, and returns it.
 ///
 /// Each operation has its own outcome. One that fails changes nothing, and does not affect the others. The leader
-/// passes the remaining operations in its next call. [`StagedEntries`](crate::StagedEntries) executes operations in
+/// passes the remaining operations in its next call. [`StagedEntries`](crate::stores::StagedEntries) executes operations in
 /// memory, so that a store needs only one read and one write for all of them.
 ///
 /// If a batch gets no outcome, the leader repeats its first half, down to one operation. It then keeps the batches of
 /// that map near a size that works. So a store may limit its transactions.
 ///
 /// With `hamok-tokio`, return true from `RemoteStore::executes_batches` to get batches. They arrive as
-/// [`RemoteAction::ExecuteBatch`](crate::RemoteAction::ExecuteBatch).
+/// [`RemoteAction::ExecuteBatch`](crate::stores::RemoteAction::ExecuteBatch).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RemoteBatch {
     pub(crate) operations: Vec<(Index, RemoteOperation)>,

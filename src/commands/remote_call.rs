@@ -20,7 +20,7 @@ use crate::types::{GroupId, Index, Name, RemoteCallId, Term};
 
 /// A call that the application makes on the external store of a remote map.
 ///
-/// Return the result with [`Input::Remote`](crate::Input::Remote), exactly once per call, even if
+/// Return the result with [`Input::Remote`](crate::embedding::Input::Remote), exactly once per call, even if
 /// this node has lost leadership in the meantime. If the result is not known, return
 /// [`RemoteResult::Unanswered`]. A call without a result delays the later operations on its map and
 /// counts towards [`Config::max_remote_calls`](crate::Config), but no data is lost.
@@ -193,12 +193,12 @@ pub enum RemoteResult {
     /// The store could not be reached or did not respond. The call may have taken effect, or may
     /// still do so. It is repeated after a delay.
     Unanswered,
-    /// The result of a read of a [plain store](crate::PlainStore), which has no row.
+    /// The result of a read of a [plain store](crate::stores::PlainStore), which has no row.
     PlainRead(RemoteOutcome),
-    /// A [plain store](crate::PlainStore) has run the operation with this outcome, perhaps not for the first time.
+    /// A [plain store](crate::stores::PlainStore) has run the operation with this outcome, perhaps not for the first time.
     PlainCompleted(RemoteOutcome),
     /// Like `Unanswered`, with the cause. If it lasts, all members show it as a
-    /// [problem](crate::ProblemKind::StoreFailing), so it should contain no secret.
+    /// [problem](crate::operating::ProblemKind::StoreFailing), so it should contain no secret.
     Unavailable(StoreError),
     /// Like `Unavailable`, but the store has failed to read the keys of a change, and this call writes nothing.
     ///

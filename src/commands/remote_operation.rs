@@ -47,10 +47,10 @@ pub enum RemoteOperation {
     /// Removes keys without returning their values. Returns [`RemoteAnswer::Flags`]: whether each
     /// key had a value.
     Delete(Vec<Bytes>),
-    /// Removes all entries, but not the map's [`RemoteRow`](crate::RemoteRow). Returns
+    /// Removes all entries, but not the map's [`RemoteRow`](crate::stores::RemoteRow). Returns
     /// [`RemoteAnswer::Count`]: the number of entries removed.
     Clear,
-    /// Changes no entries. The call only updates the map's [`RemoteRow`](crate::RemoteRow). Returns
+    /// Changes no entries. The call only updates the map's [`RemoteRow`](crate::stores::RemoteRow). Returns
     /// [`RemoteAnswer::Nothing`]. It also takes the place of an operation that was
     /// [given up](crate::RemoteMap::give_up).
     Adopt,
@@ -112,12 +112,12 @@ pub enum RemoteAnswer {
     /// operation.
     ///
     /// The call ends with [`Unknown::ResultUnavailable`](crate::Unknown::ResultUnavailable), and the nodes emit
-    /// [`Event::Unreported`](crate::Event::Unreported) instead of its changes.
+    /// [`Event::Unreported`](crate::events::Event::Unreported) instead of its changes.
     TooLarge {
         /// The size of the result's keys and values in bytes.
         bytes: u64,
     },
-    /// A [plain store](crate::PlainStore) has failed with this error, and may still execute the operation. Valid for
+    /// A [plain store](crate::stores::PlainStore) has failed with this error, and may still execute the operation. Valid for
     /// every operation.
     ///
     /// The operation is not repeated, and ends as after `TooLarge`.
@@ -143,7 +143,7 @@ pub(crate) enum RemoteCommand {
         /// Whether to report the changes.
         events: bool,
     },
-    /// The calls up to this one [adopt](crate::RemoteFence::adopt) the row of the external store.
+    /// The calls up to this one [adopt](crate::stores::RemoteFence::adopt) the row of the external store.
     Adopt,
     /// Gives up the stalled operation. It is answered at once, and not queued.
     GiveUp,
@@ -310,7 +310,7 @@ impl RemoteOutcome {
         matches!(self, Self::Done(RemoteAnswer::TooLarge { .. } | RemoteAnswer::Uncertain(_)))
     }
 
-    /// Encodes the outcome for the map's [`RemoteRow`](crate::RemoteRow).
+    /// Encodes the outcome for the map's [`RemoteRow`](crate::stores::RemoteRow).
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_vec(self).expect("an outcome serialises into memory")

@@ -44,15 +44,15 @@ pub enum ConfigError {
         /// The limit.
         limit: u64,
     },
-    /// [`SessionLimits::window`](crate::SessionLimits::window) is less than
+    /// [`SessionLimits::window`](crate::embedding::SessionLimits::window) is less than
     /// [`Config::max_pending_requests`](crate::Config::max_pending_requests).
     WindowTooSmall {
-        /// [`SessionLimits::window`](crate::SessionLimits::window).
+        /// [`SessionLimits::window`](crate::embedding::SessionLimits::window).
         window: u64,
         /// [`Config::max_pending_requests`](crate::Config::max_pending_requests).
         pending: u64,
     },
-    /// [`SessionLimits::max_sessions`](crate::SessionLimits::max_sessions) is less than 2.
+    /// [`SessionLimits::max_sessions`](crate::embedding::SessionLimits::max_sessions) is less than 2.
     TooFewSessions,
     /// [`Config::max_message_bytes`](crate::Config::max_message_bytes) or
     /// [`Config::snapshot_chunk_bytes`](crate::Config::snapshot_chunk_bytes) is too large.
@@ -60,12 +60,12 @@ pub enum ConfigError {
         /// The limit.
         limit: u64,
     },
-    /// [`SessionLimits::max_reply_bytes`](crate::SessionLimits::max_reply_bytes) is too large.
+    /// [`SessionLimits::max_reply_bytes`](crate::embedding::SessionLimits::max_reply_bytes) is too large.
     RepliesTooLarge {
         /// The limit.
         limit: u64,
     },
-    /// [`Bootstrap::Join`](crate::Bootstrap::Join) lists no node except this one.
+    /// [`Bootstrap::Join`](crate::embedding::Bootstrap::Join) lists no node except this one.
     NoContacts,
     /// [`Config::metadata`](crate::Config::metadata) is longer than 1 KiB.
     MetadataTooLong {

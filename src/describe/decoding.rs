@@ -1,4 +1,4 @@
-//! Decodes keys and values by the [shape](crate::Shape) of their collection.
+//! Decodes keys and values by the [shape](crate::codecs::Shape) of their collection.
 //!
 //! A value of the default codec only counts as readable if encoding it again gives the same bytes.
 

@@ -76,10 +76,10 @@ pub enum Diagnostic {
         /// A digest of the entry's outcome.
         outcome: u64,
     },
-    /// The state exceeds its [limit](crate::set_state_limit) after the entry that is being applied.
+    /// The state exceeds its [limit](crate::operating::set_state_limit) after the entry that is being applied.
     /// *Verbose.*
     StateFull {
-        /// The [size](crate::Load::data_bytes) of the state.
+        /// The [size](crate::operating::Load::data_bytes) of the state.
         bytes: u64,
         /// The limit.
         limit: u64,
@@ -131,8 +131,8 @@ pub enum Diagnostic {
         /// The id.
         id: RequestId,
     },
-    /// An [`Input::Persisted`](crate::Input::Persisted) or
-    /// [`Input::PersistFailed`](crate::Input::PersistFailed) was ignored because no such write is
+    /// An [`Input::Persisted`](crate::embedding::Input::Persisted) or
+    /// [`Input::PersistFailed`](crate::embedding::Input::PersistFailed) was ignored because no such write is
     /// pending.
     ConfirmationIgnored,
     /// A call on this node writes a [`Field`](crate::Field) that the struct of its record does not have.

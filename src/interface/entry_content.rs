@@ -10,9 +10,9 @@ use crate::types::{Identity, Lease, Owner, Sequence, SessionId, Ticks};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum EntryContent {
-    /// It advances the [time of the group](crate::Status::time).
+    /// It advances the [time of the group](crate::operating::Status::time).
     Time(Ticks),
-    /// It contains a call, which may be a duplicate. See [`Request::in_session`](crate::Request::in_session).
+    /// It contains a call, which may be a duplicate. See [`Request::in_session`](crate::embedding::Request::in_session).
     Call {
         /// The session of the application, or that of the node.
         session: SessionId,

@@ -93,7 +93,7 @@ pub enum Event {
         configuration: Arc<Configuration>,
     },
     /// This node was removed from the group. It no longer starts elections. Unless it `rejoins`, use
-    /// [`join`](crate::join) to add it again.
+    /// [`join`](crate::operating::join) to add it again.
     Removed {
         /// The index of the committed configuration without this node.
         index: Index,
@@ -101,9 +101,9 @@ pub enum Event {
         /// respond. See [`Config::remove_after`](crate::Config::remove_after).
         rejoins: bool,
     },
-    /// A node requests to join, and [`Admission::Manual`](crate::Admission::Manual) leaves the
+    /// A node requests to join, and [`Admission::Manual`](crate::embedding::Admission::Manual) leaves the
     /// decision to the application. To admit the node, call
-    /// [`change_members`](crate::change_members). The node repeats its request until it is a
+    /// [`change_members`](crate::operating::change_members). The node repeats its request until it is a
     /// member. Each request causes another event.
     JoinRequested {
         /// The node.
@@ -158,7 +158,7 @@ pub enum Event {
     /// [`Config::report_differences`](crate::Config::report_differences) is set. They are not
     /// necessarily the changes that were made.
     Difference(Change),
-    /// A payload passed to [`submit`](crate::submit). Every node emits these events in log order.
+    /// A payload passed to [`submit`](crate::embedding::submit). Every node emits these events in log order.
     /// A node that loads a snapshot does not emit the payloads that the snapshot covers.
     Message {
         /// The log index.
@@ -180,9 +180,9 @@ pub enum Event {
         /// The name of the collection.
         collection: String,
     },
-    /// This node was [stopped](crate::stop).
+    /// This node was [stopped](crate::embedding::stop).
     Stopped,
-    /// An external store refused a call because of its [`RemoteRow`](crate::RemoteRow). The node
+    /// An external store refused a call because of its [`RemoteRow`](crate::stores::RemoteRow). The node
     /// retries at increasing intervals.
     RemoteRefused {
         /// The name of the remote map.
@@ -220,8 +220,8 @@ pub enum Event {
         /// The new commit index.
         index: Index,
     },
-    /// A collection changed. Nodes emit these events in log order. [`MapEvent`](crate::MapEvent),
-    /// [`QueueEvent`](crate::QueueEvent) and similar enums list the possible changes for each kind
+    /// A collection changed. Nodes emit these events in log order. [`MapEvent`](crate::events::MapEvent),
+    /// [`QueueEvent`](crate::events::QueueEvent) and similar enums list the possible changes for each kind
     /// of collection. A node that loads a snapshot emits [`Event::Restored`] instead of the changes
     /// that the snapshot covers.
     Changed(Change),

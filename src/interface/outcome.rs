@@ -47,7 +47,7 @@ pub enum Outcome {
     /// The request has not been executed and never will be. It is safe to retry.
     NotExecuted(NotExecuted),
     /// The command may have taken effect, or may do so later. A retry is safe only
-    /// [in the same session](crate::Request::in_session) with the same sequence number.
+    /// [in the same session](crate::embedding::Request::in_session) with the same sequence number.
     Unknown(Unknown),
     /// A bulk call was split because of [`Config::max_keys`](crate::Config::max_keys) or
     /// [`Config::max_values`](crate::Config::max_values), and one of its commands failed. The
@@ -77,17 +77,17 @@ pub enum NotExecuted {
     TimedOut,
     /// A queue was full, on this node or on the leader.
     Busy,
-    /// This node has [halted](crate::Status::halted) and cannot execute requests. Use another node.
+    /// This node has [halted](crate::operating::Status::halted) and cannot execute requests. Use another node.
     Halted,
     /// The leader refused a change of the members or the leader.
     Declined(AdminRefusal),
     /// The collection is closed on this node.
     Closed,
-    /// This node was [stopped](crate::stop).
+    /// This node was [stopped](crate::embedding::stop).
     Stopped,
     /// The call has more keys or values than one command may have. It cannot be split, because it
-    /// has a single sequence number in a [session](crate::Request::in_session), or because it waits
-    /// [until its outcome is known](crate::Request::until_known).
+    /// has a single sequence number in a [session](crate::embedding::Request::in_session), or because it waits
+    /// [until its outcome is known](crate::embedding::Request::until_known).
     TooManyItems {
         /// The number of keys or values.
         count: u64,
@@ -96,7 +96,7 @@ pub enum NotExecuted {
     },
     /// A read of an external store timed out. The store did not respond, had not executed the
     /// operations before the read, or contains the entries of another group. In the last case the
-    /// node also emits [`Event::RemoteRefused`](crate::Event::RemoteRefused).
+    /// node also emits [`Event::RemoteRefused`](crate::events::Event::RemoteRefused).
     StoreUnavailable,
     /// The command is larger than a log entry may be.
     TooLarge {
@@ -125,7 +125,7 @@ pub enum NotExecuted {
     /// A codec panicked while the node compared types or values. See
     /// [`Node::guard_codecs`](crate::Node::guard_codecs).
     CodecPanicked,
-    /// The request was [cancelled](crate::cancel).
+    /// The request was [cancelled](crate::embedding::cancel).
     Cancelled,
     /// A [client](crate::manual::clients#what-differs-from-a-member) has made a call that needs a member.
     ///
@@ -175,18 +175,18 @@ pub enum Unknown {
     ///
     /// - The command was a retry, and the result of the first execution was discarded.
     /// - Its sequence number is less than an earlier `answered_below`. See
-    ///   [`Request::in_session`](crate::Request::in_session).
+    ///   [`Request::in_session`](crate::embedding::Request::in_session).
     /// - An external store executed it, but the result is [too
-    ///   large](crate::RemoteAnswer::TooLarge) for the log. If the call was split, later commands
+    ///   large](crate::stores::RemoteAnswer::TooLarge) for the log. If the call was split, later commands
     ///   were not started.
-    /// - A [plain store](crate::PlainStore) may have run it twice, or in part.
+    /// - A [plain store](crate::stores::PlainStore) may have run it twice, or in part.
     /// - It was [given up](crate::RemoteMap::give_up).
     ResultUnavailable,
     /// The collection was closed on this node after the request was sent.
     Closed,
     /// This node was stopped after the request was sent.
     Stopped,
-    /// The request was [cancelled](crate::cancel) after it was sent.
+    /// The request was [cancelled](crate::embedding::cancel) after it was sent.
     Cancelled,
     /// The servers have only [refused](crate::clients::ClientEvent::Refused) this client for 10 s since it was sent.
     ClientRefused,
@@ -220,7 +220,7 @@ impl Reply {
         self.id
     }
 
-    /// Returns the outcome. A [`Ticket`](crate::Ticket) converts it to a typed result.
+    /// Returns the outcome. A [`Ticket`](crate::embedding::Ticket) converts it to a typed result.
     #[must_use]
     pub fn outcome(&self) -> &Outcome {
         &self.outcome

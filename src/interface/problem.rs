@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use crate::commands::{StallStage, StoreError};
 use crate::types::{GroupId, Index, Name, NodeId, OLDEST_RUNNING_VERSION};
 
-/// What is wrong with a node or its deployment. See [`Status::problem`](crate::Status::problem).
+/// What is wrong with a node or its deployment. See [`Status::problem`](crate::operating::Status::problem).
 ///
 /// [`Display`](fmt::Display) formats it as one line, which also contains what to do. It is serialized with the
 /// [name](ProblemKind::name) of its `kind`, and that line as `text`.
@@ -43,7 +43,7 @@ macro_rules! kinds {
         /// detects `Waiting` if a majority of the voters does not reply, and `SecondGroup` if that group sends
         /// to it, and `DiskSlow` if its writes are not confirmed. A server detects the rest. A node stops reporting a problem when it has passed.
         ///
-        /// [`Status::problem`](crate::Status::problem) only has the kinds up to `MessageTooLarge`, `DiskSlow`, `StoreFailing`, `SlowSteps`, `OutOfService`, and
+        /// [`Status::problem`](crate::operating::Status::problem) only has the kinds up to `MessageTooLarge`, `DiskSlow`, `StoreFailing`, `SlowSteps`, `OutOfService`, and
         /// in a lobby those from `WrongVersion` to `LobbyEnded`. The handle of a server or a client adds `ResultsFull` while
         /// its own calls or workers wait for room, and `UpdateConflicts`.
         ///
@@ -55,7 +55,7 @@ macro_rules! kinds {
         /// # Problems of the network
         ///
         /// They appear after three to six election timeouts plus a round trip, and disappear at most three
-        /// election timeouts after their cause. A node with [`Priority::Low`](crate::Priority::Low) needs longer
+        /// election timeouts after their cause. A node with [`Priority::Low`](crate::embedding::Priority::Low) needs longer
         /// to report a missing leader.
         ///
         /// Only a node that can observe a problem reports it, so check all nodes:
@@ -134,7 +134,7 @@ kinds! {
     MessageTooLarge: "message_too_large", Error;
     /// The server has no leader.
     NoLeader: "no_leader", Error;
-    /// The server has [halted](crate::Status::halted).
+    /// The server has [halted](crate::operating::Status::halted).
     Halted: "halted", Error;
     /// No server with the data of a member replies.
     MemberMissing: "member_missing", Error;
@@ -167,7 +167,8 @@ kinds! {
     CertificateExpiring: "certificate_expiring", Warning;
     /// A certificate has expired, or all authorities of the servers or of the operators have.
     CertificateExpired: "certificate_expired", Error;
-    /// The lobby uses a later version of the game or of this library than the player supports.
+    /// The lobby uses a version of the game or of this library with which the player cannot play. Or a server lacks a
+    /// majority, and refuses members whose release is [too old](crate::manual::upgrades#what-keeps-working).
     WrongVersion: "wrong_version", Error;
     /// All addresses of an invitation refuse the player's key, certificate or protocol.
     Incompatible: "incompatible", Error;
@@ -195,7 +196,7 @@ kinds! {
     /// slowly. It hands over if another voter is on time, unless that one would need its replies for a majority, and they
     /// take a whole election timeout.
     SlowSteps: "slow_steps", Warning;
-    /// The node is [out of service](crate::Membership::OutOfService): a write has failed, or its file lacks data that it
+    /// The node is [out of service](crate::operating::Membership::OutOfService): a write has failed, or its file lacks data that it
     /// has acknowledged. A server stops in both cases.
     OutOfService: "out_of_service", Error;
     /// An [update](crate::manual::rules) of this process keeps losing its conflicts, and pauses between its attempts. The text names

@@ -167,16 +167,16 @@ pub(crate) enum NodeRequest {
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum AdminRequest {
-    /// See [`change_members`](crate::change_members).
+    /// See [`change_members`](crate::operating::change_members).
     Change(Vec<MemberChange>),
-    /// See [`join`](crate::join).
+    /// See [`join`](crate::operating::join).
     Join {
         /// Whether the node becomes a voter.
         voter: bool,
     },
-    /// See [`leave`](crate::leave).
+    /// See [`leave`](crate::operating::leave).
     Leave,
-    /// See [`transfer_leadership`](crate::transfer_leadership).
+    /// See [`transfer_leadership`](crate::operating::transfer_leadership).
     Transfer(Option<NodeId>),
 }
 
@@ -221,7 +221,7 @@ impl Request {
         if let RequestKind::AdminRequest(request) = &*self.kind { Some(request) } else { None }
     }
 
-    /// Returns the request that this one [cancels](crate::cancel), if it does.
+    /// Returns the request that this one [cancels](crate::embedding::cancel), if it does.
     #[doc(hidden)]
     #[must_use]
     pub fn cancelled(&self) -> Option<RequestId> {
@@ -271,7 +271,7 @@ impl Request {
     /// disk of the node is stalled. It is never split, and fails with
     /// [`TooManyItems`](crate::NotExecuted::TooManyItems) instead.
     ///
-    /// [Cancel](crate::cancel) the command when you no longer need it, or when the node was removed or has
+    /// [Cancel](crate::embedding::cancel) the command when you no longer need it, or when the node was removed or has
     /// halted.
     #[must_use]
     pub fn until_known(mut self) -> Self {
@@ -302,7 +302,7 @@ impl Request {
     /// Makes the command idempotent: it takes effect at most once per `session` and `sequence`,
     /// even if it is retried on another node or by another process.
     ///
-    /// Open the session with [`open_session`](crate::open_session). With `answered_below`, the
+    /// Open the session with [`open_session`](crate::embedding::open_session). With `answered_below`, the
     /// application confirms that it no longer needs the results of lower sequence numbers; the
     /// group discards them. It must not exceed `sequence`. Reads ignore this method.
     #[must_use]

@@ -176,12 +176,12 @@ pub struct Load {
     pub data_bytes: u64,
     /// Bytes of the [results of jobs](crate::Service#results) that `data_bytes` omits. Limit: a fifth of `state_limit`.
     pub job_result_bytes: u64,
-    /// The [limit](crate::set_state_limit) of `data_bytes`, as of the last applied entry.
+    /// The [limit](crate::operating::set_state_limit) of `data_bytes`, as of the last applied entry.
     pub state_limit: Option<u64>,
     /// Bytes received of a snapshot that the leader is sending. Limit:
     /// [`Config::max_snapshot_bytes`](crate::Config).
     pub incoming_snapshot_bytes: u64,
-    /// Open client sessions. Limit: [`SessionLimits::max_sessions`](crate::SessionLimits).
+    /// Open client sessions. Limit: [`SessionLimits::max_sessions`](crate::embedding::SessionLimits).
     pub sessions: u64,
     /// Bytes of the results that the group [keeps for clients](crate::manual::clients#results-after-a-lost-connection). Limit:
     /// 32 MiB for trusted clients, and as much for limited ones.
@@ -198,7 +198,7 @@ pub struct Load {
     /// These results do not count towards the limit of the state.
     pub client_result_bytes: u64,
     /// Operations on all remote maps that are queued for external stores. Limit per map:
-    /// [`RemoteQueueLimits::operations`](crate::RemoteQueueLimits).
+    /// [`RemoteQueueLimits::operations`](crate::embedding::RemoteQueueLimits).
     pub queued_operations: u64,
     /// Calls to external stores without a result, including those whose result is no longer needed.
     ///
@@ -293,7 +293,7 @@ pub struct Counters {
     pub remote_calls_made: u64,
     /// Calls to external stores that were retries.
     pub remote_calls_retried: u64,
-    /// Calls that an external store refused because of its [`RemoteRow`](crate::RemoteRow).
+    /// Calls that an external store refused because of its [`RemoteRow`](crate::stores::RemoteRow).
     pub remote_calls_refused: u64,
     /// Emitter events published by this node, including those without subscribers.
     pub events_published: u64,

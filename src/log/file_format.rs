@@ -144,7 +144,7 @@ impl fmt::Display for Record {
     }
 }
 
-/// Whether the bytes before an append are durable. See [`Write::encode_append`](crate::Write::encode_append).
+/// Whether the bytes before an append are durable. See [`Write::encode_append`](crate::embedding::Write::encode_append).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Preceding {
     /// The file was synced after its last append.

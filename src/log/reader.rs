@@ -34,7 +34,7 @@ pub struct Outline {
     /// The size of the valid frames at the start of the file.
     pub valid_bytes: u64,
     /// Whether the valid frames end at a sector of zeros, as after a power cut.
-    /// See [`Write::encode_append`](crate::Write::encode_append).
+    /// See [`Write::encode_append`](crate::embedding::Write::encode_append).
     pub has_gap: bool,
 }
 

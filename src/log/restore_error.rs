@@ -17,7 +17,7 @@ pub enum RestoreError {
     Empty,
     /// The data is damaged, or has a gap that the file does not show as unconfirmed.
     ///
-    /// To ignore it could lose acknowledged changes. See [`Write::encode_append`](crate::Write::encode_append).
+    /// To ignore it could lose acknowledged changes. See [`Write::encode_append`](crate::embedding::Write::encode_append).
     Damaged {
         /// The offset of the damaged frame in the file.
         offset: u64,
@@ -44,8 +44,8 @@ pub enum RestoreError {
     /// The snapshot is incomplete. The image was renamed before it was completely written.
     IncompleteSnapshot,
     /// The disk has lost data of this incarnation. See
-    /// [`Event::StorageLost`](crate::Event::StorageLost) and
-    /// [`Event::StorageOutdated`](crate::Event::StorageOutdated).
+    /// [`Event::StorageLost`](crate::events::Event::StorageLost) and
+    /// [`Event::StorageOutdated`](crate::events::Event::StorageOutdated).
     DataLost,
     /// The members passed to [`Node::recover`](crate::Node::recover) do not include this node, or
     /// there are too many.
@@ -59,7 +59,7 @@ pub enum RestoreError {
     Config(crate::config::ConfigError),
     /// This incarnation has already started 2³² times.
     TooManyLives,
-    /// The embedder has appended a write that [must replace the file](crate::Write::starts_file).
+    /// The embedder has appended a write that [must replace the file](crate::embedding::Write::starts_file).
     AppendedImage {
         /// The offset of that write in the file.
         offset: u64,

@@ -87,7 +87,7 @@ impl SnapshotHead {
         self.bytes
     }
 
-    /// Returns the digest of the state. See [`Status::digest`](crate::Status::digest).
+    /// Returns the digest of the state. See [`Status::digest`](crate::operating::Status::digest).
     #[must_use]
     pub fn digest(&self) -> u64 {
         self.digest

@@ -128,8 +128,8 @@ impl Stored {
     }
 
     /// Whether the disk has lost data of this incarnation. See
-    /// [`Event::StorageLost`](crate::Event::StorageLost) and
-    /// [`Event::StorageOutdated`](crate::Event::StorageOutdated).
+    /// [`Event::StorageLost`](crate::events::Event::StorageLost) and
+    /// [`Event::StorageOutdated`](crate::events::Event::StorageOutdated).
     #[must_use]
     pub fn is_lost(&self) -> bool {
         self.hard.lost
@@ -645,7 +645,7 @@ mod tests {
             let append = write(3, false, vec![command(1, &[0xee; 20_000])]);
             let mut bytes = before.clone();
             if has_marks {
-                append.encode_append(crate::Preceding::Synced, &mut bytes);
+                append.encode_append(crate::embedding::Preceding::Synced, &mut bytes);
             } else {
                 bytes.extend(append.into_frames().flatten());
             }
@@ -718,14 +718,18 @@ mod tests {
 
     /// Returns whether a node starts with this data. If so, lets it run for a while.
     fn starts(stored: Stored) -> bool {
-        let config = crate::Config::latest(peer().id, peer().incarnation, crate::Bootstrap::Found);
+        let config = crate::Config::latest(
+            peer().id,
+            peer().incarnation,
+            crate::embedding::Bootstrap::Found,
+        );
         let Ok(mut node) = crate::Node::restore(config, stored) else { return false };
-        for output in node.step(crate::Input::Tick(crate::Ticks::new(1))) {
-            if let crate::Output::Persist(write) = output {
-                let _ = node.step(crate::Input::Persisted(write.id()));
+        for output in node.step(crate::embedding::Input::Tick(crate::Ticks::new(1))) {
+            if let crate::embedding::Output::Persist(write) = output {
+                let _ = node.step(crate::embedding::Input::Persisted(write.id()));
             }
         }
-        let _ = node.step(crate::Input::Tick(crate::Ticks::new(100)));
+        let _ = node.step(crate::embedding::Input::Tick(crate::Ticks::new(100)));
         true
     }
 

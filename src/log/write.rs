@@ -12,13 +12,13 @@ use crate::types::{List, WriteId};
 ///
 /// # Your own file code
 ///
-/// **Perform the writes in order. Pass [`Input::Persisted`](crate::Input::Persisted) only when this write and all earlier
+/// **Perform the writes in order. Pass [`Input::Persisted`](crate::embedding::Input::Persisted) only when this write and all earlier
 /// ones are durable.** Otherwise a power cut loses acknowledged changes, although every test with `kill -9` passes.
 /// [The simulator](crate::manual::bare_core#test-your-adapter) tests your code against these rules:
 ///
 /// 1. **Lock the folder** before you use any other file, and keep the lock until the process ends. If you have created the
 ///    folder, sync the folders above it.
-/// 2. **At the start**, pass the file to [`Stored::decode`](crate::Stored::decode) and
+/// 2. **At the start**, pass the file to [`Stored::decode`](crate::embedding::Stored::decode) and
 ///    [`Node::restore`](crate::Node::restore). Call `Node::new` only if the file does not exist. Decoding ignores whatever a
 ///    [power cut](crate::manual::guarantees#power-cuts) leaves of the last appends, and reports any other damage.
 /// 3. **Encode** each write with [`encode_append`](Write::encode_append).
@@ -27,7 +27,7 @@ use crate::types::{List, WriteId};
 ///    over the old one, and sync the folder. Append to the new file from then on. A handle of the old one leads to a file
 ///    without a name.
 /// 6. **After any error**, confirm no further write, and do not repeat a failed sync: it may succeed although the bytes are
-///    lost. End the process, or pass [`Input::PersistFailed`](crate::Input::PersistFailed). Restart the node from its file
+///    lost. End the process, or pass [`Input::PersistFailed`](crate::embedding::Input::PersistFailed). Restart the node from its file
 ///    when the disk works again.
 ///
 /// An image can be large. [`into_frames`](Write::into_frames) encodes it in small parts, and
@@ -45,7 +45,7 @@ pub struct Write {
 }
 
 impl Write {
-    /// Returns the id for [`Input::Persisted`](crate::Input::Persisted). It also confirms all
+    /// Returns the id for [`Input::Persisted`](crate::embedding::Input::Persisted). It also confirms all
     /// earlier writes.
     #[must_use]
     pub fn id(&self) -> WriteId {
@@ -86,7 +86,7 @@ impl Write {
     /// Adds the encoding of an append or an image to the end of `buffer`. It records whether the file was synced before.
     ///
     /// A power cut can leave a *gap*: the file system has written a later page of the last appends, but not an
-    /// earlier one. [`Stored::decode`](crate::Stored::decode) ignores the file from a gap on, unless a later append
+    /// earlier one. [`Stored::decode`](crate::embedding::Stored::decode) ignores the file from a gap on, unless a later append
     /// shows that the gap was synced. In a log without these marks, `decode` accepts a gap only if the gap reaches the end
     /// of the file, or covers the header of the last record. It reports any other gap as damage.
     ///

@@ -13,7 +13,7 @@ impl Node {
     /// that discover them after the start.
     ///
     /// With `may_found`, a node without a group continues as with
-    /// [`Bootstrap::Discover`](crate::Bootstrap::Discover). Otherwise it only joins the group of a
+    /// [`Bootstrap::Discover`](crate::embedding::Bootstrap::Discover). Otherwise it only joins the group of a
     /// contact, and waits while there is none. A node with a group asks the contacts for that group
     /// when it has no leader. Only the first 62 contacts are used.
     ///
@@ -25,9 +25,9 @@ impl Node {
     /// Prevents this node from founding a group with the peers that it discovers. It can still join any group.
     ///
     /// Call it when a group is known to exist, for example after
-    /// [`Diagnostic::GroupExists`](crate::events::Diagnostic::GroupExists). The node [stores](crate::Stored::forbids_founding) the
+    /// [`Diagnostic::GroupExists`](crate::events::Diagnostic::GroupExists). The node [stores](crate::embedding::Stored::forbids_founding) the
     /// decision with its next write. It has no effect on a node that has a group, or that restarts with
-    /// [`Bootstrap::Found`](crate::Bootstrap::Found).
+    /// [`Bootstrap::Found`](crate::embedding::Bootstrap::Found).
     ///
     /// Call [`idle_ticks`](Node::idle_ticks) again afterwards.
     pub fn forbid_founding(&mut self) {

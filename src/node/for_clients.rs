@@ -44,7 +44,7 @@ impl Node {
     /// changes of all collections since then.
     ///
     /// Returns `None` if the [history](Node::keep_history) does not reach back that far, or if a change
-    /// was [unreported](crate::Event::Unreported). A [view](Node::view) has no history.
+    /// was [unreported](crate::events::Event::Unreported). A [view](Node::view) has no history.
     pub fn changes_after(&self, collection: &str, index: Index) -> Option<Vec<Change>> {
         let Source::Engine(engine) = &self.0 else {
             return (index >= self.status().applied).then(Vec::new);

@@ -46,8 +46,8 @@ use crate::tables::Journal;
 /// A member of a group that replicates collections.
 ///
 /// A node is a synchronous state machine. It performs no I/O, starts no threads and has no clock.
-/// The program passes messages, elapsed time and requests to [`step`](Node::step) as [`Input`](crate::Input)s,
-/// and carries out the [`Output`](crate::Output)s that `step` returns. The same inputs always produce the
+/// The program passes messages, elapsed time and requests to [`step`](Node::step) as [`Input`](crate::embedding::Input)s,
+/// and carries out the [`Output`](crate::embedding::Output)s that `step` returns. The same inputs always produce the
 /// same outputs, on every platform.
 ///
 /// The other methods read the state that this node has applied, which may lag behind the group. For
@@ -127,7 +127,7 @@ impl NodeView {
         Self(Arc::new(Node(Source::Captured(Box::new(captured)))))
     }
 
-    /// Returns the same state, in which this process has no [fence](crate::LockView::fence) of a lock.
+    /// Returns the same state, in which this process has no [fence](crate::views::LockView::fence) of a lock.
     #[must_use]
     pub fn without_locks(&self) -> Self {
         Self::new(self.0.0.capture().without_locks())

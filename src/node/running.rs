@@ -32,7 +32,7 @@ impl Node {
     /// Restarts a node from its stored state.
     ///
     /// The node first loads its snapshot. When a leader confirms that the later entries are
-    /// committed, the node applies them again and emits their events again. [`Status::ready`](crate::Status::ready) is
+    /// committed, the node applies them again and emits their events again. [`Status::ready`](crate::operating::Status::ready) is
     /// true when the node has caught up.
     ///
     /// The first [`step`](Node::step) returns a write that replaces the stored file. The node sends
@@ -58,7 +58,7 @@ impl Node {
     ///    may have left a part of a write.
     /// 2. Sync the file and its directory, since a killed process may not have done so.
     ///
-    /// The first write can still [replace the file](crate::Write::starts_file), for example after
+    /// The first write can still [replace the file](crate::embedding::Write::starts_file), for example after
     /// [`recover`](Node::recover).
     ///
     /// # Errors
@@ -115,8 +115,8 @@ impl Node {
 impl Node {
     /// Processes an input and returns the outputs to carry out.
     ///
-    /// Accepts any input. Invalid input is reported as an [`Event`](crate::Event) or a
-    /// [`Reply`](crate::Reply). For every input other than [`Input::Tick`], at most one of the
+    /// Accepts any input. Invalid input is reported as an [`Event`](crate::events::Event) or a
+    /// [`Reply`](crate::embedding::Reply). For every input other than [`Input::Tick`], at most one of the
     /// outputs is an [`Output::Persist`], and it comes first.
     ///
     /// The work of one step is limited. If [`idle_ticks`](Node::idle_ticks) returns 0, continue
@@ -179,7 +179,7 @@ impl Node {
     /// one election timeout, the node does not repeat the entries, commands and events that it has
     /// sent from then on. Report the backlog before each step, as long as the link makes progress.
     ///
-    /// Optional, but a transport in which envelopes [overtake](crate::Envelope::may_overtake) others
+    /// Optional, but a transport in which envelopes [overtake](crate::embedding::Envelope::may_overtake) others
     /// sends large values many times without it. A wrong report only delays repetitions. A report does not
     /// count as a response of the peer, so it confirms no lock, read or quorum.
     pub fn report_backlog(&mut self, to: NodeId, since: Ticks) {

@@ -10,7 +10,7 @@
 //!    store the announced entry. The next leader may then lack it, and its log may stay shorter. A
 //!    reader that waits for that index would wait until its timeout.
 //! 3. **A node that starts gets no commit index until it covers what was announced before.** A node is
-//!    [ready](crate::Status::ready) once it has applied the first one. The leader enforces this, so it
+//!    [ready](crate::operating::Status::ready) once it has applied the first one. The leader enforces this, so it
 //!    also holds for nodes of older releases.
 //!
 //! **A slow disk stalls neither a read nor a start.** Both would wait until some follower has stored

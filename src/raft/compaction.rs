@@ -105,7 +105,7 @@ impl Core {
     /// Whether the log exceeds its limits because it cannot be compacted yet: committed entries are
     /// not applied, or a snapshot is being written.
     ///
-    /// A [halted](crate::Status::halted) node stays in this state until it runs a newer version.
+    /// A [halted](crate::operating::Status::halted) node stays in this state until it runs a newer version.
     pub(super) fn is_overloaded(&self) -> bool {
         let limit = self.log_limit().saturating_mul(OVERLOAD_FACTOR);
         let must_wait = self.snapshots.is_taking || self.last_applied < self.commit_index;

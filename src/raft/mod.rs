@@ -44,7 +44,7 @@
 //! | processes and leases that end | `locks`, `ownership`, `leases` |
 //! | what the node decides about commands | `policy`, `first_command` |
 //! | membership changes | `admin_requests`, `membership/` |
-//! | what [`Status::problem`](crate::Status::problem) reports | `symptoms`, `problems/` |
+//! | what [`Status::problem`](crate::operating::Status::problem) reports | `symptoms`, `problems/` |
 //!
 //! # Figure 2 of the paper
 //!
@@ -75,7 +75,7 @@
 //! | rule | function | script | checker |
 //! |---|---|---|---|
 //! | a snapshot replaces log entries (Raft §7) | [`Raft::adopt_snapshot`], [`Core::on_install_snapshot`] | `snapshot_*` | SE, LM |
-//! | a joint configuration needs a majority of the old and of the new voters (Raft §6) | [`Configuration::is_quorum`](crate::Configuration) | `member_joint_*` | CQ, CF |
+//! | a joint configuration needs a majority of the old and of the new voters (Raft §6) | [`Configuration::is_quorum`](crate::operating::Configuration) | `member_joint_*` | CQ, CF |
 //! | a configuration is in force once appended, and truncation reverts it (Raft §6) | [`ConfigurationHistory`](membership::history::ConfigurationHistory) | `member_change_rolled_back` | CF |
 //! | one change at a time, after a commit in the current term (thesis §4.1) | [`Leader::advance_membership_change`] | `member_one_change_at_a_time`, `member_no_change_before_own_term_commit` | CF |
 //! | silent members are demoted or removed, and return by themselves | [`Leader::change_silent_members`], [`Core::return_to_group`] | `member_demoted_when_silent`, `member_removed_when_silent` | LV |

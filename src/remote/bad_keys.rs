@@ -1,6 +1,6 @@
 //! Distinguishes a key that the store cannot read from an outage of the store.
 //!
-//! If the keys of a change are [unreadable](crate::RemoteResult::Unreadable), the leader alternates between that change
+//! If the keys of a change are [unreadable](crate::stores::RemoteResult::Unreadable), the leader alternates between that change
 //! and another read, the *probe*. If only the probes work, several times in a row, the change fails. It has written
 //! nothing, so a wrong verdict loses no data.
 //!

@@ -48,7 +48,7 @@ use crate::types::{Bytes, SortedSet};
 ///   of the abandoned change, which for `clear` are all keys.
 ///
 /// Other keys are not affected, and a key never has a value that no change has written to it. The group also cannot
-/// detect that the store has lost data, or that another group uses it. A store with a [`RemoteRow`](crate::RemoteRow)
+/// detect that the store has lost data, or that another group uses it. A store with a [`RemoteRow`](crate::stores::RemoteRow)
 /// has none of these limits.
 pub trait PlainStore {
     /// Returns the value of each key, in order.

@@ -45,7 +45,7 @@ pub(super) enum Executed {
 pub(super) struct StoredReply {
     pub(super) index: Index,
     pub(super) result: StoredResult,
-    /// The size that counts towards [`max_reply_bytes`](crate::SessionLimits::max_reply_bytes).
+    /// The size that counts towards [`max_reply_bytes`](crate::embedding::SessionLimits::max_reply_bytes).
     size: u64,
 }
 

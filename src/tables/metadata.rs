@@ -22,7 +22,7 @@ pub(crate) struct Metadata {
 pub(crate) struct RemoteProgress {
     /// The last operation that completed.
     pub(crate) executed: Index,
-    /// Calls of operations up to this index [adopt](crate::RemoteFence::adopt) the row of the
+    /// Calls of operations up to this index [adopt](crate::stores::RemoteFence::adopt) the row of the
     /// external store.
     pub(crate) adopted: Index,
     /// The size of the queued operations.

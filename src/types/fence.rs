@@ -9,7 +9,7 @@ use super::ids::{GroupId, Index, OutOfRange};
 /// A fencing token, with which a resource rejects the accesses of a former leader.
 ///
 /// A leader that was paused or cut off may continue its work although another node has replaced it.
-/// If it sends its [`Status::fence`](crate::Status::fence) with each access, the resource can
+/// If it sends its [`Status::fence`](crate::operating::Status::fence) with each access, the resource can
 /// [check](Fence::check) whether it has seen a later leader.
 ///
 /// - **The leader** takes its fence once, before it starts the task, and sends it with every access

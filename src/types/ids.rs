@@ -33,7 +33,7 @@ pub struct Life {
     mark: u32,
 }
 
-/// A node id and an incarnation. This is how a [`Configuration`](crate::Configuration) identifies
+/// A node id and an incarnation. This is how a [`Configuration`](crate::operating::Configuration) identifies
 /// members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Peer {
@@ -94,18 +94,18 @@ pub struct Ticks(u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId(u64);
 
-/// The id of a [`RemoteCall`](crate::RemoteCall). It is unique within one life of a node.
+/// The id of a [`RemoteCall`](crate::stores::RemoteCall). It is unique within one life of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RemoteCallId(u64);
 
-/// The id of a [`Write`](crate::Write). Writes must be performed in the order of their ids.
+/// The id of a [`Write`](crate::embedding::Write). Writes must be performed in the order of their ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct WriteId {
     pub(crate) life: Life,
     pub(crate) number: u64,
 }
 
-/// The id of a client session. See [`open_session`](crate::open_session).
+/// The id of a client session. See [`open_session`](crate::embedding::open_session).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SessionId(Index);
 

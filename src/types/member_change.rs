@@ -8,19 +8,19 @@ use super::bytes::Bytes;
 use super::ids::{NodeId, Peer};
 use super::limits::{MAX_MEMBERS, MAX_METADATA_BYTES};
 
-/// A requested change of one member of the group. See [`change_members`](crate::change_members).
+/// A requested change of one member of the group. See [`change_members`](crate::operating::change_members).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum MemberChange {
     /// Adds a node as a learner. If it already is a member, this replaces its metadata.
     ///
-    /// Unlike [`Bootstrap::Join`](crate::Bootstrap::Join), this does not check whether the node
+    /// Unlike [`Bootstrap::Join`](crate::embedding::Bootstrap::Join), this does not check whether the node
     /// supports the versions of the group. If it does not, it never becomes a voter, and
-    /// [halts](crate::Status::halted).
+    /// [halts](crate::operating::Status::halted).
     Add {
         /// The id and incarnation of the node.
         peer: Peer,
-        /// Its [`Member::metadata`](crate::Member::metadata). At most 1 KiB.
+        /// Its [`Member::metadata`](crate::operating::Member::metadata). At most 1 KiB.
         metadata: Bytes,
         /// Whether it becomes a voter once it has caught up.
         voter: bool,

@@ -208,7 +208,7 @@ pub(crate) struct Proposal {
 pub(crate) struct Capabilities {
     /// The latest versions that it supports.
     pub(crate) versions: Versions,
-    /// Whether it has [`Priority::Low`](crate::Priority::Low).
+    /// Whether it has [`Priority::Low`](crate::embedding::Priority::Low).
     pub(crate) low_priority: bool,
 }
 

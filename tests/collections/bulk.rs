@@ -1,9 +1,15 @@
 //! Calls with many keys or values.
 
+use hamok::embedding::{
+    Bootstrap, Incarnation, Input, Outcome, Output, RequestId, Sequence, WriteId, open_session,
+    stop,
+};
+use hamok::events::{Event, MapEvent};
+use hamok::operating::CollectionKind;
+use hamok::results::BulkResult;
 use hamok::{
-    Bootstrap, BulkResult, Call, Cbor, Collection, CollectionKind, Config, Event, Failure, Field,
-    Incarnation, Input, Map, MapEvent, Node, NodeId, NotExecuted, Outcome, Output, Queue, Record,
-    Refusal, RemoteMap, RequestId, Sequence, Ticks, Unknown, WriteId, open_session, stop,
+    Call, Cbor, Collection, Config, Failure, Field, Map, Node, NodeId, NotExecuted, Queue, Record,
+    Refusal, RemoteMap, Ticks, Unknown,
 };
 use serde::{Deserialize, Serialize};
 

@@ -1,9 +1,10 @@
 //! Two versions of a program that share collections.
 
+use hamok::events::{Change, Event, MapEvent};
+use hamok::operating::{Export, GroupVersion, ImportError, JoinRefusal};
 use hamok::{
-    Cbor, Change, Cluster, Collection, Config, Emitter, Event, Export, Failure, GroupVersion,
-    ImportError, Jobs, JoinRefusal, Map, MapEvent, Queue, Refusal, Schedule, Ticks, Transaction,
-    ValueError, ViewError,
+    Cbor, Cluster, Collection, Config, Emitter, Failure, Jobs, Map, Queue, Refusal, Schedule,
+    Ticks, Transaction, ValueError, ViewError,
 };
 use serde::{Deserialize, Serialize};
 
@@ -155,8 +156,8 @@ fn a_map_rejects_other_types() -> Result<(), Box<dyn std::error::Error>> {
     }
 
     let other = ViewError::Value(ValueError::OtherShape {
-        stored: hamok::Shape::new("u8 => {hp: u64, gold: u64}"),
-        expected: hamok::Shape::new("u8 => {gold: u64, hp: u64}"),
+        stored: hamok::codecs::Shape::new("u8 => {hp: u64, gold: u64}"),
+        expected: hamok::codecs::Shape::new("u8 => {gold: u64, hp: u64}"),
     });
     let view = cluster.node(2).map(&SWAPPED);
     assert_eq!(view.get(1), Err(other.clone()));

@@ -5,7 +5,8 @@ use std::ffi::CString;
 use std::fmt::Debug;
 use std::net::IpAddr;
 
-use hamok::{Cbor, Codec};
+use hamok::Cbor;
+use hamok::codecs::Codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

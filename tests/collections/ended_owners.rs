@@ -1,10 +1,9 @@
 //! What happens when processes and leases end, and in which order.
 
-use hamok::{
-    Cluster, Collection, Event, Jobs, Leases, Lock, Map, MemberChange, Schedule, Sequence, Ticks,
-    Transaction, change_members, end_process, open_session, remove_owned_entries,
-    transfer_leadership,
-};
+use hamok::embedding::{Sequence, end_process, open_session, remove_owned_entries};
+use hamok::events::Event;
+use hamok::operating::{MemberChange, change_members, transfer_leadership};
+use hamok::{Cluster, Collection, Jobs, Leases, Lock, Map, Schedule, Ticks, Transaction};
 
 // Its name comes first.
 const CROWD: Map<u64, u64> = Map::new("crowd");

@@ -2,7 +2,9 @@
 
 use std::error::Error;
 
-use hamok::{Cluster, Config, Event, Export, Map, MapEvent, Ticks};
+use hamok::events::{Event, MapEvent};
+use hamok::operating::Export;
+use hamok::{Cluster, Config, Map, Ticks};
 
 const STAY: Map<u64, u64> = Map::new("map");
 const EXPIRE: Map<u64, u64> = STAY.expires_after(Ticks::new(20));
@@ -153,7 +155,7 @@ fn the_next_leader_counts_the_time_in_contact_but_no_outage() -> Result {
     cluster.crash(other);
     cluster.advance(Ticks::new(20_000));
     cluster.restart(other);
-    cluster.call_on(survivor, hamok::transfer_leadership(Some(survivor.into())))?;
+    cluster.call_on(survivor, hamok::operating::transfer_leadership(Some(survivor.into())))?;
     cluster.call_on(survivor, EXPIRE.set(2, 0))?;
     let left = cluster.node(survivor).map(&STAY).time_left(1)?.ok_or("expired")?.get();
     assert!((2_990..3_100).contains(&(DISTANT - left)), "{left} ticks are left");

@@ -1,9 +1,8 @@
 //! A running group has format version 8 or later, and an older one switches to it before its first call.
 
-use hamok::{
-    Bootstrap, Config, ConfigError, Failure, Map, MemberChange, Node, NodeId, NotExecuted,
-    ProblemKind, Request, change_members, transfer_leadership,
-};
+use hamok::embedding::{Bootstrap, ConfigError, Request};
+use hamok::operating::{MemberChange, ProblemKind, change_members, transfer_leadership};
+use hamok::{Config, Failure, Map, Node, NodeId, NotExecuted};
 
 use crate::group::{Group, config};
 

@@ -1,8 +1,8 @@
 //! Collections that are dropped if they are empty.
 
+use hamok::operating::CollectionKind;
 use hamok::{
-    Cluster, Collection, CollectionKind, Failure, Jobs, Map, Queue, Refusal, Schedule, Ticks,
-    Transaction,
+    Cluster, Collection, Failure, Jobs, Map, Queue, Refusal, Schedule, Ticks, Transaction,
 };
 
 const MATCH: Map<u64, u64> = Map::new("match 17");
@@ -46,7 +46,7 @@ fn a_scheduled_transaction_can_give_up_its_own_schedule() -> Result {
     clean.add(MATCH.drop_if_empty());
     clean.add(LATER.drop_if_empty());
     cluster.call(LATER.when_process_ends(1, clean))?;
-    cluster.call(hamok::end_process())?;
+    cluster.call(hamok::embedding::end_process())?;
     assert_eq!(
         [MATCH.name(), LATER.name()].map(|it| cluster.node(2).collection_kind(it)),
         [None, None]

@@ -2,9 +2,10 @@
 
 use std::error::Error;
 
-use hamok::{
-    Cluster, Collection, Event, JobFailure, JobState, Jobs, Sequence, Ticks, open_session,
-};
+use hamok::embedding::{Sequence, open_session};
+use hamok::events::Event;
+use hamok::results::{JobFailure, JobState};
+use hamok::{Cluster, Collection, Jobs, Ticks};
 
 const JOBS: Jobs<String> = Jobs::new("jobs").with_max_attempts(3);
 const TIME: Ticks = Ticks::new(1_000);
@@ -76,7 +77,7 @@ fn jobs_are_counted_by_state_also_from_a_snapshot() -> Result {
     }
     cluster.call_on(1, JOBS.claim(2, TIME))?;
     for _ in 0..2 {
-        cluster.call(hamok::submit(vec![0; 100_000]))?;
+        cluster.call(hamok::embedding::submit(vec![0; 100_000]))?;
     }
     cluster.crash(3);
     cluster.restart(3);

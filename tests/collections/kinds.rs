@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{
-    Change, Collection, CollectionKind, Event, Failure, Field, Map, MapEvent, NodeId, Queue,
-    QueueEvent, Record, RecordEvent, Refusal, Sequence, ViewError, open_session, submit, sync,
-};
+use hamok::embedding::{Sequence, open_session, submit};
+use hamok::events::{Change, Event, MapEvent, QueueEvent, RecordEvent};
+use hamok::operating::CollectionKind;
+use hamok::{Collection, Failure, Field, Map, NodeId, Queue, Record, Refusal, ViewError, sync};
 use serde::{Deserialize, Serialize};
 
 use super::group::Group;

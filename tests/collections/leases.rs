@@ -2,9 +2,10 @@
 
 use std::error::Error;
 
+use hamok::events::{Event, LeaseEvent};
 use hamok::{
-    Cluster, Collection, EncodeError, Event, Failure, Lease, LeaseEvent, Leases, Map, Refusal,
-    Schedule, Ticks, Transaction,
+    Cluster, Collection, EncodeError, Failure, Lease, Leases, Map, Refusal, Schedule, Ticks,
+    Transaction,
 };
 
 const PLAYERS: Leases<String> = Leases::new("players");

@@ -3,11 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use hamok::embedding::{
+    Bootstrap, Incarnation, Input, Output, RequestId, Sequence, Stored, open_session, ready, stop,
+    submit,
+};
+use hamok::events::{Change, Event, MapEvent, QueueEvent, RecordEvent};
+use hamok::operating::{CollectionKind, Export, ImportError, Index};
 use hamok::{
-    Bootstrap, Change, Collection, CollectionKind, Config, Event, Export, Failure, Field,
-    ImportError, Incarnation, Index, Input, Map, MapEvent, Node, NodeId, NotExecuted, Output,
-    Queue, QueueEvent, Record, RecordEvent, RequestId, Sequence, Stored, Ticks, open_session,
-    ready, stop, submit, sync,
+    Collection, Config, Failure, Field, Map, Node, NodeId, NotExecuted, Queue, Record, Ticks, sync,
 };
 use serde::{Deserialize, Serialize};
 

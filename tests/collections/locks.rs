@@ -2,7 +2,8 @@
 
 use std::error::Error;
 
-use hamok::{Cluster, Collection, Event, Failure, Lock, LockEvent, Map, MapEvent, Refusal, Ticks};
+use hamok::events::{Event, LockEvent, MapEvent};
+use hamok::{Cluster, Collection, Failure, Lock, Map, Refusal, Ticks};
 
 const LOCK: Lock<u64> = Lock::new("lock");
 const ONLINE: Map<u64, u64> = Map::new("online").owned();

@@ -2,7 +2,8 @@
 //!
 //! This is no unit test, because those use smaller hash tables than programs do.
 
-use hamok::{Cluster, Map, take_snapshot};
+use hamok::operating::take_snapshot;
+use hamok::{Cluster, Map};
 use indexmap::IndexMap;
 use proptest::prelude::*;
 

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 use cbor4ii::core::utils::SliceReader;
-use hamok::{Cluster, Cursor, Event, Failure, Map, MapEvent, NodeId, Page, Queue, ViewError};
+use hamok::events::{Event, MapEvent};
+use hamok::results::{Cursor, Page};
+use hamok::{Cluster, Failure, Map, NodeId, Queue, ViewError};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 

@@ -1,8 +1,8 @@
 //! The entries of a map whose keys have a common prefix.
 
+use hamok::events::{Event, MapEvent};
 use hamok::{
-    Cbor, Cluster, Collection, EncodeError, Event, Failure, Map, MapEvent, Refusal, Ticks,
-    Transaction, ViewError,
+    Cbor, Cluster, Collection, EncodeError, Failure, Map, Refusal, Ticks, Transaction, ViewError,
 };
 
 const SCORES: Map<(u64, u64), u64> = Map::new("scores");
@@ -75,7 +75,7 @@ fn an_index_is_built_while_the_map_changes_and_nodes_load_snapshots() -> Result 
     assert_eq!(cluster.call(SCORES.prefix(1)?.read()), Err(Failure::Refused(Refusal::NoIndex)));
     for is_incomplete in [true, false, false] {
         for _ in 0..2 {
-            cluster.call(hamok::submit(vec![0; 100_000]))?;
+            cluster.call(hamok::embedding::submit(vec![0; 100_000]))?;
         }
         cluster.crash(3);
         cluster.restart(3);

@@ -1,6 +1,9 @@
 //! Published events: a subscriber that does not answer must not block other work.
 
-use hamok::{Bootstrap, Delivered, Emitter, Event, Failure, Map, NodeId, NotExecuted, Ticks};
+use hamok::embedding::Bootstrap;
+use hamok::events::Event;
+use hamok::results::Delivered;
+use hamok::{Emitter, Failure, Map, NodeId, NotExecuted, Ticks};
 
 use super::group::{Group, Pending, config};
 

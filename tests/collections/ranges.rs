@@ -4,10 +4,14 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::ops::{Bound, RangeBounds};
 
+use hamok::codecs::{Codec, Postcard, SortedCodec};
+use hamok::events::Event;
+use hamok::operating::Export;
+use hamok::results::RangePage;
+use hamok::views::MapView;
 use hamok::{
-    Ascending, Cbor, Cluster, Codec, Descending, EncodeError, Event, Export, Failure, Map,
-    MapRange, MapView, Postcard, Queue, RangePage, Refusal, SortedCodec, Ticks, Transaction,
-    ValueError, ViewError,
+    Ascending, Cbor, Cluster, Descending, EncodeError, Failure, Map, MapRange, Queue, Refusal,
+    Ticks, Transaction, ValueError, ViewError,
 };
 use proptest::prelude::*;
 
@@ -199,7 +203,7 @@ fn ranks_outlast_snapshots_and_imports_and_a_captured_view_keeps_its_own() -> Re
     let captured = cluster.node(1).view();
     cluster.call(TIMES.delete_all((100..700).map(Ascending)))?;
     for _ in 0..2 {
-        cluster.call(hamok::submit(vec![0; 100_000]))?;
+        cluster.call(hamok::embedding::submit(vec![0; 100_000]))?;
     }
     cluster.crash(3);
     cluster.restart(3);

@@ -6,9 +6,10 @@ use std::fmt::Debug;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use hamok::codecs::{Codec, Postcard, Unreadable};
 use hamok::{
-    Call, Cbor, Cluster, Codec, Emitter, EncodeError, Failure, Field, Jobs, Leases, Lock, Map,
-    Postcard, Queue, Record, RemoteMap, Schedule, Ticks, Transaction, Unreadable, ValueError,
+    Call, Cbor, Cluster, Emitter, EncodeError, Failure, Field, Jobs, Leases, Lock, Map, Queue,
+    Record, RemoteMap, Schedule, Ticks, Transaction, ValueError,
 };
 use proptest::collection::{btree_map, vec};
 use proptest::option;

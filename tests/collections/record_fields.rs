@@ -2,11 +2,9 @@
 
 use std::marker::PhantomData;
 
-use hamok::events::Diagnostic;
-use hamok::{
-    Call, Cbor, Cluster, Codec, EncodeError, Event, Failure, Field, Postcard, Record, Transaction,
-    ValueError,
-};
+use hamok::codecs::{Codec, Postcard};
+use hamok::events::{Diagnostic, Event};
+use hamok::{Call, Cbor, Cluster, EncodeError, Failure, Field, Record, Transaction, ValueError};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]

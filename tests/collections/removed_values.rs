@@ -2,7 +2,8 @@
 
 use std::fmt::Debug;
 
-use hamok::{Bytes, Cbor, Cluster, Codec, Failure, Map, Queue, Transaction, ValueError};
+use hamok::codecs::{Bytes, Codec};
+use hamok::{Cbor, Cluster, Failure, Map, Queue, Transaction, ValueError};
 
 /// Returns the keys and values in the error.
 #[track_caller]

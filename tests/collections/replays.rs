@@ -3,8 +3,9 @@
 //! Each server has its snapshot at another index, so a changed rule would make replicas diverge silently.
 //! `tests/released/README.md` describes the recordings.
 
-use hamok::events::Diagnostic;
-use hamok::{Bootstrap, Config, Event, Map, Stored};
+use hamok::embedding::{Bootstrap, Stored};
+use hamok::events::{Diagnostic, Event};
+use hamok::{Config, Map};
 
 use crate::group::{Group, config};
 

@@ -1,10 +1,9 @@
 //! A new group from the data of a former one repeats none of its later ids.
 
 use hamok::backup::{Image, ImageError};
-use hamok::{
-    Bootstrap, Call, Cluster, Config, GroupId, Incarnation, Input, Jobs, Lock, Node, NodeId,
-    Output, Peer, RequestId, Sequence, Stored, Ticks,
-};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output, Peer, RequestId, Sequence, Stored};
+use hamok::operating::GroupId;
+use hamok::{Call, Cluster, Config, Jobs, Lock, Node, NodeId, Ticks};
 
 const OLD: Jobs<u64> = Jobs::new("old");
 const NEW: Jobs<u64> = Jobs::new("new");
@@ -47,10 +46,10 @@ fn new_ids_continue_far_later_after_a_restore_and_a_recovery() -> Result {
     for is_recovery in [false, true] {
         let mut cluster = Cluster::new(3)?;
         let kept = cluster.call(OLD.push(1))?;
-        let session = cluster.call(hamok::open_session())?;
+        let session = cluster.call(hamok::embedding::open_session())?;
         let stored = cluster.node(1).stored();
         let lost = [cluster.call(OLD.push(2))?, cluster.call(NEW.push(3))?];
-        (0..20).try_for_each(|_| cluster.call(hamok::submit(vec![])).map(drop))?;
+        (0..20).try_for_each(|_| cluster.call(hamok::embedding::submit(vec![])).map(drop))?;
         let request = cluster.call(LOCK.acquire(()))?;
 
         let mut node = start(match is_recovery {

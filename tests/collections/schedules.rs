@@ -2,10 +2,8 @@
 
 use std::error::Error;
 
-use hamok::{
-    Cluster, EncodeError, Event, Failure, Map, Schedule, ScheduleEvent, ScheduleFailure, Ticks,
-    Transaction,
-};
+use hamok::events::{Event, ScheduleEvent, ScheduleFailure};
+use hamok::{Cluster, EncodeError, Failure, Map, Schedule, Ticks, Transaction};
 
 const SEATS: Map<u64, String> = Map::new("seats");
 const ONLINE: Map<String, u64> = Map::new("online").owned();
@@ -106,7 +104,7 @@ fn a_transaction_that_fails_is_reported_and_removed() -> Result {
     cluster.call(LATER.after("right", Ticks::new(5), set(3, "eve")))?;
     events(&mut cluster);
     cluster.advance(Ticks::new(20));
-    let kind = hamok::CollectionKind::Map;
+    let kind = hamok::operating::CollectionKind::Map;
     let refused = ScheduleFailure::Refused(hamok::Refusal::WrongKind { actual: kind });
     let failed = |key: &str, failure| ScheduleEvent::Failed { key: key.to_owned(), failure };
     assert_eq!(

@@ -1,9 +1,13 @@
 //! The limit of the state, and the ways to make room.
 
+use hamok::embedding::Sequence;
+use hamok::operating::{
+    CollectionKind, clear_collection, drop_collection, set_state_limit, take_snapshot,
+};
+use hamok::results::JobState;
 use hamok::{
-    Call, Cluster, Collection, CollectionKind, Emitter, Failure, JobState, Jobs, Leases, Lock, Map,
-    Queue, Refusal, Schedule, Sequence, Ticks, Transaction, clear_collection, drop_collection,
-    set_state_limit, take_snapshot,
+    Call, Cluster, Collection, Emitter, Failure, Jobs, Leases, Lock, Map, Queue, Refusal, Schedule,
+    Ticks, Transaction,
 };
 
 const FLOOD: Queue<Vec<u8>> = Queue::new("flood");
@@ -44,7 +48,7 @@ fn a_new_group_has_three_quarters_of_the_snapshot_limit_of_its_founder() -> Resu
 
     // No later leader sets it again.
     cluster.call(set_state_limit(None))?;
-    cluster.call(hamok::transfer_leadership(Some(3.into())))?;
+    cluster.call(hamok::operating::transfer_leadership(Some(3.into())))?;
     cluster.advance(LONG);
     assert_eq!(limits(&cluster), [None; 3]);
     Ok(())
@@ -79,7 +83,7 @@ fn a_full_state_refuses_what_adds_data_and_nothing_else() -> Result {
     let request = cluster.call(lock.acquire(()))?;
     assert!(cluster.call(lock.release(request))?);
     cluster.call(Emitter::<u8>::new("news").subscribe("all", ()))?;
-    cluster.call(hamok::open_session())?;
+    cluster.call(hamok::embedding::open_session())?;
     // Otherwise, removals could fill the state with empty collections.
     assert_eq!(cluster.call(Queue::<u8>::new("other").pop())?, None);
     assert_eq!(cluster.node(2).collection_kind("other"), None);
@@ -95,7 +99,7 @@ fn a_repeated_call_keeps_its_first_result_also_through_a_snapshot() -> Result {
     let mut cluster = Cluster::with_config(3, |it| {
         (it.state_limit, it.trailing_log_bytes) = (Some(LIMIT), 0);
     })?;
-    let (session, first) = (cluster.call(hamok::open_session())?, Sequence::new(1));
+    let (session, first) = (cluster.call(hamok::embedding::open_session())?, Sequence::new(1));
     let set = |key| SEATS.set(key, 0).in_session(session, Sequence::new(key), first);
     cluster.call(set(1))?;
     fill(&mut cluster, LIMIT + 1000)?;
@@ -125,7 +129,7 @@ fn due_transactions_may_exceed_the_limit_by_a_tenth_and_then_wait() -> Result {
     assert_eq!(cluster.node(2).queue(&FLOOD).len(), 4);
 
     // The end of a process does not wait, and the log does not grow.
-    cluster.call(hamok::end_process())?;
+    cluster.call(hamok::embedding::end_process())?;
     cluster.call(Lock::<()>::new("lock").acquire(()))?;
     let last = cluster.node(1).status().last;
     cluster.advance(LONG);

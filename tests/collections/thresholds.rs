@@ -1,9 +1,8 @@
 //! Limits and budgets that the simulator does not reach, each from both sides.
 
-use hamok::{
-    Cluster, Event, Failure, Jobs, Leases, Map, Queue, Refusal, Schedule, Ticks, Transaction,
-    set_state_limit, take_snapshot,
-};
+use hamok::events::Event;
+use hamok::operating::{set_state_limit, take_snapshot};
+use hamok::{Cluster, Failure, Jobs, Leases, Map, Queue, Refusal, Schedule, Ticks, Transaction};
 
 const SEATS: Map<u64, u64> = Map::new("seats");
 const FLOOD: Queue<Vec<u8>> = Queue::new("flood");

@@ -1,8 +1,10 @@
 //! Transactions over several collections.
 
+use hamok::embedding::{Sequence, open_session};
+use hamok::results::{ConditionFailed, Results};
 use hamok::{
-    Call, Cluster, ConditionFailed, EncodeError, Failure, Jobs, Lock, Map, Queue, Refusal,
-    RemoteMap, Results, Sequence, Ticks, Transaction, open_session,
+    Call, Cluster, EncodeError, Failure, Jobs, Lock, Map, Queue, Refusal, RemoteMap, Ticks,
+    Transaction,
 };
 
 const SEATS: Map<u64, String> = Map::new("seats");

@@ -1,7 +1,8 @@
 //! What an update stores: records in CBOR, renamed fields, values that their type rejects, and deadlines.
 
+use hamok::codecs::Codec;
 use hamok::{
-    Cbor, Cluster, Codec, EncodeError, Failure, Field, Map, Record, Ticks, ValueError, ViewError,
+    Cbor, Cluster, EncodeError, Failure, Field, Map, Record, Ticks, ValueError, ViewError,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

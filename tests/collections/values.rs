@@ -1,9 +1,12 @@
 //! Values of all types and sizes, and names.
 
+use hamok::codecs::Codec;
+use hamok::embedding::{Sequence, open_session};
+use hamok::events::{MapEvent, QueueEvent, RecordEvent};
+use hamok::operating::CollectionKind;
 use hamok::{
-    Cbor, Cluster, Codec, Collection, CollectionKind, EncodeError, Failure, Field, Map, MapEvent,
-    NotExecuted, Queue, QueueEvent, Record, RecordEvent, Sequence, Ticks, ValueError, ViewError,
-    open_session,
+    Cbor, Cluster, Collection, EncodeError, Failure, Field, Map, NotExecuted, Queue, Record, Ticks,
+    ValueError, ViewError,
 };
 use serde::{Deserialize, Serialize};
 

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok::{
-    Bootstrap, Call, Config, Incarnation, Input, Map, Node, NodeId, Output, Queue, RequestId, Ticks,
-};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output, RequestId};
+use hamok::{Call, Config, Map, Node, NodeId, Queue, Ticks};
 use proptest::collection::vec;
 use proptest::prelude::*;
 

@@ -1,9 +1,11 @@
 //! What a bare node reports if its embedder does not keep the persistence contract.
 
-use hamok::{
-    Bootstrap, Cluster, Config, Event, Incarnation, Input, Map, Membership, Node, NodeId, Output,
-    ProblemKind, RequestId, RestoreError, Stored, Ticks, Write,
+use hamok::embedding::{
+    Bootstrap, Incarnation, Input, Output, RequestId, RestoreError, Stored, Write,
 };
+use hamok::events::Event;
+use hamok::operating::{Membership, ProblemKind};
+use hamok::{Cluster, Config, Map, Node, NodeId, Ticks};
 
 use crate::support::group::Group;
 

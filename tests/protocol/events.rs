@@ -7,10 +7,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{
-    Bootstrap, Call, Config, Delivered, Emitted, Emitter, Envelope, Event, Failure, Identity,
-    Incarnation, Input, Node, NodeId, Output, RequestId, Stored, Ticket, Ticks,
+use hamok::embedding::{
+    Bootstrap, Envelope, Identity, Incarnation, Input, Output, RequestId, Stored, Ticket,
 };
+use hamok::events::{Emitted, Event};
+use hamok::results::Delivered;
+use hamok::{Call, Config, Emitter, Failure, Node, NodeId, Ticks};
 use proptest::prelude::*;
 
 const NEWS: Emitter<u64> = Emitter::new("news");
@@ -314,7 +316,7 @@ proptest! {
     fn one_long_tick_equals_many_short_ones_when_events_are_published(
         actions in prop::collection::vec(action(), 0..100),
     ) {
-        let [mut many, mut single] = [false, true].map(|single| World::new(single));
+        let [mut many, mut single] = [false, true].map(World::new);
         for action in &actions {
             many.apply(action);
             single.apply(action);

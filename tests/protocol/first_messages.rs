@@ -1,6 +1,9 @@
 //! The first message between two members arrives, unless the network loses it.
 
-use hamok::{Bootstrap, Emitter, Event, Input, Membership, RequestId, Role, transfer_leadership};
+use hamok::Emitter;
+use hamok::embedding::{Bootstrap, Input, RequestId};
+use hamok::events::Event;
+use hamok::operating::{Membership, Role, transfer_leadership};
 
 use crate::support::group::{Group, config, ends, join};
 

@@ -2,10 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{
-    Admission, Bootstrap, Bytes, Config, Emitter, Envelope, Event, Input, JoinRefusal,
-    MemberChange, Membership, NodeId, Outcome, Ticks, change_members, transfer_leadership,
+use hamok::codecs::Bytes;
+use hamok::embedding::{Admission, Bootstrap, Envelope, Input, Outcome};
+use hamok::events::Event;
+use hamok::operating::{
+    JoinRefusal, MemberChange, Membership, change_members, transfer_leadership,
 };
+use hamok::{Config, Emitter, NodeId, Ticks};
 
 use crate::support::group::{Addresses, Group, config, ends, join};
 
@@ -134,8 +137,8 @@ fn a_member_announces_its_address_to_a_leader_that_has_joined_later() {
     group.start(with_address(2, join(1)));
     group.start(config(3, join(1)));
     group.run(200);
-    group.call(1, hamok::transfer_leadership(Some(NodeId::new(3)))).unwrap();
-    group.call(1, hamok::leave()).unwrap();
+    group.call(1, hamok::operating::transfer_leadership(Some(NodeId::new(3)))).unwrap();
+    group.call(1, hamok::operating::leave()).unwrap();
     group.run(100);
 
     let configuration = group.status(3).configuration;
@@ -161,7 +164,7 @@ fn an_absent_member_returns_to_a_leader_that_has_joined_later() {
     group.run(200);
     assert_eq!(group.status(4).configuration.absent().count(), 1);
     for id in [2, 1] {
-        group.call(id, hamok::leave()).unwrap();
+        group.call(id, hamok::operating::leave()).unwrap();
         group.run(100);
         group.kill(id);
     }

@@ -1,9 +1,11 @@
 //! What nodes report about their leader, what a deposed leader answers, and how leadership moves.
 
-use hamok::{
-    AdminRefusal, Call, Cluster, Event, Fence, FenceCheck, MemberChange, NodeId, NotExecuted,
-    Outcome, Role, Status, Ticks, change_members, join, leave, submit, transfer_leadership,
+use hamok::embedding::{Outcome, submit};
+use hamok::events::Event;
+use hamok::operating::{
+    AdminRefusal, MemberChange, Role, Status, change_members, join, leave, transfer_leadership,
 };
+use hamok::{Call, Cluster, Fence, FenceCheck, NodeId, NotExecuted, Ticks};
 
 use crate::members::Lobby;
 

@@ -6,11 +6,16 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hamok::{
-    AdminRefusal, Bootstrap, Bytes, Call, ChangeRefusal, Config, Envelope, Incarnation, Index,
-    Input, Map, MemberChange, Node, NodeId, NotExecuted, Outcome, Output, Peer, Request, RequestId,
-    Role, Status, Stored, Term, Ticks, Write, change_members, join, leave, transfer_leadership,
+use hamok::codecs::Bytes;
+use hamok::embedding::{
+    Bootstrap, Envelope, Incarnation, Input, Outcome, Output, Peer, Request, RequestId, Stored,
+    Write,
 };
+use hamok::operating::{
+    AdminRefusal, ChangeRefusal, Index, MemberChange, Role, Status, Term, change_members, join,
+    leave, transfer_leadership,
+};
+use hamok::{Call, Config, Map, Node, NodeId, NotExecuted, Ticks};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
@@ -657,7 +662,7 @@ fn a_leader_that_hands_over_announces_the_tick_that_begins_a_waiting_request() {
         lobby.call(3, change_members([MemberChange::Promote(9.into())]));
         while lobby.status(1).transferring_to.is_none() {
             // The successor lacks the last entry, so it is not asked to campaign yet.
-            lobby.call(1, hamok::submit(Vec::new()));
+            lobby.call(1, hamok::embedding::submit(Vec::new()));
             let (_, envelope) = lobby.wire.pop_front().expect("a change is in progress");
             lobby.step(envelope.to().get(), Input::Receive(envelope));
         }
@@ -694,7 +699,7 @@ fn a_node_that_leads_again_admits_nobody_for_a_reply_to_its_earlier_term() {
 fn a_pending_call_of_ready_completes_when_its_removed_node_is_a_member_again() {
     let mut lobby = Lobby::new(3, 0);
     lobby.loses = Box::new(|it| it.kind() == "ReadIndex");
-    let call = lobby.call(3, hamok::ready());
+    let call = lobby.call(3, hamok::embedding::ready());
     lobby.complete(1, change_members([MemberChange::Remove(3.into())]));
     lobby.run(15);
     lobby.loses = Box::new(|_| false);

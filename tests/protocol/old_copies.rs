@@ -1,6 +1,9 @@
 //! A start from an old copy of the file is detected, however the program chooses its numbers.
 
-use hamok::{Config, Event, Incarnation, Map, Membership, Node};
+use hamok::embedding::Incarnation;
+use hamok::events::Event;
+use hamok::operating::Membership;
+use hamok::{Config, Map, Node};
 
 use crate::support::group::{Group, config, join};
 

@@ -1,10 +1,8 @@
 //! The calls of one node take effect in their order, and its reads see them.
 
-use hamok::events::Diagnostic;
-use hamok::{
-    Bootstrap, Call, Config, Event, Failure, Input, Map, NotExecuted, Queue, Request, RequestId,
-    Ticks, Unknown, cancel,
-};
+use hamok::embedding::{Bootstrap, Input, Request, RequestId, cancel};
+use hamok::events::{Diagnostic, Event};
+use hamok::{Call, Config, Failure, Map, NotExecuted, Queue, Ticks, Unknown};
 
 use crate::support::group::{Group, Pending, config, join};
 
@@ -149,7 +147,12 @@ fn the_first_loss_on_a_slow_link_lets_no_call_time_out() {
     }
     group.run(50);
     assert_eq!(group.moves(), Vec::from_iter(0..80));
-    assert!(group.replies.values().all(|it| matches!(it.outcome(), hamok::Outcome::Done { .. })));
+    assert!(
+        group
+            .replies
+            .values()
+            .all(|it| matches!(it.outcome(), hamok::embedding::Outcome::Done { .. }))
+    );
 }
 
 #[test]

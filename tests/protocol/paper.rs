@@ -7,10 +7,9 @@
 //! `4@2` limits the state. `5@2` opens the session of the first node that sends a command.
 
 use crate::support::Cluster;
-use hamok::{
-    Bootstrap, Config, ConfigError, Configuration, EntryId, Incarnation, Index, NodeId, Role, Term,
-    Ticks,
-};
+use hamok::embedding::{Bootstrap, ConfigError, Incarnation};
+use hamok::operating::{Configuration, EntryId, Index, Role, Term};
+use hamok::{Config, NodeId, Ticks};
 
 /// n1 has stepped down and can vote. n2 and n3 are candidates in term 3, each with its own vote.
 const TWO_CANDIDATES: &str = "group 3

@@ -1,6 +1,8 @@
 //! What `Status::problem` reports about the network and the other nodes, and when it reports nothing.
 
-use hamok::{Bootstrap, Config, Incarnation, Map, ProblemKind, Ticks};
+use hamok::embedding::{Bootstrap, Incarnation};
+use hamok::operating::ProblemKind;
+use hamok::{Config, Map, Ticks};
 
 use crate::support::group::{Group, config, ends, join};
 
@@ -108,7 +110,8 @@ fn a_node_reports_a_second_group_that_has_its_id_as_a_member() {
         let other = group.status(1).group.expect("node 1 has a group").to_string();
         assert_reports(&group, 3, ProblemKind::SecondGroup, &[&other, "`Bootstrap::Found`"]);
 
-        let remove = hamok::change_members([hamok::MemberChange::Remove(3.into())]);
+        let remove =
+            hamok::operating::change_members([hamok::operating::MemberChange::Remove(3.into())]);
         group.call(1, remove).expect("the first group works");
         group.run(50);
         assert_quiet(&mut group, 100);

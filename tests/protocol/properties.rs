@@ -4,10 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hamok::{
-    Bootstrap, Config, Envelope, Event, Incarnation, Index, Input, Map, MapEvent, Node, NodeId,
-    Outcome, Output, Preceding, Request, RequestId, Sequence, SessionId, Stored, Ticks, Write,
+use hamok::embedding::{
+    Bootstrap, Envelope, Incarnation, Input, Outcome, Output, Preceding, Request, RequestId,
+    Sequence, SessionId, Stored, Write,
 };
+use hamok::events::{Event, MapEvent};
+use hamok::operating::Index;
+use hamok::{Config, Map, Node, NodeId, Ticks};
 use proptest::prelude::*;
 
 const SCORES: Map<u8, u64> = Map::new("scores");
@@ -140,7 +143,10 @@ impl Cluster {
             requests: 0,
         };
         cluster.settle(60);
-        cluster.request(0, hamok::open_session().into_parts().expect("the request encodes").0);
+        cluster.request(
+            0,
+            hamok::embedding::open_session().into_parts().expect("the request encodes").0,
+        );
         cluster.settle(10);
         let outcome = cluster.outcomes.pop().expect("the group replies");
         let Outcome::Done { index, .. } = outcome else { panic!("{outcome}") };

@@ -2,7 +2,8 @@
 
 use std::error::Error;
 
-use hamok::{Cluster, Config, Emitter, Map, Membership, NodeId, Ticks, join};
+use hamok::operating::{Membership, join};
+use hamok::{Cluster, Config, Emitter, Map, NodeId, Ticks};
 
 const SCORES: Map<u64, u64> = Map::new("scores");
 const CHAT: Emitter<String> = Emitter::new("chat");

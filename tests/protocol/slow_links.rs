@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok::{
-    Bootstrap, Call, Config, Emitter, Envelope, Incarnation, Input, Map, Node, NodeId, Outcome,
-    Output, RequestId, Role, Ticks,
-};
+use hamok::embedding::{Bootstrap, Envelope, Incarnation, Input, Outcome, Output, RequestId};
+use hamok::operating::Role;
+use hamok::{Call, Config, Emitter, Map, Node, NodeId, Ticks};
 
 const VALUES: Map<u8, String> = Map::new("values");
 const NEWS: Emitter<String, u8> = Emitter::new("news");

@@ -11,7 +11,7 @@ const BY_READER: &[&str] =
 const MAX_NAMES_AT_ROOT: usize = 42;
 
 #[test]
-fn the_root_has_few_names_and_each_name_has_one_visible_place() {
+fn the_root_has_few_names_and_each_name_has_one_place() {
     let mut names = visible_names(&read("src/lib.rs"));
     assert!(names.contains(&"Map".to_owned()) && names.len() <= MAX_NAMES_AT_ROOT, "{names:?}");
 
@@ -37,9 +37,8 @@ fn no_two_crates_have_a_module_with_the_same_name() {
     assert!(modules.contains("lobbies;"), "{modules:?}");
 }
 
-/// Returns the names that a file exports with `pub use`, apart from the hidden ones.
+/// Returns the names that a file exports with `pub use`.
 fn visible_names(source: &str) -> Vec<String> {
-    let source = source.replace("#[doc(hidden)]\npub use ", "");
     let mut names = Vec::new();
     for rest in source.split("\npub use ").skip(1) {
         let (path, _) = rest.split_once(';').expect("the statement ends");

@@ -35,7 +35,7 @@ const LIBRARY: &[&[&str]] = &[
     &["calls"],
     &["node"],
     &["clients", "cluster", "describe", "manual", "running_node", "ticker"],
-    &["codecs", "embedding", "events", "operating", "results", "stores", "views"],
+    &["codecs", "embedding", "events", "internal", "operating", "results", "stores", "views"],
     &["lib"],
 ];
 

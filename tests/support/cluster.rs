@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{
-    Bootstrap, Codec, Config, Emitter, EncodeError, Envelope, Incarnation, Input, Lock, Map,
-    NodeId, Output, Peer, Request, RequestId, Role, Status, Stored, Ticks, ValueError, Write,
+use hamok::codecs::Codec;
+use hamok::embedding::{
+    Bootstrap, Envelope, Incarnation, Input, Output, Peer, Request, RequestId, Stored, Write,
 };
+use hamok::operating::{Role, Status};
+use hamok::{Config, Emitter, EncodeError, Lock, Map, NodeId, Ticks, ValueError};
 
 use super::machine::{Machine, Speed};
 use super::network::{Network, Selection};

@@ -4,11 +4,16 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hamok::{
-    Bootstrap, Bytes, Call, Change, Config, Configuration, Envelope, Event, Failure, Incarnation,
-    Input, Map, MapView, Node, NodeId, Output, Preceding, RemoteCall, Reply, Request, RequestId,
-    Role, Status, Stored, Ticket, Ticks, Write, WriteId,
+use hamok::codecs::Bytes;
+use hamok::embedding::{
+    Bootstrap, Envelope, Incarnation, Input, Output, Preceding, Reply, Request, RequestId, Stored,
+    Ticket, Write, WriteId,
 };
+use hamok::events::{Change, Event};
+use hamok::operating::{Configuration, Role, Status};
+use hamok::stores::RemoteCall;
+use hamok::views::MapView;
+use hamok::{Call, Config, Failure, Map, Node, NodeId, Ticks};
 
 use super::store::Store;
 

@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 
-use hamok::{
-    Config, Incarnation, Input, Node, Output, Peer, Preceding, RestoreError, Stored, Ticks, Write,
-    WriteId,
+use hamok::embedding::{
+    Incarnation, Input, Output, Peer, Preceding, RestoreError, Stored, Write, WriteId,
 };
+use hamok::{Config, Node, Ticks};
 
 pub(crate) struct Machine {
     pub(crate) config: Config,

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Envelope, NodeId};
+use hamok::NodeId;
+use hamok::embedding::Envelope;
 
 #[derive(Default)]
 pub(crate) struct Network {

@@ -1,6 +1,8 @@
 //! The external store of the remote map, and the calls to it.
 
-use hamok::{Input, NodeId, RemoteCall, RemoteMap, RemoteResult, Request};
+use hamok::embedding::{Input, Request};
+use hamok::stores::{RemoteCall, RemoteResult};
+use hamok::{NodeId, RemoteMap};
 
 use super::cluster::{Cluster, Text};
 use super::request::only;

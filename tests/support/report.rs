@@ -1,6 +1,8 @@
 //! One-line reports about a node and its disk.
 
-use hamok::{Membership, NodeId, Status, Stored};
+use hamok::NodeId;
+use hamok::embedding::Stored;
+use hamok::operating::{Membership, Status};
 
 pub(super) fn role(status: &Status) -> String {
     let Status { role, term, last, durable, committed, applied, .. } = status;

@@ -1,9 +1,9 @@
 //! Parses the requests of scripts.
 
-use hamok::{
-    Bytes, Call, Collection, Index, MemberChange, Request, Sequence, SessionId, Ticks,
-    change_members, join, leave, open_session, sync, transfer_leadership,
-};
+use hamok::codecs::Bytes;
+use hamok::embedding::{Request, Sequence, SessionId, open_session};
+use hamok::operating::{Index, MemberChange, change_members, join, leave, transfer_leadership};
+use hamok::{Call, Collection, Ticks, sync};
 
 use super::cluster::{Cluster, EMITTER, LOCK, MAP};
 use super::script::{count, node, number};

@@ -93,7 +93,8 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Input, NodeId, Ticks};
+use hamok::embedding::Input;
+use hamok::{NodeId, Ticks};
 
 use super::cluster::{Cluster, EMITTER, LOCK, MAP};
 use super::machine::Speed;

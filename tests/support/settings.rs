@@ -1,6 +1,8 @@
 //! The settings of a node that scripts can change.
 
-use hamok::{Admission, Bytes, Config, Priority, Ticks};
+use hamok::codecs::Bytes;
+use hamok::embedding::{Admission, Priority};
+use hamok::{Config, Ticks};
 
 use super::script::{node, number};
 

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{
-    Bytes, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteFence, RemoteOperation,
-    RemoteOutcome, RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError,
+use hamok::codecs::Bytes;
+use hamok::operating::Index;
+use hamok::stores::{
+    RemoteAction, RemoteAnswer, RemoteCall, RemoteFence, RemoteOperation, RemoteOutcome,
+    RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError,
 };
 
 /// The entries and the fence row of each map.

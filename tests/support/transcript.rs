@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::fmt::{Display, Write};
 
-use hamok::events::Diagnostic;
-use hamok::{Config, Event, NodeId, Output};
+use hamok::embedding::Output;
+use hamok::events::{Diagnostic, Event};
+use hamok::{Config, NodeId};
 
 /// The text, and the kinds of output that it shows.
 pub(crate) struct Transcript {

@@ -55,7 +55,7 @@ async fn start() -> Result<Vec<Node>> {
         node.ready().await?;
     }
 
-    nodes.sort_by_key(|node| node.status().role != hamok::Role::Leader);
+    nodes.sort_by_key(|node| node.status().role != hamok::operating::Role::Leader);
     Ok(nodes)
 }
 

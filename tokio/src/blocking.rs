@@ -3,7 +3,8 @@
 use std::fmt::Display;
 use std::future::ready;
 
-use hamok::{Call, Codec, EncodeAs, Failure, Jobs, Lock, Queue, Transaction, Updatable};
+use hamok::codecs::{Codec, EncodeAs};
+use hamok::{Call, Failure, Jobs, Lock, Queue, Transaction, Updatable};
 use hamok_app::{Job, LockGuard};
 use hamok_server::Quit;
 use tokio::task::unconstrained;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use hamok::{Config, GroupId};
+use hamok::Config;
+use hamok::operating::GroupId;
 use hamok_server::Settings;
 
 use crate::sockets::Resolver;
@@ -224,9 +225,12 @@ impl Builder {
 
     /// Like [`remote_store`](Builder::remote_store), for a store without transactions.
     ///
-    /// Such a store has [weaker guarantees](hamok::PlainStore#guarantees), which the node logs at its first call. Its
+    /// Such a store has [weaker guarantees](hamok::stores::PlainStore#guarantees), which the node logs at its first call. Its
     /// methods must detect lost connections, since the node waits for each result.
-    pub fn plain_store(self, store: impl hamok::PlainStore + Send + Sync + 'static) -> Self {
+    pub fn plain_store(
+        self,
+        store: impl hamok::stores::PlainStore + Send + Sync + 'static,
+    ) -> Self {
         self.remote_store(Plain::new(store))
     }
 }

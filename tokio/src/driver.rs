@@ -9,7 +9,7 @@ use std::task::Poll;
 use std::thread;
 use std::time::Duration;
 
-use hamok_app::panics::contain;
+use hamok_app::internal::panics::contain;
 use hamok_server::os::Disk;
 use hamok_server::{Error, Input, Output, Platform as _, Server};
 use tokio::runtime::Handle;

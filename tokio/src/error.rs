@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use hamok::{ConfigError, Problem, RestoreError};
+use hamok::embedding::{ConfigError, RestoreError};
+use hamok::operating::Problem;
 use hamok_server::Error;
 use hamok_server::disk::DiskError;
 

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | *address* | where other servers connect: the argument of [`Node::builder`] | until the process ends; any server may have it next |
 //! | *seat* | a place in the group: a random [`NodeId`](crate::NodeId) | while the server is a member |
-//! | *data* | the log and votes of a seat: a random [`Incarnation`](hamok::Incarnation) and the id of the group | as long as the data folder, or as the process if there is none |
+//! | *data* | the log and votes of a seat: a random [`Incarnation`](hamok::embedding::Incarnation) and the id of the group | as long as the data folder, or as the process if there is none |
 //! | *process* | one run of a server: a random number | from [`start`] until the node stops |
 //!
 //! Each connection begins with all four, the cluster name and the list of seeds. A server recognises
@@ -28,7 +28,7 @@
 //! | a restored folder starts for the first time, and a seed has another group | the other group | [`start`] fails with `SecondGroup` |
 //! | the seeds of a server without a group lead to two groups | neither | the server joins none and reports `WrongGroup` |
 //!
-//! To *report* a [`Problem`](crate::Problem) means to log one line with the way out, to repeat it at
+//! To *report* a [`Problem`](hamok::operating::Problem) means to log one line with the way out, to repeat it at
 //! least once a minute, and to show it in [`AppNode::status`]. [`AppNode::ready`] returns it if it keeps
 //! the server from becoming ready. The node keeps running, since it may have the last copy of the
 //! data, and continues when the cause is removed.

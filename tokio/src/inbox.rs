@@ -7,7 +7,7 @@ use std::task::{Wake, Waker};
 use std::{fmt, mem};
 
 use futures_util::task::AtomicWaker;
-use hamok_app::panics::shielded;
+use hamok_app::internal::panics::shielded;
 use hamok_server::{Command, Input};
 use tokio::sync::oneshot;
 

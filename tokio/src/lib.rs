@@ -103,15 +103,15 @@
 //! | replace a lost disk | Start the program with the same address and an empty folder. |
 //! | use a service name as the seed | Set [`Builder::max_servers`]. |
 //! | back up, restore, or continue after most disks are lost | Use [the command `hamok`](hamok::manual::operation), or [`admin`]. |
-//! | find out why a server is not ready | Read its log, or [`Status::problem`](hamok::Status::problem). |
+//! | find out why a server is not ready | Read its log, or [`Status::problem`](hamok::operating::Status::problem). |
 //! | make another server the leader | Call [`transfer_leadership`]. |
 //!
 //! A node without data finds its group through the [seeds](Builder::seeds). If it has none except
 //! itself, it creates a new group instead. So list at least two seeds. [`identity`] describes how
 //! servers deal with reused addresses and copied folders.
 //!
-//! [`change_members`]: hamok::change_members
-//! [`transfer_leadership`]: hamok::transfer_leadership
+//! [`change_members`]: hamok::operating::change_members
+//! [`transfer_leadership`]: hamok::operating::transfer_leadership
 //!
 //! A change of the system time has no effect on a node, since it measures time with a monotonic
 //! clock. Only the certificates are checked with the system time.
@@ -193,16 +193,3 @@ pub use crate::tls::clients::PortCertificate;
 pub use crate::tls::{Tls, TlsError};
 #[cfg(feature = "clients")]
 pub use hamok::clients::{AtMost, ClientEvent, Rights};
-
-// These paths are released, so they must keep compiling. The reference shows each name in its module.
-#[doc(hidden)]
-pub use crate::lobbies::{
-    Invitation, InvitationError, LobbyError, LobbyKey, LobbyLoop, LobbyPhase, LobbyPlayer,
-    LobbyRefusal, LobbySplit, LobbyStatus, LobbyTicket, Quit, RecoverError, TicketError,
-};
-#[doc(hidden)]
-pub use hamok::{
-    Codec, EmitterEvent, Fields, GroupId, JobClaim, JobReceipt, JobTicket, JobsEvent, LeaseEvent,
-    LockEvent, LockRequest, MapEvent, MemberChange, MemberRole, Problem, ProblemKind, Pusher,
-    QueueEvent, RecordEvent, RemoteMapEvent, ScheduleEvent, Severity, Status,
-};

@@ -16,7 +16,7 @@ pub use hamok_server::{
     Invitation, InvitationError, KeptMatch, LobbyChanges, LobbyError, LobbyKey, LobbyPhase,
     LobbyPlayer, LobbyRefusal, LobbySplit, LobbyStatus, MatchId, Quit, RecoverError, TicketError,
 };
-// `hamok::Ticket` is another type, and a program may import all names of both crates.
+// `hamok::embedding::Ticket` is another type, and a program may import all names of both crates.
 pub use hamok_server::Ticket as LobbyTicket;
 
 pub use crate::lobby_loop::{LobbyFrame, LobbyLoop};

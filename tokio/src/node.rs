@@ -4,9 +4,10 @@ use std::ops::Deref;
 use std::pin::pin;
 use std::time::Duration;
 
-use hamok::{Call, Failure, MemberRole, NodeId, RunningNode};
+use hamok::operating::MemberRole;
+use hamok::{Call, Failure, NodeId, RunningNode};
 use hamok_app::AppNode;
-use hamok_app::panics::shielded;
+use hamok_app::internal::panics::shielded;
 use hamok_server::{Handle, Quit};
 use tokio::sync::watch;
 

@@ -7,7 +7,8 @@ use std::sync::{Mutex, OnceLock, mpsc};
 use std::thread::{self, ThreadId};
 use std::time::Duration;
 
-use hamok::{Failure, NodeView};
+use hamok::Failure;
+use hamok::views::NodeView;
 use hamok_app::Runtime;
 use hamok_server::os;
 use tokio::runtime::Handle;

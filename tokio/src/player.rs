@@ -98,7 +98,7 @@ impl Builder {
     /// [keeps](hamok::manual::lobbies#kept-matches). It never founds a group.
     ///
     /// Its guards end first, and its pending calls end as `Unknown`. The phase of its node is then
-    /// [`Replaced`](crate::LobbyPhase::Replaced), and [`recover`](crate::Node::recover) returns the next node.
+    /// [`Replaced`](crate::lobbies::LobbyPhase::Replaced), and [`recover`](crate::Node::recover) returns the next node.
     pub fn follows_recovery(mut self) -> Self {
         self.settings.follows_recovery = true;
         self
@@ -222,7 +222,7 @@ impl Node {
     ///
     /// The node begins to stop after two election timeouts, which are 2 seconds by default. On a slow link, it takes up to
     /// twice as long if the others would lose their majority, so hide the window first. An end adds up to a second. It waits
-    /// at most 250 ms for jobs and guards. A [stranded](crate::LobbyPhase::Stranded) player stops at once. Outside a
+    /// at most 250 ms for jobs and guards. A [stranded](crate::lobbies::LobbyPhase::Stranded) player stops at once. Outside a
     /// lobby, this is [`quit`](Node::quit) with these shorter times.
     ///
     /// # Errors

@@ -5,9 +5,10 @@
 
 use std::mem;
 
-use hamok::events::Diagnostic;
-use hamok::{Configuration, Event, NodeId};
-use hamok_app::panics::contain;
+use hamok::NodeId;
+use hamok::events::{Diagnostic, Event};
+use hamok::operating::Configuration;
+use hamok_app::internal::panics::contain;
 use hamok_server::{Level, Server};
 
 /// Writes a line of the server to the log, with the name of its problem if it has one.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::{Buf, Bytes, BytesMut};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use hamok_app::panics::contain;
+use hamok_app::internal::panics::contain;
 use hamok_server::{Cause, Connection, Input, Lookup};
 use tokio::io::{AsyncReadExt, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, lookup_host};

@@ -4,7 +4,7 @@ use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use hamok_app::panics::{contain, shielded};
+use hamok_app::internal::panics::{contain, shielded};
 use hamok_server::os::Disk;
 use hamok_server::{Command, Input, LobbyKey, Platform as _, Server};
 use tokio::runtime::Handle;

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::Index;
+use hamok::operating::Index;
 
 #[derive(Debug, Default)]
 pub(crate) struct Acquisitions {

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use futures_util::future::BoxFuture;
-use hamok::{Demand, Failure, Reply, Request};
+use hamok::Failure;
+use hamok::embedding::{Demand, Reply, Request};
 
 use super::pops::PopPermit;
 use super::retry::Persistence;

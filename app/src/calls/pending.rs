@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use hamok::{Demand, Failure, NotExecuted, Reply, Request, Ticks, WaitsFor};
+use hamok::embedding::{Demand, Reply, Request, WaitsFor};
+use hamok::{Failure, NotExecuted, Ticks};
 
 use super::pops::PopPermit;
 use super::retry::Persistence;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{iter, mem};
 
-use hamok::{
-    Failure, NotExecuted, Outcome, RecentMap, Reply, Request, RequestId, Ticks, Unknown, cancel,
-};
+use hamok::embedding::{Outcome, Reply, Request, RequestId, cancel};
+use hamok::internal::RecentMap;
+use hamok::{Failure, NotExecuted, Ticks, Unknown};
 
 use super::inbox::{Origin, Submitted};
 use super::interruption::Interruption;

@@ -8,9 +8,10 @@ use std::panic::Location;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use hamok::{
-    Call, Collection, Failure, Index, JobClaim, JobReceipt, Jobs, Lock, LockRequest, Node,
-};
+use hamok::embedding::JobClaim;
+use hamok::operating::Index;
+use hamok::results::{JobReceipt, LockRequest};
+use hamok::{Call, Collection, Failure, Jobs, Lock, Node};
 
 use crate::calls::interruption::Interruption;
 use crate::support::watch::{Watch, locked};

@@ -7,9 +7,10 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use hamok::{
-    Call, Denial, Failure, Index, JobClaim, JobReceipt, Jobs, NotExecuted, Refusal, Unknown, sync,
-};
+use hamok::embedding::JobClaim;
+use hamok::operating::Index;
+use hamok::results::{Denial, JobReceipt};
+use hamok::{Call, Failure, Jobs, NotExecuted, Refusal, Unknown, sync};
 
 use super::holding::{End, Holding, Subject};
 use super::state::User;

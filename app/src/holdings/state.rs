@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::Index;
+use hamok::operating::Index;
 
 use super::holding::{Holding, StoppedWorkers};
 use crate::support::watch::Watch;

@@ -11,7 +11,10 @@ use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use hamok::clients::ClientEvent;
-use hamok::{Event, Failure, Index, NotExecuted, Reply, Request, RequestId, Status, Unknown};
+use hamok::embedding::{Reply, Request, RequestId};
+use hamok::events::Event;
+use hamok::operating::{Index, Status};
+use hamok::{Failure, NotExecuted, Unknown};
 
 use super::caller::Caller;
 use super::client_log::ClientLog;

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use hamok::{Call, Failure, Node, Status};
+use hamok::operating::Status;
+use hamok::{Call, Failure, Node};
 
 use crate::calls::retry::Persistence;
 use crate::node::AppNode;

@@ -7,7 +7,11 @@ use std::task::Waker;
 use std::time::Duration;
 
 use hamok::clients::{Client, ClientInput, ClientOutput};
-use hamok::{Bootstrap, Config, Event, Failure, Incarnation, Node, NodeId, NodeView, Status};
+use hamok::embedding::{Bootstrap, Incarnation};
+use hamok::events::Event;
+use hamok::operating::Status;
+use hamok::views::NodeView;
+use hamok::{Config, Failure, Node, NodeId};
 
 use super::backend::Backend;
 use super::platform::Platform;

@@ -10,7 +10,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use hamok::NodeView;
+use hamok::views::NodeView;
 
 use crate::support::watch::locked;
 

@@ -3,7 +3,9 @@
 use std::panic::RefUnwindSafe;
 use std::time::Duration;
 
-use hamok::{Failure, NodeView, Status};
+use hamok::Failure;
+use hamok::operating::Status;
+use hamok::views::NodeView;
 
 use crate::support::tasks::Runtime;
 

@@ -7,7 +7,10 @@ use std::time::Duration;
 use std::{fmt, mem};
 
 use hamok::clients::Gateway;
-use hamok::{Failure, Input, Node, NodeView, Output, Status, Ticker};
+use hamok::embedding::{Input, Output, Ticker};
+use hamok::operating::Status;
+use hamok::views::NodeView;
+use hamok::{Failure, Node};
 
 use super::backend::Backend;
 use super::frames::{Frames, State};

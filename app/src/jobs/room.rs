@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use hamok::{Collection, Failure, Jobs, Problem, ProblemKind, Refusal, RoomFor};
+use hamok::internal::RoomFor;
+use hamok::operating::{Problem, ProblemKind};
+use hamok::{Collection, Failure, Jobs, Refusal};
 
 use super::state::Shortage;
 use crate::calls::retry::{Persistence, delay_up_to};

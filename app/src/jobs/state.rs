@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use hamok::{Config, JobReceipt, Jobs, Problem, Pusher};
+use hamok::operating::Problem;
+use hamok::results::{JobReceipt, Pusher};
+use hamok::{Config, Jobs};
 
 use crate::support::reports::Reports;
 use crate::support::semaphore::Semaphore;

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use hamok::{
-    Collection, Failure, JobReceipt, Jobs, Outcome, Pusher, Refusal, Reply, Request, RoomFor,
-    SentResult,
-};
+use hamok::embedding::{Outcome, Reply, Request};
+use hamok::internal::{RoomFor, SentResult};
+use hamok::results::{JobReceipt, Pusher};
+use hamok::{Collection, Failure, Jobs, Refusal};
 
 use super::room::await_room;
 use super::state::{Answering, Waiters};

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use hamok::{
-    ClaimedJob, Codec, Collection, Failure, Fence, JobClaim, JobId, JobReceipt, Jobs, NotExecuted,
-    Pusher, Unknown, ValueError,
-};
+use hamok::codecs::Codec;
+use hamok::embedding::JobClaim;
+use hamok::results::{ClaimedJob, JobReceipt, Pusher};
+use hamok::{Collection, Failure, Fence, JobId, Jobs, NotExecuted, Unknown, ValueError};
 
 use super::storing::Registered;
 use crate::holdings::holding::{End, Holding, Subject};

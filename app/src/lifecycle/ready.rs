@@ -4,7 +4,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{Failure, MemberRole, Status};
+use hamok::Failure;
+use hamok::operating::{MemberRole, Status};
 
 use crate::calls::retry::Persistence;
 use crate::polls::conditions::Condition;
@@ -31,7 +32,7 @@ pub(crate) async fn ready(shared: &Arc<Shared>) -> Result<(), Failure> {
 
 async fn become_ready(shared: &Shared) -> Result<(), Failure> {
     loop {
-        shared.call(hamok::ready(), Persistence::Retry).await?;
+        shared.call(hamok::embedding::ready(), Persistence::Retry).await?;
         // A node that has lost its data does not vote until the group has replaced it.
         if !will_vote(&shared.host.status()) || shared.host.gets_no_vote() {
             return Ok(());

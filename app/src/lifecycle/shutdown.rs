@@ -8,7 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join3;
-use hamok::{CollectionKind, Failure, end_process, remove_owned_entries};
+use hamok::Failure;
+use hamok::embedding::{end_process, remove_owned_entries};
+use hamok::operating::CollectionKind;
 
 use crate::calls::retry::Persistence::{Always, Retry};
 use crate::holdings::holding::{End, Holding};

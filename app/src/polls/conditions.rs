@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use event_listener::EventListener;
-use hamok::Index;
+use hamok::operating::Index;
 
 use super::obstacles::obstacle;
 use crate::shared::Shared;

@@ -1,6 +1,6 @@
 //! The problems with which a node cannot become ready.
 
-use hamok::{Problem, ProblemKind, Status};
+use hamok::operating::{Problem, ProblemKind, Status};
 
 /// Returns the problem of a node if waiting cannot make it ready.
 pub(crate) fn obstacle(status: Status) -> Option<Problem> {

@@ -13,11 +13,12 @@ use std::{iter, mem};
 use futures_channel::oneshot;
 use futures_util::FutureExt;
 use futures_util::future::{Either, maybe_done, select};
-use hamok::describe::UntypedCall;
-use hamok::{
-    Codec, Collection, Denial, Failure, KeySpan, NotExecuted, Outcome, Queue, Reply, Request,
-    Unknown, ViewError,
-};
+use hamok::codecs::Codec;
+use hamok::embedding::{Outcome, Reply, Request};
+use hamok::internal::KeySpan;
+use hamok::internal::describe::UntypedCall;
+use hamok::results::Denial;
+use hamok::{Collection, Failure, NotExecuted, Queue, Unknown, ViewError};
 
 use super::state::{Key, Popped, WaitQueue, Waiter};
 use crate::calls::inbox::Origin;

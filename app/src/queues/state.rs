@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
-use hamok::{Failure, Index, Reply};
+use hamok::Failure;
+use hamok::embedding::Reply;
+use hamok::operating::Index;
 
 use crate::calls::pops::{PopCount, PopPermit};
 use crate::support::panics::Sender;

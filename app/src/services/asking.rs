@@ -3,10 +3,10 @@
 use std::fmt::{self, Display};
 use std::time::Duration;
 
-use hamok::{
-    Call, Codec, Collection, EncodeAs, Failure, JobReceipt, JobResult, JobTicket, NotExecuted,
-    Refusal, RoomFor, Service, Unknown,
-};
+use hamok::codecs::{Codec, EncodeAs};
+use hamok::internal::RoomFor;
+use hamok::results::{JobReceipt, JobResult, JobTicket};
+use hamok::{Call, Collection, Failure, NotExecuted, Refusal, Service, Unknown};
 
 use crate::calls::retry::delay;
 use crate::node::AppNode;

@@ -6,10 +6,10 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use hamok::{
-    Call, Codec, Collection, Denial, EncodeAs, Failure, JobTicket, NotExecuted, Refusal,
-    RequestState, RoomFor, Service, Ticks,
-};
+use hamok::codecs::{Codec, EncodeAs};
+use hamok::internal::RoomFor;
+use hamok::results::{Denial, JobTicket, RequestState};
+use hamok::{Call, Collection, Failure, NotExecuted, Refusal, Service, Ticks};
 
 use super::waits::PAUSE_FOR_RATE;
 use crate::calls::inbox::Origin;

@@ -13,10 +13,10 @@ use std::time::Duration;
 use futures_util::future::{Either, select};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use hamok::{
-    Codec, Collection, EncodeAs, Failure, JobId, JobReceipt, NotExecuted, RoomFor, Service,
-    ServiceLimits,
-};
+use hamok::codecs::{Codec, EncodeAs};
+use hamok::internal::{RoomFor, ServiceLimits};
+use hamok::results::JobReceipt;
+use hamok::{Collection, Failure, JobId, NotExecuted, Service};
 
 use crate::calls::retry::Persistence;
 use crate::jobs::state::Answering;

@@ -10,7 +10,9 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{Either, maybe_done, select};
-use hamok::{Call, Denial, Failure, JobTicket, NotExecuted, RoomFor, Ticks};
+use hamok::internal::RoomFor;
+use hamok::results::{Denial, JobTicket};
+use hamok::{Call, Failure, NotExecuted, Ticks};
 
 use crate::calls::retry::delay;
 use crate::jobs::room::{await_room, shared_interval};

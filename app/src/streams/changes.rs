@@ -9,10 +9,15 @@ use std::task::{Context, Poll};
 
 use futures_util::{FutureExt, Stream};
 use hamok::clients::Goodbye;
+use hamok::codecs::Codec;
+use hamok::events::{
+    Change, Emission, Emitted, EmitterEvent, Event, JobsEvent, LeaseEvent, LockEvent, MapEvent,
+    QueueEvent, RecordEvent, RemoteMapEvent, ScheduleEvent,
+};
+use hamok::internal::KeySpan;
+use hamok::operating::Index;
 use hamok::{
-    Change, Codec, Collection, Emission, Emitted, Emitter, EmitterEvent, Event, Index, Jobs,
-    JobsEvent, KeySpan, LeaseEvent, Leases, Lock, LockEvent, Map, MapEvent, MapPrefix, Queue,
-    QueueEvent, Record, RecordEvent, RemoteMap, RemoteMapEvent, Schedule, ScheduleEvent,
+    Collection, Emitter, Jobs, Leases, Lock, Map, MapPrefix, Queue, Record, RemoteMap, Schedule,
     ValueError,
 };
 

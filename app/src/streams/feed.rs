@@ -5,8 +5,8 @@ use std::hash::{Hash, Hasher};
 use std::sync::{Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
-use hamok::Index;
 use hamok::clients::Goodbye;
+use hamok::operating::Index;
 
 use crate::support::panics::{Contained, contained};
 use crate::support::watch::locked;

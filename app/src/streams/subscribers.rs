@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use hamok::JobId;
 use hamok::clients::{ClientEvent, Coverage, Goodbye};
-use hamok::{Change, Emission, Event, JobId, KeySpan};
+use hamok::events::{Change, Emission, Event};
+use hamok::internal::KeySpan;
 
 use super::feed::{Capacity, Feed, Gap};
 use super::topics::{Reader, Topics};

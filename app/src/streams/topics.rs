@@ -6,7 +6,7 @@ use std::mem;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};
 
-use hamok::{KeySpan, SpanSet};
+use hamok::internal::{KeySpan, SpanSet};
 
 use super::feed::{Capacity, Feed};
 use crate::support::watch::locked;

@@ -8,8 +8,12 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::time::Duration;
 
-use hamok::describe::{ReadObserver, UntypedCall};
-use hamok::{Change, Emission, Event, Failure, Index, JobId, Node, NodeView, Outcome};
+use hamok::embedding::Outcome;
+use hamok::events::{Change, Emission, Event};
+use hamok::internal::describe::{ReadObserver, UntypedCall};
+use hamok::operating::Index;
+use hamok::views::NodeView;
+use hamok::{Failure, JobId, Node};
 
 /// Receives what the code on its thread does. Its functions must not use an [`AppNode`](crate::AppNode).
 #[derive(Debug)]

@@ -77,7 +77,9 @@ mod tests {
     use std::time::Duration;
 
     use futures_util::{FutureExt, TryStreamExt};
-    use hamok::{Bootstrap, Config, Incarnation, Input, Map, MapEvent, Node, NodeId, Output};
+    use hamok::embedding::{Bootstrap, Incarnation, Input, Output};
+    use hamok::events::MapEvent;
+    use hamok::{Config, Map, Node, NodeId};
 
     use super::*;
     use crate::{Runner, Settings};

@@ -7,10 +7,11 @@ use std::thread;
 use std::time::Duration;
 
 use futures_util::future::{Either, select};
-use hamok::describe::UntypedCall;
-use hamok::update_parts::line::BATCH_TIME;
-use hamok::update_parts::{Batch, Subject};
-use hamok::{EncodeAs, Failure, NotExecuted, Transaction, Unknown, Updatable};
+use hamok::codecs::EncodeAs;
+use hamok::internal::describe::UntypedCall;
+use hamok::internal::update_parts::line::BATCH_TIME;
+use hamok::internal::update_parts::{Batch, Subject};
+use hamok::{Failure, NotExecuted, Transaction, Unknown, Updatable};
 
 use super::committer::Committer;
 use super::lines::{Ending, Function, Line, Proposal, Run};
@@ -75,7 +76,7 @@ impl AppNode {
     /// # Many callers
     /// The process applies its waiting functions for one key in turn, and commits them together if their handles are equal. Such
     /// a *batch* emits one event. Each function decodes and encodes the whole value, and each commit contains it twice. The
-    /// [limit of the state](hamok::set_state_limit) applies to a commit as a whole, so it may admit an update that it would refuse alone.
+    /// [limit of the state](hamok::operating::set_state_limit) applies to a commit as a whole, so it may admit an update that it would refuse alone.
     ///
     /// The functions of a batch run while one of its futures is polled, and never on the thread of the node. So a slow function
     /// delays that task, and the later updates of its key. A batch takes no further function after 250 ms.
@@ -94,8 +95,8 @@ impl AppNode {
     /// Turns do not help against plain writes, against the updates of limited clients, or if the function takes longer than a turn.
     /// A limited client gets no turn. An update that keeps losing for one of these reasons pauses for up to 3.2 s between its
     /// attempts, and **may never end**. After a few seconds, the process logs a warning, and its [status](AppNode::status) has the
-    /// problem [`UpdateConflicts`](hamok::ProblemKind::UpdateConflicts). Use [`timeout`](AppNode::timeout) to give up.
-    /// [`Counters::update_conflicts`](hamok::Counters::update_conflicts) counts all conflicts.
+    /// problem [`UpdateConflicts`](hamok::operating::ProblemKind::UpdateConflicts). Use [`timeout`](AppNode::timeout) to give up.
+    /// [`Counters::update_conflicts`](hamok::operating::Counters::update_conflicts) counts all conflicts.
     ///
     /// # Errors
     /// Like [`retry`](AppNode::retry). [`Failure::Unknown`] ends the whole batch. These failures have no effect:

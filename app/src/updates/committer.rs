@@ -10,12 +10,12 @@ use event_listener::IntoNotification;
 use futures_channel::oneshot;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use hamok::update_parts::line::{self, Facts, Guard, Input, Output, Settings, Span};
-use hamok::update_parts::{Batch, State, Subject, Verdict};
-use hamok::{
-    Call, ConditionFailed, Denial, EncodeError, Failure, NotExecuted, Outcome, Refusal, Results,
-    SentResult,
-};
+use hamok::embedding::Outcome;
+use hamok::internal::SentResult;
+use hamok::internal::update_parts::line::{self, Facts, Guard, Input, Output, Settings, Span};
+use hamok::internal::update_parts::{Batch, State, Subject, Verdict};
+use hamok::results::{ConditionFailed, Denial, Results};
+use hamok::{Call, EncodeError, Failure, NotExecuted, Refusal};
 
 use super::lines::{Ending, Line, Proposal, Run};
 use super::turns::Turns;

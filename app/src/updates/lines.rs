@@ -5,8 +5,10 @@ use std::sync::{Arc, Mutex, Weak};
 
 use event_listener::Event;
 use futures_channel::oneshot;
-use hamok::update_parts::{Batch, LineId, Queue as Turns, Subject};
-use hamok::{Failure, NotExecuted, Outcome, SentResult, Unknown};
+use hamok::embedding::Outcome;
+use hamok::internal::SentResult;
+use hamok::internal::update_parts::{Batch, LineId, Queue as Turns, Subject};
+use hamok::{Failure, NotExecuted, Unknown};
 
 use super::warnings::{Key, Warnings};
 use crate::support::panics::{Sender, contained};

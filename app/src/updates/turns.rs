@@ -10,9 +10,10 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use hamok::codecs::Bytes;
-use hamok::update_parts::line::{Facts, Input, Standing};
-use hamok::update_parts::{LineId, Queue, Subject};
-use hamok::{Call, Failure, Lock, LockRequest, Ticks};
+use hamok::internal::update_parts::line::{Facts, Input, Standing};
+use hamok::internal::update_parts::{LineId, Queue, Subject};
+use hamok::results::LockRequest;
+use hamok::{Call, Failure, Lock, Ticks};
 
 use crate::calls::retry::Persistence::{self, Once, Retry};
 use crate::holdings::holding::{self, End};

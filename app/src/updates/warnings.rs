@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hamok::update_parts::line::Cause;
-use hamok::{Problem, ProblemKind, Status};
+use hamok::internal::update_parts::line::Cause;
+use hamok::operating::{Problem, ProblemKind, Status};
 
 use crate::support::reports::Reports;
 

@@ -4,9 +4,10 @@ use std::any::Any;
 use std::fmt::Debug;
 
 use futures_util::future::LocalBoxFuture;
+use hamok::embedding::{RequestId, Sequence};
+use hamok::operating::MemberChange;
 use hamok::{
-    Ascending, Call, Collection, Condition, Failure, Map, MemberChange, Node, NodeId, Queue,
-    RequestId, Sequence, Ticks, Transaction,
+    Ascending, Call, Collection, Condition, Failure, Map, Node, NodeId, Queue, Ticks, Transaction,
 };
 use hamok_app::AppNode;
 
@@ -252,7 +253,7 @@ fn jobs(&Context { dice, ids, view }: &Context<'_>) -> Option<Drawn> {
         JOBS.claim(2, LONG),
         JOBS.try_claim(1, dice.ticks()),
         JOBS.claim_for_worker(LONG),
-        JOBS.read_room(hamok::RoomFor::Request),
+        JOBS.read_room(hamok::internal::RoomFor::Request),
         JOBS.release(dice.recent(&ids.claims)?),
         JOBS.complete(receipt()?),
         SERVICE.ask(dice.key()),
@@ -352,7 +353,7 @@ fn manage(dice: &Dice, collection: &impl Collection) -> Option<Drawn> {
         collection.ready(),
         collection.drop_collection(),
         collection.drop_if_empty(),
-        hamok::clear_collection(collection.name(), collection.kind()).ok()??,
+        hamok::operating::clear_collection(collection.name(), collection.kind()).ok()??,
     )
 }
 
@@ -362,14 +363,14 @@ fn process(&Context { dice, ids, .. }: &Context<'_>) -> Option<Drawn> {
     one_of!(
         dice,
         hamok::sync(),
-        hamok::ready(),
-        hamok::submit(vec![1]),
-        hamok::open_session(),
+        hamok::embedding::ready(),
+        hamok::embedding::submit(vec![1]),
+        hamok::embedding::open_session(),
         update().in_session(dice.recent(&ids.sessions)?, Sequence::new(1 + dice.key()), first),
-        hamok::remove_owned_entries(),
-        hamok::end_process(),
+        hamok::embedding::remove_owned_entries(),
+        hamok::embedding::end_process(),
         hamok::clients::close_session(),
-        hamok::cancel(RequestId::new(1 << 40)),
+        hamok::embedding::cancel(RequestId::new(1 << 40)),
     )
 }
 
@@ -389,13 +390,13 @@ fn mistake(&Context { dice, .. }: &Context<'_>) -> Option<Drawn> {
 pub(crate) fn for_members(&Context { dice, .. }: &Context<'_>) -> Option<Drawn> {
     one_of!(
         dice,
-        hamok::join(true),
-        hamok::leave(),
-        hamok::change_members([MemberChange::Remove(NodeId::new(7))]),
-        hamok::transfer_leadership(None),
-        hamok::set_state_limit(None),
-        hamok::take_snapshot(),
-        hamok::stop(),
+        hamok::operating::join(true),
+        hamok::operating::leave(),
+        hamok::operating::change_members([MemberChange::Remove(NodeId::new(7))]),
+        hamok::operating::transfer_leadership(None),
+        hamok::operating::set_state_limit(None),
+        hamok::operating::take_snapshot(),
+        hamok::embedding::stop(),
         QUEUE.close(),
         QUEUE.reopen(),
         NEWS.update_metadata("a", 1, 0),

@@ -4,9 +4,11 @@ use std::iter::from_fn;
 
 use futures_util::future::{join, join_all};
 use hamok::clients::{AtMost, Goodbye, Rights};
+use hamok::codecs::Codec;
+use hamok::events::MapEvent;
 use hamok::{
-    Ascending, Cbor, Codec, Collection, EncodeError, Failure, Map, MapEvent, NotExecuted,
-    Transaction, ValueError, ViewError,
+    Ascending, Cbor, Collection, EncodeError, Failure, Map, NotExecuted, Transaction, ValueError,
+    ViewError,
 };
 use hamok_app::Missed;
 

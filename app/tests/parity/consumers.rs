@@ -7,7 +7,8 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use hamok::NotExecuted::{ClientRefused, Denied, UserChanged};
 use hamok::clients::Rights;
-use hamok::{Cbor, Collection, Denial, Failure, Map, Queue, Refusal, ValueError};
+use hamok::results::Denial;
+use hamok::{Cbor, Collection, Failure, Map, Queue, Refusal, ValueError};
 use hamok_app::{AppNode, Pending};
 
 use crate::group::{Group, trusted};

@@ -2,10 +2,11 @@
 
 use std::cell::Cell;
 
+use hamok::embedding::{JobClaim, SessionId};
+use hamok::results::{JobTicket, LockRequest, StoredValue};
 use hamok::{
-    Ascending, Cbor, Emitter, Field, JobClaim, JobId, JobTicket, Jobs, Lease, Leases, Lock,
-    LockRequest, Map, MapPrefix, Queue, Record, RemoteMap, Schedule, Service, SessionId,
-    StoredValue, Ticks,
+    Ascending, Cbor, Emitter, Field, JobId, Jobs, Lease, Leases, Lock, Map, MapPrefix, Queue,
+    Record, RemoteMap, Schedule, Service, Ticks,
 };
 use serde::{Deserialize, Serialize};
 

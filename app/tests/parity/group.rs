@@ -12,9 +12,10 @@ use hamok::clients::{
     Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput, GatewaySettings,
     Rights,
 };
-use hamok::{
-    Bootstrap, Call, Config, Failure, Incarnation, Input, Node, NodeId, NodeView, Output, Status,
-};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output};
+use hamok::operating::Status;
+use hamok::views::NodeView;
+use hamok::{Call, Config, Failure, Node, NodeId};
 use hamok_app::{AppNode, ClientRunner, Platform, Runner, Settings};
 
 use crate::store::Store;

@@ -10,7 +10,8 @@ use std::fs;
 use std::iter::from_fn;
 use std::path::Path;
 
-use hamok::{Call, Emitter, Index, Node};
+use hamok::operating::Index;
+use hamok::{Call, Emitter, Node};
 use hamok_app::{AppNode, EmittedEvents, Missed, Observe};
 
 use crate::calls::{self, Context, FAMILIES, Family, Outcome};

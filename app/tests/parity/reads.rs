@@ -1,6 +1,7 @@
 //! Every local read.
 
-use hamok::{Ascending, CollectionKind, Node};
+use hamok::operating::CollectionKind;
+use hamok::{Ascending, Node};
 
 use crate::data::*;
 

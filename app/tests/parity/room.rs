@@ -7,9 +7,8 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::{Either, join, join_all, select};
 use hamok::clients::{AtMost, Rights};
-use hamok::{
-    Failure, Jobs, Map, NotExecuted, ProblemKind, Service, Ticks, Transaction, set_state_limit,
-};
+use hamok::operating::{ProblemKind, set_state_limit};
+use hamok::{Failure, Jobs, Map, NotExecuted, Service, Ticks, Transaction};
 use hamok_app::{AppNode, Job, RequestError};
 
 use crate::group::{Group, trusted};

@@ -8,9 +8,8 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::{Either, join, join_all, select};
 use hamok::clients::{AtMost, Rights};
-use hamok::{
-    Collection, Denial, Failure, Jobs, Map, NotExecuted, RequestState, Service, Ticks, Transaction,
-};
+use hamok::results::{Denial, RequestState};
+use hamok::{Collection, Failure, Jobs, Map, NotExecuted, Service, Ticks, Transaction};
 use hamok_app::{AppNode, AskError, Job, RequestError};
 
 use crate::group::{Group, trusted};
@@ -307,7 +306,7 @@ fn without_room_only_the_storing_is_repeated_and_new_asks_wait() {
     let mut group = Group::new(0);
     let member = group.member.clone();
     let tickets = [(); 2].map(|()| group.on_member(TEXTS.ask(9_000)));
-    group.on_member(hamok::set_state_limit(Some(10_000)));
+    group.on_member(hamok::operating::set_state_limit(Some(10_000)));
     group.on_member(FILES.set(0, "x".repeat(20_000)));
 
     let runs = Cell::new(0);
@@ -322,7 +321,7 @@ fn without_room_only_the_storing_is_repeated_and_new_asks_wait() {
     let mut asked = pin!(member.ask(&TEXTS, 3));
     assert_eq!(group.wait(member.timeout(Duration::from_secs(1), &mut asked)), None);
 
-    group.on_member(hamok::set_state_limit(None));
+    group.on_member(hamok::operating::set_state_limit(None));
     let all = join_all(tickets.map(|ticket| member.result_of(&TEXTS, ticket)));
     let Either::Left((results, _)) = group.wait(select(pin!(join(all, asked)), worker)) else {
         panic!("the worker has ended");

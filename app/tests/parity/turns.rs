@@ -4,7 +4,8 @@ use std::pin::pin;
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use hamok::{Collection, Map, ProblemKind, Queue, Ticks, Updatable, set_state_limit};
+use hamok::operating::{ProblemKind, set_state_limit};
+use hamok::{Collection, Map, Queue, Ticks, Updatable};
 use hamok_app::AppNode;
 
 use crate::group::{Group, trusted};

@@ -9,9 +9,10 @@ use futures_util::future::{join, join_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use hamok::clients::{AtMost, Rights};
+use hamok::operating::set_state_limit;
 use hamok::{
     Cbor, EncodeError, Failure, Field, Jobs, Map, NotExecuted, Queue, Record, Refusal, Ticks,
-    Transaction, Unknown, set_state_limit,
+    Transaction, Unknown,
 };
 use hamok_app::AppNode;
 use serde::{Deserialize, Serialize};

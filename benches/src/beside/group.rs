@@ -17,7 +17,8 @@ use hamok::clients::{
     Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput, GatewaySettings,
     Rights,
 };
-use hamok::{Bootstrap, Call, Config, Incarnation, Input, Node, NodeId, Output, WriteId};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output, WriteId};
+use hamok::{Call, Config, Node, NodeId};
 use hamok_app::{AppNode, ClientRunner, Platform, Runner, Settings};
 
 use super::signal::Signals;

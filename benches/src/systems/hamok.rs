@@ -1,6 +1,7 @@
 //! hamok with its default configuration, except for a larger window and more pending requests.
 
-use hamok::{Bytes, Map};
+use hamok::Map;
+use hamok::codecs::Bytes;
 
 use super::{Group, NODES, Transport};
 use crate::nodes::{Disk, Nodes};

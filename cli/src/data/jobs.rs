@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use hamok::describe::Type;
-use hamok::{Codec, Collection, EncodeError, JobId, JobState, JobStatus, Jobs, ValueError};
+use hamok::codecs::Codec;
+use hamok::internal::describe::Type;
+use hamok::results::{JobState, JobStatus};
+use hamok::{Collection, EncodeError, JobId, Jobs, ValueError};
 use serde_json::{Value, json};
 
 use crate::connection::{Connection, Servers};

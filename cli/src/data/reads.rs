@@ -1,7 +1,8 @@
 //! `get` and `count`.
 
 use clap::Args;
-use hamok::{CollectionKind, Queue, Refusal};
+use hamok::operating::CollectionKind;
+use hamok::{Queue, Refusal};
 use serde_json::json;
 
 use super::output::Format;

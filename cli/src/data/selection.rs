@@ -6,7 +6,9 @@
 
 use clap::Args;
 use futures_util::future::join_all;
-use hamok::{Cbor, Collection, Denial, MapPrefix, NotExecuted, TupleCodec, ViewError};
+use hamok::codecs::TupleCodec;
+use hamok::results::Denial;
+use hamok::{Cbor, Collection, MapPrefix, NotExecuted, ViewError};
 
 use super::target::Target;
 use crate::connection::{Connection, Outcome};

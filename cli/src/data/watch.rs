@@ -3,7 +3,7 @@
 use std::io;
 
 use clap::Args;
-use hamok::MapEvent;
+use hamok::events::MapEvent;
 use hamok_tokio::Missed;
 use serde_json::{Value, json};
 

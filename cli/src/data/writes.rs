@@ -1,7 +1,8 @@
 //! `set`, `delete` and `add`.
 
 use clap::Args;
-use hamok::{Cbor, Codec, CounterCodec, EncodeError, Map, Shape, ValueError};
+use hamok::codecs::{Codec, CounterCodec, Shape};
+use hamok::{Cbor, EncodeError, Map, ValueError};
 use serde_json::json;
 
 use super::expiry::Lifetime;

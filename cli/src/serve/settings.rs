@@ -4,7 +4,8 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use clap::{Args, value_parser};
-use hamok::{Config, ConfigError, Ticks};
+use hamok::embedding::ConfigError;
+use hamok::{Config, Ticks};
 use hamok_tokio::{Builder, ClientPort};
 
 #[derive(Args, Clone, Copy)]

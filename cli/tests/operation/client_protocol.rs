@@ -8,7 +8,8 @@ use cbor4ii::core::Value as Item;
 use cbor4ii::core::dec::Decode;
 use cbor4ii::core::utils::SliceReader;
 use hamok::clients::{Client, ClientInput, ClientOutput};
-use hamok::{Cbor, Collection, Map, RequestId};
+use hamok::embedding::RequestId;
+use hamok::{Cbor, Collection, Map};
 
 use crate::support::*;
 
@@ -144,13 +145,13 @@ fn the_client_of_rust_exchanges_the_bytes_of_the_example() -> Result {
             sent.push((true, frame.to_vec()));
         } else if let ClientOutput::Reply(reply) = output {
             last_reply = Some(reply);
-        } else if let ClientOutput::Event(hamok::Event::Changed(change)) = output {
+        } else if let ClientOutput::Event(hamok::events::Event::Changed(change)) = output {
             changes.extend(SCORES.event(&change).transpose()?);
         }
     }
     assert_eq!(sent, frames.into_iter().filter(|it| it.0).collect::<Vec<_>>());
     assert_eq!(ticket.redeem(last_reply.ok_or("no reply")?)?, None);
-    assert_eq!(changes, [hamok::MapEvent::Insert { key: "ada".into(), value: 7 }]);
+    assert_eq!(changes, [hamok::events::MapEvent::Insert { key: "ada".into(), value: 7 }]);
     Ok(())
 }
 

@@ -4,7 +4,8 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Command;
 
-use hamok::{Bytes, Cbor, Codec, EncodeError, Map, Queue, Ticks, ValueError};
+use hamok::codecs::{Bytes, Codec};
+use hamok::{Cbor, EncodeError, Map, Queue, Ticks, ValueError};
 use hamok_tokio::{ClientPort, Collection, Node};
 
 use crate::support::*;

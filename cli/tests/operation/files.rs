@@ -5,7 +5,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 use std::{env, fs};
 
-use hamok::{Cbor, Codec, Config, EncodeError, Jobs, Map, Queue, Shape, ValueError};
+use hamok::codecs::{Codec, Shape};
+use hamok::{Cbor, Config, EncodeError, Jobs, Map, Queue, ValueError};
 use hamok_tokio::admin::{AdminError, Backup, FileFault, Restoration};
 use serde::{Deserialize, Serialize};
 
@@ -103,7 +104,10 @@ fn a_damaged_folder_shows_the_position_and_replaces_no_backup() -> Result {
     fs::write(&log, &bytes)?;
     let found = hamok(&root, "inspect old --json").ends(6, "snapshot map").json();
     let offset = found["valid_bytes"].as_u64().ok_or("no offset")?;
-    assert_eq!(hamok::Stored::decode(&bytes), Err(hamok::RestoreError::Damaged { offset }));
+    assert_eq!(
+        hamok::embedding::Stored::decode(&bytes),
+        Err(hamok::embedding::RestoreError::Damaged { offset })
+    );
     for line in ["backup old good --yes", "dump old", "recover old --yes"] {
         hamok(&root, line).ends(6, &format!("old/log: damaged at byte {offset}"));
     }

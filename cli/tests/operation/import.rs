@@ -1,6 +1,8 @@
 //! `dump` and `import`.
 
-use hamok::{Cbor, Codec, Field, Jobs, Map, Queue, Record, Shape, Ticks, UncheckedRecord};
+use hamok::codecs::{Codec, Shape};
+use hamok::internal::UncheckedRecord;
+use hamok::{Cbor, Field, Jobs, Map, Queue, Record, Ticks};
 
 use crate::support::*;
 use crate::values::{

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 use std::{fs, thread};
 
-use hamok::{Problem, ProblemKind, Severity};
+use hamok::operating::{Problem, ProblemKind, Severity};
 use hamok_tokio::admin::{Finding, GroupStatus};
 
 use crate::log::Log;
@@ -235,7 +235,7 @@ fn a_state_that_no_new_server_accepts_degrades_the_group() -> Result {
     let (root, [address]) = (TempDir::new()?, addresses());
     let builder = server(&address, &[]).configure(|it| it.max_snapshot_bytes = 10_000);
     let node = builder.blocking_start()?;
-    node.blocking_retry(hamok::set_state_limit(Some(50_000)))?;
+    node.blocking_retry(hamok::operating::set_state_limit(Some(50_000)))?;
     text_of(&root, &address, ProblemKind::StateLimitTooHigh);
     node.blocking_retry(SCORES.set("a".repeat(20_000), 1))?;
     assert!(text_of(&root, &address, ProblemKind::StateTooLarge).contains("no server can join"));

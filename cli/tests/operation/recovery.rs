@@ -2,8 +2,9 @@
 
 use std::fs;
 
+use hamok::operating::ProblemKind;
+use hamok_tokio::StartError;
 use hamok_tokio::admin::{AdminError, Recovery};
-use hamok_tokio::{ProblemKind, StartError};
 
 use crate::support::*;
 

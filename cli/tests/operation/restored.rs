@@ -4,7 +4,9 @@
 #[expect(dead_code, reason = "these tests only use the handles")]
 mod contents;
 
-use hamok::{Config, Failure, JobState, Map, Sequence, Stored, Ticks, Unknown, open_session};
+use hamok::embedding::{Sequence, Stored, open_session};
+use hamok::results::JobState;
+use hamok::{Config, Failure, Map, Ticks, Unknown};
 use hamok_tokio::admin::{Backup, Restoration};
 
 use self::contents::{Collections, LONG, PLACES, player};
@@ -114,9 +116,13 @@ fn a_map_that_is_too_large_for_an_import_reaches_the_second_server() -> Result {
 fn the_image_of_a_member_does_not_start_as_that_member() -> Result {
     let cluster = hamok::Cluster::new(1)?;
     let bytes: Vec<u8> = cluster.node(1).image().ok_or("no data")?.frames().flatten().collect();
-    let config = Config::latest(1.into(), hamok::Incarnation::new(1), hamok::Bootstrap::Found);
+    let config = Config::latest(
+        1.into(),
+        hamok::embedding::Incarnation::new(1),
+        hamok::embedding::Bootstrap::Found,
+    );
     let started = hamok::Node::restore(config, Stored::decode(&bytes)?);
-    assert_eq!(started.err(), Some(hamok::RestoreError::TooManyLives));
+    assert_eq!(started.err(), Some(hamok::embedding::RestoreError::TooManyLives));
     Ok(())
 }
 

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use fastrand::Rng;
-use hamok::{Cbor, Codec, Shape};
+use hamok::Cbor;
+use hamok::codecs::{Codec, Shape};
 
 use crate::support::*;
 use crate::values::{RawMap, Served, any_text, random};

@@ -10,11 +10,12 @@ use std::{env, fs, thread};
 
 use fastrand::Rng;
 use hamok::backup::FileReader;
-use hamok::events::Diagnostic;
-use hamok::{
-    Bootstrap, Config, EntryId, Envelope, Event, Incarnation, Index, Input, Node, NodeId, Outcome,
-    Output, Preceding, Queue, RequestId, Stored, Ticks, Write,
+use hamok::embedding::{
+    Bootstrap, Envelope, Incarnation, Input, Outcome, Output, Preceding, RequestId, Stored, Write,
 };
+use hamok::events::{Diagnostic, Event};
+use hamok::operating::{EntryId, Index};
+use hamok::{Config, Node, NodeId, Queue, Ticks};
 use hamok_tokio::admin::{Backup, Restoration};
 
 use crate::support::*;

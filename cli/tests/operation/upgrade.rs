@@ -4,7 +4,8 @@ use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::thread;
 
-use hamok::{Config, Failure, ProblemKind};
+use hamok::operating::ProblemKind;
+use hamok::{Config, Failure};
 
 use crate::log::Log;
 use crate::support::*;

@@ -4,7 +4,8 @@ use std::fs;
 use std::process::Command;
 
 use fastrand::Rng;
-use hamok::{Cbor, Codec, Config, EncodeError, Map, Shape, ValueError};
+use hamok::codecs::{Codec, Shape};
+use hamok::{Cbor, Config, EncodeError, Map, ValueError};
 use hamok_tokio::{ClientPort, Node};
 
 use crate::support::*;

@@ -15,11 +15,13 @@ use std::rc::Rc;
 use std::{fs, io};
 
 use arbitrary::Unstructured;
-use hamok::{Jobs, Lock, Map, NodeId, Output, Queue};
+use hamok::embedding::Output;
+use hamok::{Jobs, Lock, Map, NodeId, Queue};
 use hamok_fuzz::admin::{Decoder, backup_of};
 use hamok_fuzz::{connection, random, schedule};
 use hamok_server::FOR_OPERATORS;
-use hamok_sim::{Checker, Cluster, Invariant, Step, Violation};
+use hamok_sim::Violation;
+use hamok_sim::workloads::{Checker, Cluster, Invariant, Step};
 
 use crate::timeline::Timeline;
 
@@ -28,7 +30,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     for seed in 0..RUNS {
         let schedule = schedule::small(seed);
         let checkers: Vec<Box<dyn Checker>> = vec![Box::new(collector.clone())];
-        schedule.simulation().run_checked(&mut hamok_sim::Clients::new(), checkers);
+        schedule.simulation().run_checked(&mut hamok_sim::workloads::Clients::new(), checkers);
     }
     let found = collector.found.take();
     for (kind, envelope) in &found.envelopes {

@@ -1,7 +1,7 @@
 //! Translates a simulated run into an input of the target `step`.
 
 use arbitrary::{Result, Unstructured};
-use hamok::Envelope;
+use hamok::embedding::Envelope;
 use hamok_fuzz::step::{Action, LAST_REQUEST, MAX_FORGED_BYTES, MAX_UNDISTURBED, Script};
 
 use crate::timeline::{Event, Timeline};

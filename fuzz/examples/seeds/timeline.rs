@@ -4,10 +4,11 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use hamok::{Envelope, Input, NodeId};
-use hamok_sim::{
-    Checker, Clients, Cluster, Invariant, Plan, Schedule, Settings, SimTime, Step, Violation,
-};
+use hamok::NodeId;
+use hamok::embedding::{Envelope, Input};
+use hamok_sim::searches::{Plan, Schedule};
+use hamok_sim::workloads::{Checker, Clients, Cluster, Invariant, Step};
+use hamok_sim::{Settings, SimTime, Violation};
 
 /// The events of one node, without its idle periods.
 #[derive(Default)]

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::RequestId;
 use hamok::clients::GatewayOutput;
+use hamok::embedding::RequestId;
 use hamok_server::Connection;
 use hamok_server::machine::{Input, Machine, Output};
 

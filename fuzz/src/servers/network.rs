@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use hamok::events::Diagnostic;
 use hamok::clients::{Client, ClientInput, ClientOutput, GatewayInput, GatewayOutput, Rights};
-use hamok::{Event, Request, RequestId, Role};
+use hamok::embedding::{Request, RequestId};
+use hamok::events::{Diagnostic, Event};
+use hamok::operating::Role;
 use hamok_server::machine::{Input, Machine, Output};
 use hamok_server::{Access, Bytes, Cause, Connection, Error, Invitation};
 

@@ -1,6 +1,6 @@
 //! Changes the bytes between two servers. `docs/protocol.md` specifies them.
 
-use hamok::Envelope;
+use hamok::embedding::Envelope;
 use hamok_server::Cause;
 
 use crate::clients::Edit;

@@ -1,8 +1,10 @@
 //! The calls that a script can make.
 
+use hamok::embedding::Request;
+use hamok::operating::MemberChange;
 use hamok::{
-    Collection, Emitter, Jobs, Lease, Leases, Lock, Map, MemberChange, Node, NodeId, RemoteMap,
-    Request, Schedule, Ticks, Transaction,
+    Collection, Emitter, Jobs, Lease, Leases, Lock, Map, Node, NodeId, RemoteMap, Schedule, Ticks,
+    Transaction,
 };
 
 use crate::machine::request_of;
@@ -29,14 +31,14 @@ pub(super) fn request(kind: u8, detail: u8, node: &Node) -> Request {
         13 => request_of(REMOTE.set(detail, detail)),
         14 => request_of(REMOTE.read(detail)),
         15 => request_of(REMOTE.get(detail)),
-        16 => request_of(hamok::transfer_leadership((detail > 3).then_some(id))),
-        17 => request_of(hamok::change_members([MemberChange::Remove(id)])),
-        18 => request_of(hamok::change_members([MemberChange::Demote(id)])),
-        19 => request_of(hamok::change_members([MemberChange::Promote(id)])),
-        20 => request_of(hamok::join(detail > 3)),
-        21 if detail == 0 => request_of(hamok::stop()),
-        21 => request_of(hamok::leave()),
-        22 => request_of(hamok::open_session()),
+        16 => request_of(hamok::operating::transfer_leadership((detail > 3).then_some(id))),
+        17 => request_of(hamok::operating::change_members([MemberChange::Remove(id)])),
+        18 => request_of(hamok::operating::change_members([MemberChange::Demote(id)])),
+        19 => request_of(hamok::operating::change_members([MemberChange::Promote(id)])),
+        20 => request_of(hamok::operating::join(detail > 3)),
+        21 if detail == 0 => request_of(hamok::embedding::stop()),
+        21 => request_of(hamok::operating::leave()),
+        22 => request_of(hamok::embedding::open_session()),
         23 => request_of(JOBS.with_delay(Ticks::new(id.get() % 3)).push(detail)),
         24 => request_of(JOBS.claim(usize::from(detail), Ticks::new(id.get()))),
         25 => request_of(schedule(detail).commit()),

@@ -11,11 +11,15 @@ mod script;
 
 use std::collections::VecDeque;
 
-use hamok::{
-    Bootstrap, Bytes, Config, Envelope, Identity, Incarnation, Index, Input, NodeId, Output,
-    RemoteAnswer, RemoteCallId, RemoteOutcome, RemoteRefusal, RemoteResult, Status, StoreError,
-    Stored, Term, Ticks, WriteId,
+use hamok::codecs::Bytes;
+use hamok::embedding::{
+    Bootstrap, Envelope, Identity, Incarnation, Input, Output, Stored, WriteId,
 };
+use hamok::operating::{Index, Status, Term};
+use hamok::stores::{
+    RemoteAnswer, RemoteCallId, RemoteOutcome, RemoteRefusal, RemoteResult, StoreError,
+};
+use hamok::{Config, NodeId, Ticks};
 
 pub use self::calls::LAST_REQUEST;
 pub use self::script::{Action, GENUINE, MAX_ACTIONS, MAX_FORGED_BYTES, MAX_UNDISTURBED, Script};

@@ -7,7 +7,9 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use futures_util::future::{Either, select};
-use hamok::{Failure, Fence, JobReceipt, Membership, NotExecuted};
+use hamok::operating::Membership;
+use hamok::results::JobReceipt;
+use hamok::{Failure, Fence, NotExecuted};
 use hamok_app::{AppNode, Job, LockGuard};
 
 use crate::calls::{Running, call_of};
@@ -150,7 +152,7 @@ async fn rejoined(node: AppNode) -> Result<Value, Error> {
     loop {
         node.sleep(MEMBER_INTERVAL).await;
         let is_member = matches!(node.status().membership, Membership::Voter | Membership::Learner);
-        if is_member && node.call(hamok::ready()).await.is_ok() {
+        if is_member && node.call(hamok::embedding::ready()).await.is_ok() {
             return Ok(Value::Nothing);
         }
     }

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use futures_util::future::LocalBoxFuture;
-use hamok::{
-    Call, Collection, Condition, ConditionFailed, EncodeError, Export, Failure, Incarnation, Index,
-    LockRequest, MemberChange, Peer, Reply, Request, Results, RoomFor, Ticks, Transaction,
-    UncheckedRecord,
-};
+use hamok::embedding::{Incarnation, Peer, Reply, Request};
+use hamok::internal::{RoomFor, UncheckedRecord};
+use hamok::operating::{Export, Index, MemberChange};
+use hamok::results::{ConditionFailed, LockRequest, Results};
+use hamok::{Call, Collection, Condition, EncodeError, Failure, Ticks, Transaction};
 use hamok_app::AppNode;
 use serde::ser::{Serialize, SerializeStruct, SerializeTuple, Serializer};
 
@@ -344,12 +344,12 @@ fn on_group(method: &str, from: &mut Arguments) -> Made {
             Ok(Box::new(Committed(transaction.commit(), parts)))
         }
         "sync" => made(hamok::sync()),
-        "join" => made(hamok::join(from.flag())),
-        "setStateLimit" => made(hamok::set_state_limit(Some(from.number()?))),
-        "stop" => made(hamok::stop()),
-        "leave" => made(hamok::leave()),
-        "transfer" => made(hamok::transfer_leadership(from.optional(Arguments::node)?)),
-        "changeMembers" => made(hamok::change_members(from.each(member_change)?)),
+        "join" => made(hamok::operating::join(from.flag())),
+        "setStateLimit" => made(hamok::operating::set_state_limit(Some(from.number()?))),
+        "stop" => made(hamok::embedding::stop()),
+        "leave" => made(hamok::operating::leave()),
+        "transfer" => made(hamok::operating::transfer_leadership(from.optional(Arguments::node)?)),
+        "changeMembers" => made(hamok::operating::change_members(from.each(member_change)?)),
         _ => Err(Error::unknown(method)),
     }
 }

@@ -1,6 +1,7 @@
 //! The configuration of a node, as a list of names and values.
 
-use hamok::{Admission, Bootstrap, Config, Incarnation, NodeId, Priority, Ticks};
+use hamok::embedding::{Admission, Bootstrap, Incarnation, Priority};
+use hamok::{Config, NodeId, Ticks};
 
 use crate::error::Error;
 use crate::list;
@@ -84,7 +85,7 @@ settings! {
     Incarnation: |from| Self::new(from.number()?), |it| Value::id(it.get());
     Ticks: |from| from.ticks()?, |it| Value::id(it.get());
     Option<Ticks>: |from| from.optional(Arguments::ticks)?, |it| it.map(|it| it.describe()).into();
-    hamok::Bytes: |from| from.bytes()?.into(), |it| it.into();
+    hamok::codecs::Bytes: |from| from.bytes()?.into(), |it| it.into();
     Priority: |from| if from.flag() { Self::Low } else { Self::Normal }, |it| (*it == Self::Low).into();
 }
 

@@ -5,7 +5,8 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{Bundle, Input, Node, NodeId, Output, Preceding, Stored, Write, WriteId};
+use hamok::embedding::{Bundle, Input, Output, Preceding, Stored, Write, WriteId};
+use hamok::{Node, NodeId};
 use hamok_app::{NodeGuard, Runner, Settings};
 
 use crate::application::Application;

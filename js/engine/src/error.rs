@@ -2,8 +2,10 @@
 
 use std::fmt::{Debug, Display};
 
-use hamok::{ConfigError, EncodeError, Failure, ImportError, NameTooLong, RestoreError};
-use hamok::{Problem, ValueError, ViewError};
+use hamok::embedding::{ConfigError, RestoreError};
+use hamok::operating::{ImportError, Problem};
+use hamok::results::NameTooLong;
+use hamok::{EncodeError, Failure, ValueError, ViewError};
 
 use crate::list;
 use crate::value::Value;
@@ -48,7 +50,7 @@ impl Error {
         Self::new(code, message, UNKNOWN)
     }
 
-    pub(crate) fn of_uncertain_write(error: &hamok::StoreError) -> Self {
+    pub(crate) fn of_uncertain_write(error: &hamok::stores::StoreError) -> Self {
         let message = format!("the external store failed, but may still make the change: {error}");
         Self::new("StoreFailed", &message, UNKNOWN)
     }

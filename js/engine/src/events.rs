@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{
-    Change, CollectionKind, EmitterEvent, Event, JobsEvent, LeaseEvent, LockEvent, MapEvent,
-    QueueEvent, RecordEvent, RemoteMapEvent, ScheduleEvent,
+use hamok::events::{
+    Change, EmitterEvent, Event, JobsEvent, LeaseEvent, LockEvent, MapEvent, QueueEvent,
+    RecordEvent, RemoteMapEvent, ScheduleEvent,
 };
+use hamok::operating::CollectionKind;
 
 use crate::error::Error;
 use crate::handles::{Data, Emitter, Jobs, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule};

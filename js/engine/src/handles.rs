@@ -1,6 +1,7 @@
 //! The handles of all collections, with contents that TypeScript has encoded.
 
-use hamok::{Codec, CounterCodec, EncodeError, Shape, ValueError};
+use hamok::codecs::{Codec, CounterCodec, Shape};
+use hamok::{EncodeError, ValueError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{Input, Output};
+use hamok::embedding::{Input, Output};
 use hamok_app::Runner;
 
 pub(crate) enum Machine {

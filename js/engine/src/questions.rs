@@ -1,9 +1,7 @@
 //! What the engine answers at once.
 
-use hamok::{
-    Bootstrap, Config, Envelope, Incarnation, Input, Node, NodeId, Output, Peer, RequestId, Ticks,
-    WriteId,
-};
+use hamok::embedding::{Bootstrap, Envelope, Incarnation, Input, Output, Peer, RequestId, WriteId};
+use hamok::{Config, Node, NodeId, Ticks};
 
 use crate::calls::request_of;
 use crate::engine::Engine;

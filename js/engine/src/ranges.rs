@@ -5,10 +5,9 @@
 
 use std::ops::Bound;
 
-use hamok::{
-    Ascending, Codec, EncodeError, MapRange, Node, RangePage, Shape, SortedCodec, TupleCodec,
-    ValueError,
-};
+use hamok::codecs::{Codec, Shape, SortedCodec, TupleCodec};
+use hamok::results::RangePage;
+use hamok::{Ascending, EncodeError, MapRange, Node, ValueError};
 
 use crate::calls::{Made, made};
 use crate::error::Error;

@@ -1,8 +1,9 @@
 //! Local reads, from lists of the form `[kind, name, method, ...arguments]`.
 
-use hamok::{
-    Entry, EntryContent, Export, Membership, Node, Role, Status, Stored, ValueError, ViewError,
-};
+use hamok::embedding::Stored;
+use hamok::internal::{Entry, EntryContent};
+use hamok::operating::{Export, Membership, Role, Status};
+use hamok::{Node, ValueError, ViewError};
 
 use crate::error::{Error, describe};
 use crate::handles::{Data, Emitter, Jobs, Leases, Lock, Map, Queue, Record, Schedule};

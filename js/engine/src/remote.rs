@@ -4,10 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{
-    Bytes, GroupId, Index, Input, RemoteAction, RemoteAnswer, RemoteCall, RemoteCallId,
-    RemoteFence, RemoteOperation, RemoteOutcome, RemoteQuery, RemoteResult, RemoteRow,
-    RemoteVerdict, StoreError, Term,
+use hamok::codecs::Bytes;
+use hamok::embedding::Input;
+use hamok::operating::{GroupId, Index, Term};
+use hamok::stores::{
+    RemoteAction, RemoteAnswer, RemoteCall, RemoteCallId, RemoteFence, RemoteOperation,
+    RemoteOutcome, RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError,
 };
 
 use crate::error::Error;

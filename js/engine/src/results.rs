@@ -1,9 +1,11 @@
 //! Converts the results of the library into values.
 
-use hamok::{
-    Bytes, Delivered, Fence, Fields, Index, JobFailure, JobId, JobResult, JobState, JobStatus,
-    JobTicket, Lease, NodeId, Pusher, RequestState, Ticks,
+use hamok::codecs::Bytes;
+use hamok::operating::Index;
+use hamok::results::{
+    Delivered, Fields, JobFailure, JobResult, JobState, JobStatus, JobTicket, Pusher, RequestState,
 };
+use hamok::{Fence, JobId, Lease, NodeId, Ticks};
 
 use crate::handles::{Data, token};
 use crate::list;

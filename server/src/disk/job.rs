@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{NodeId, RestoreError, Stored, Write, WriteId};
+use hamok::NodeId;
+use hamok::embedding::{RestoreError, Stored, Write, WriteId};
 use serde::{Deserialize, Serialize};
 
 use super::operation::File;

@@ -4,8 +4,8 @@
 
 use std::io::{self, ErrorKind};
 
-use hamok::Stored;
 use hamok::backup::FileReader;
+use hamok::embedding::Stored;
 use serde::{Deserialize, Serialize};
 
 use super::files::{Files, Host};

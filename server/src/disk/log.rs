@@ -5,7 +5,7 @@ use std::time::Duration;
 use std::{iter, mem};
 
 use hamok::backup::FileReader;
-use hamok::{Preceding, RestoreError, Stored, Write};
+use hamok::embedding::{Preceding, RestoreError, Stored, Write};
 
 use super::files::{Files, Host, is_held};
 use super::gap;

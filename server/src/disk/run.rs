@@ -5,7 +5,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use hamok::{NodeId, Write};
+use hamok::NodeId;
+use hamok::embedding::Write;
 
 use super::files::{Files, Host, Wait};
 use super::job::{DiskError, Displacement, Ending, Job, Outcome};

@@ -6,12 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_channel::oneshot;
-use hamok::{
-    Failure, Membership, NodeId, NotExecuted, Role, Status, Unknown, leave, sync,
-    transfer_leadership,
-};
+use hamok::operating::{Membership, Role, Status, leave, transfer_leadership};
+use hamok::{Failure, NodeId, NotExecuted, Unknown, sync};
 use hamok_app::AppNode;
-use hamok_app::panics::shielded;
+use hamok_app::internal::panics::shielded;
 
 use crate::error::Error;
 use crate::hosted::overview::{Overview, Recovered, Stop, Successor};

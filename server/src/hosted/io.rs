@@ -2,7 +2,9 @@
 
 use bytes::Bytes;
 use hamok::clients::{GatewayInput, GatewayOutput};
-use hamok::{Event, Problem, RemoteCall, RemoteCallId, RemoteResult};
+use hamok::events::Event;
+use hamok::operating::Problem;
+use hamok::stores::{RemoteCall, RemoteCallId, RemoteResult};
 
 use super::handle::Handle;
 use crate::disk::{DiskJob, Done};

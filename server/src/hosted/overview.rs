@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use event_listener::Event;
 use futures_channel::oneshot;
-use hamok::{Failure, NodeId, NodeView, Status};
+use hamok::operating::Status;
+use hamok::views::NodeView;
+use hamok::{Failure, NodeId};
 use hamok_app::{AppNode, Platform, Runtime};
 
 use crate::error::Error;

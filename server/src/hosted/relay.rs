@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
-use hamok::{Envelope, NodeId, Peer, Ticks};
+use hamok::embedding::{Envelope, Peer};
+use hamok::{NodeId, Ticks};
 use hamok_app::Platform;
 
 use crate::hosted::io::{Input, Output, for_adapter};
@@ -121,14 +122,14 @@ impl Relay {
     }
 
     /// Adds an input for the node of the server.
-    pub fn push_to_node(&mut self, input: hamok::Input) {
+    pub fn push_to_node(&mut self, input: hamok::embedding::Input) {
         self.server.inputs.push(machine::Input::Node(input));
     }
 
     /// Sends an envelope of a page. The adapter has checked its sender.
     pub fn forward(&mut self, number: u64, envelope: Envelope) {
         if envelope.to() == self.server.machine.endpoint.network.own.id {
-            self.push_to_node(hamok::Input::Receive(envelope));
+            self.push_to_node(hamok::embedding::Input::Receive(envelope));
         } else if let Some(receiver) = self.number_of(envelope.to()) {
             self.outputs.push(GuestOutput::Deliver(receiver, envelope));
         } else if let Some(page) = self.pages.get_mut(&number) {

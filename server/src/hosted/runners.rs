@@ -4,7 +4,8 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{Config, Node, Ticker};
+use hamok::embedding::Ticker;
+use hamok::{Config, Node};
 use hamok_app::{AppNode, Backend, Runner};
 
 use super::overview::Overview;
@@ -108,8 +109,8 @@ impl Slot for Runners {
     fn step(
         &mut self,
         ticker: &mut Ticker,
-        inputs: &mut Vec<hamok::Input>,
-        outputs: &mut Vec<hamok::Output>,
+        inputs: &mut Vec<hamok::embedding::Input>,
+        outputs: &mut Vec<hamok::embedding::Output>,
     ) -> Duration {
         self.current.as_mut().expect("the node has started").step_node(ticker, inputs, outputs)
     }

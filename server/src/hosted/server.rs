@@ -7,9 +7,10 @@ use std::task::Waker;
 use std::time::Duration;
 use std::{fmt, mem};
 
+use hamok::NodeId;
 use hamok::clients::GatewayStatus;
-use hamok::{Envelope, NodeId, RequestId};
-use hamok_app::panics::shield;
+use hamok::embedding::{Envelope, RequestId};
+use hamok_app::internal::panics::shield;
 use hamok_app::{Platform, Runner};
 
 use super::handle::Handle;
@@ -176,7 +177,10 @@ impl Server {
     /// Shows each envelope to `observe`, and whether it is sent or received. The steps of the node become
     /// outputs. Only for the simulator, and before the first step.
     #[doc(hidden)]
-    pub fn observe(&mut self, observe: impl FnMut(&hamok::Envelope, bool) + Send + 'static) {
+    pub fn observe(
+        &mut self,
+        observe: impl FnMut(&hamok::embedding::Envelope, bool) + Send + 'static,
+    ) {
         self.observer = Mutex::new(Some(Box::new(observe)));
         self.machine.endpoint.network.context.is_traced = true;
     }

@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Waker;
 use std::time::Duration;
 
-use hamok::{Failure, Membership, NodeId, Problem};
+use hamok::operating::{Membership, Problem};
+use hamok::{Failure, NodeId};
 
 use crate::address::NO_ADDRESS;
 use crate::{Access, Cause, Connection, Handle, Input, Output, Pending, Server, Settings};
@@ -176,7 +177,7 @@ impl Party {
 
     /// Lets the node of a player leave, without the checks of its server.
     pub(crate) fn request_removal(&mut self, player: usize) -> Result<(), Failure> {
-        self.call(player, |node| async move { node.call(hamok::leave()).await })
+        self.call(player, |node| async move { node.call(hamok::operating::leave()).await })
     }
 
     /// Returns the problem with which `ready` fails.

@@ -8,10 +8,11 @@ mod stops;
 
 use std::time::Duration;
 
-use hamok::{
-    AdminRefusal, ChangeRefusal, Failure, Lock, Map, MemberChange, NotExecuted, ProblemKind,
-    Severity, Ticks, change_members, transfer_leadership,
+use hamok::operating::{
+    AdminRefusal, ChangeRefusal, MemberChange, ProblemKind, Severity, change_members,
+    transfer_leadership,
 };
+use hamok::{Failure, Lock, Map, NotExecuted, Ticks};
 
 use super::testing::{GUEST, Party};
 use crate::{

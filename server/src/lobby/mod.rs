@@ -12,7 +12,8 @@ mod matches;
 mod status;
 mod ticket;
 
-use hamok::{Config, Incarnation, Stored, Ticks};
+use hamok::embedding::{Incarnation, Stored};
+use hamok::{Config, Ticks};
 
 pub use self::error::{LobbyError, RecoverError};
 pub use self::invitation::{Invitation, InvitationError, LobbyKey};
@@ -70,9 +71,9 @@ mod tests {
         let incarnation = lobby.mark(0xfedc_ba11_2233_4455);
         assert_eq!(incarnation.get(), 0x1234_5611_2233_4455);
 
-        let config = Config::latest(1.into(), incarnation, hamok::Bootstrap::Found);
+        let config = Config::latest(1.into(), incarnation, hamok::embedding::Bootstrap::Found);
         let mut node = hamok::Node::new(config).expect("it is valid");
-        let _ = node.step(hamok::Input::Tick(Ticks::new(1)));
+        let _ = node.step(hamok::embedding::Input::Tick(Ticks::new(1)));
         let stored = node.stored();
         assert!(lobby.owns(&stored));
         assert!(!Lobby { is_new: true, ..lobby }.owns(&stored));

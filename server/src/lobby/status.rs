@@ -78,7 +78,7 @@ pub struct LobbySplit {
 
 /// What a player is doing. A game chooses its screen by it.
 ///
-/// [`Status::problem`](hamok::Status::problem) has the details for a log, with addresses.
+/// [`Status::problem`](hamok::operating::Status::problem) has the details for a log, with addresses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
 pub enum LobbyPhase {
     /// It looks for its lobby, or receives the data. Wait, or quit. See [`LobbyStatus::has_no_reply`].
@@ -136,7 +136,7 @@ impl fmt::Display for LobbyPhase {
 
 /// Why a lobby does not admit a player.
 ///
-/// [`Status::problem`](hamok::Status::problem) names the cause and what to do. The problems `LobbyFull`, `LobbyClosed`,
+/// [`Status::problem`](hamok::operating::Status::problem) names the cause and what to do. The problems `LobbyFull`, `LobbyClosed`,
 /// `LobbyEnded`, `WrongVersion` and `Incompatible` end `ready` at once, and `retry` within a request timeout. Both then
 /// fail with `Failure::Problem`. The node keeps asking, and joins if the lobby admits it later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]

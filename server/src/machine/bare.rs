@@ -4,7 +4,8 @@ use std::fmt;
 use std::time::Duration;
 
 use hamok::clients::GatewayStatus;
-use hamok::{Node, NodeId, Status};
+use hamok::operating::Status;
+use hamok::{Node, NodeId};
 
 use super::finding::Finding;
 use super::io::{Input, Output};

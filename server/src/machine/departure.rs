@@ -2,7 +2,8 @@
 //!
 //! The status does not show that: the reply to `leave` may arrive before the configuration without the node.
 
-use hamok::{AdminRequest, Outcome, Output, Request, RequestId};
+use hamok::embedding::{Outcome, Output, Request, RequestId};
+use hamok::internal::AdminRequest;
 
 #[derive(Debug, Default)]
 pub(crate) struct Departure {

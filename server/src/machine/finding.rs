@@ -1,6 +1,6 @@
 //! A problem in the form that servers and operators exchange.
 
-use hamok::{Problem, ProblemKind, Severity};
+use hamok::operating::{Problem, ProblemKind, Severity};
 use serde::{Deserialize, Serialize};
 
 /// A problem of one server or of its group.

@@ -4,7 +4,10 @@ use std::{fmt, io};
 
 use bytes::Bytes;
 use hamok::clients::{GatewayInput, GatewayOutput};
-use hamok::{Event, Problem, RemoteCall, RemoteCallId, RemoteResult, Reply, Request, RequestId};
+use hamok::embedding::{Reply, Request, RequestId};
+use hamok::events::Event;
+use hamok::operating::Problem;
+use hamok::stores::{RemoteCall, RemoteCallId, RemoteResult};
 
 use super::measurements::{Certificate, DiskSpace};
 use super::members::MemberReport;
@@ -50,7 +53,7 @@ pub enum Input {
     Certificates(Vec<Certificate>),
     /// Surveys the members, or stops the server.
     Command(Command),
-    /// Stops a server whose request [`leave`](hamok::leave) has succeeded. The server first hands over its
+    /// Stops a server whose request [`leave`](hamok::operating::leave) has succeeded. The server first hands over its
     /// leadership and sends its last messages, for at most a second. It then renames its log to `log.left`, so
     /// that its next start is that of a new member. Any other server keeps its log, and stops with [`Error::NotLeft`].
     StopAfterLeaving,
@@ -63,7 +66,7 @@ pub enum Input {
     CancelRecovery,
     /// An input that reaches the node without a connection. Only for the relay of the npm package.
     #[doc(hidden)]
-    Node(hamok::Input),
+    Node(hamok::embedding::Input),
     /// A call on the lobby. The result is a [`LobbyReply`](Output::LobbyReply) with this id, after at most a
     /// [request timeout](hamok::Config::request_timeout). Like a request, it gets none if its node ends.
     Lobby(RequestId, LobbyCall),

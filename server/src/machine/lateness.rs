@@ -1,11 +1,11 @@
 //! Notices that the steps of a server keep coming late, as in a game whose window is in the background.
 //!
-//! Each such step is a pause, of which a node gets only [a few ticks](hamok::Ticker). That keeps its locks safe, but the time
+//! Each such step is a pause, of which a node gets only [a few ticks](hamok::embedding::Ticker). That keeps its locks safe, but the time
 //! of a group is that of its leader. So a late node reports a low priority, and a voter that is on time takes over.
 
 use std::time::Duration;
 
-use hamok::{Problem, ProblemKind, Role, Status};
+use hamok::operating::{Problem, ProblemKind, Role, Status};
 
 use super::context::SLICE;
 use super::network::Network;

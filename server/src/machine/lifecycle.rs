@@ -14,7 +14,9 @@ use std::mem;
 use std::time::Duration;
 
 use hamok::clients::Gateway;
-use hamok::{Config, Request, RequestId, Role, Stored, Ticks};
+use hamok::embedding::{Request, RequestId, Stored};
+use hamok::operating::Role;
+use hamok::{Config, Ticks};
 
 use super::health::Checks;
 use super::identity::card::Progress;
@@ -246,7 +248,9 @@ impl<S: Slot> Lifecycle<S> {
         match input {
             Input::Request(id, request) => self.on_request(id, request),
             Input::Disk(done) => self.on_disk(done.0),
-            Input::Remote(id, result) => self.push_to_node(hamok::Input::Remote(id, result)),
+            Input::Remote(id, result) => {
+                self.push_to_node(hamok::embedding::Input::Remote(id, result))
+            }
             Input::Slept => self.on_slept(),
             Input::Node(input) => self.push_to_node(input),
             Input::Client(input) => {
@@ -284,14 +288,14 @@ impl<S: Slot> Lifecycle<S> {
         }
     }
 
-    fn push_to_node(&mut self, input: hamok::Input) {
+    fn push_to_node(&mut self, input: hamok::embedding::Input) {
         if let Some(stepper) = self.stepper() {
             stepper.push(input);
         }
     }
 
     fn on_slept(&mut self) {
-        self.push_to_node(hamok::Input::Resumed);
+        self.push_to_node(hamok::embedding::Input::Resumed);
         if let Some(stepper) = self.stepper() {
             stepper.on_pause(Duration::MAX);
         }
@@ -321,7 +325,7 @@ impl<S: Slot> Lifecycle<S> {
             Outcome::Finished => self.storage.on_finished(),
             Outcome::Persisted { id, .. } => {
                 self.storage.on_persisted(id, context.now);
-                self.push_to_node(hamok::Input::Persisted(id));
+                self.push_to_node(hamok::embedding::Input::Persisted(id));
                 if !self.storage.holds_writes()
                     && let Some(lobby) = self.running_player()
                 {

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hamok::{Configuration, Peer};
+use hamok::embedding::Peer;
+use hamok::operating::Configuration;
 
 use crate::address::NO_ADDRESS;
 use crate::machine::finding::Finding;

@@ -93,12 +93,12 @@
 //! | to | do this |
 //! |---|---|
 //! | make a call | Pass [`Input::Request`], and redeem the [`Reply`](Output::Reply) with the ticket of the call. |
-//! | repeat a command until its outcome is known | Pass the request [`until_known`](hamok::Request::until_known). It still waits after the node was removed, so cancel it then. Repeat a failed read yourself. |
+//! | repeat a command until its outcome is known | Pass the request [`until_known`](hamok::embedding::Request::until_known). It still waits after the node was removed, so cancel it then. Repeat a failed read yourself. |
 //! | read locally | Use [`Machine::node`] between two steps. |
 //! | watch changes | Take them from [`Output::Event`]. |
 //! | use a lock or a job | Check that the node holds it, and that the clock is before [`Machine::locks_until`]. |
-//! | shut down | Request [`end_process`](hamok::end_process), and on a leader [`transfer_leadership`](hamok::transfer_leadership). Wait for their replies, and then pass [`Command::Stop`](crate::Command::Stop). |
-//! | leave the group | Request [`leave`](hamok::leave). If that succeeds, pass [`Input::StopAfterLeaving`]. |
+//! | shut down | Request [`end_process`](hamok::embedding::end_process), and on a leader [`transfer_leadership`](hamok::operating::transfer_leadership). Wait for their replies, and then pass [`Command::Stop`](crate::Command::Stop). |
+//! | leave the group | Request [`leave`](hamok::operating::leave). If that succeeds, pass [`Input::StopAfterLeaving`]. |
 //! | leave, end, limit or close a lobby | Pass [`Input::Lobby`]. |
 //! | quit | Pass [`Command::StopAfterTimeout`](crate::Command::StopAfterTimeout) or [`StopSoon`](crate::Command::StopSoon), and leave. |
 //! | recover a lobby | Pass [`Input::Recover`], [`Input::SwitchGroup`] or [`Input::ContinueMatch`]. |

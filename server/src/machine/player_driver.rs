@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
-use hamok::{
-    Config, Failure, Index, Input, LobbyPolicy, MemberRole, Outcome, Peer, Problem, Reply,
-    RequestId, Status, Stored, Ticks, Unknown,
-};
+use hamok::embedding::{Input, Outcome, Peer, Reply, RequestId, Stored};
+use hamok::internal::LobbyPolicy;
+use hamok::operating::{Index, MemberRole, Problem, Status};
+use hamok::{Config, Failure, Ticks, Unknown};
 
 use super::identity::card::Card;
 use super::identity::history::{Fork, History};

@@ -1,6 +1,7 @@
 //! Passes the presses and the calls of a player on, and takes the results of the disk for its kept matches.
 
-use hamok::{Failure, NotExecuted, RequestId, Stored};
+use hamok::embedding::{RequestId, Stored};
+use hamok::{Failure, NotExecuted};
 
 use super::io::{LobbyCall, Output};
 use super::lifecycle::{Lifecycle, Phase};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{Problem, ProblemKind};
+use hamok::operating::{Problem, ProblemKind};
 
 use crate::machine::io::{Level, Output};
 

@@ -1,7 +1,8 @@
 //! What the program can read of a server between two steps.
 
+use hamok::NodeId;
 use hamok::clients::GatewayStatus;
-use hamok::{NodeId, Status};
+use hamok::operating::Status;
 
 use super::finding::Finding;
 use super::health::{Facts, Queues};

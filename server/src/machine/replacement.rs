@@ -2,7 +2,9 @@
 
 use std::mem;
 
-use hamok::{GroupId, Index, Node, Peer, Stored};
+use hamok::Node;
+use hamok::embedding::{Peer, Stored};
+use hamok::operating::{GroupId, Index};
 
 use super::identity::card::Cut;
 use super::identity::history::{Fork, History, LastEntry, Stretch};

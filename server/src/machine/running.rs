@@ -9,11 +9,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use hamok::clients::GatewayInput;
-use hamok::events::Diagnostic;
-use hamok::{
-    Bootstrap, Config, Envelope, Event, Input, Node, NodeId, RemoteResult, Role, Status,
-    StoreError, Ticks,
-};
+use hamok::embedding::{Bootstrap, Envelope, Input};
+use hamok::events::{Diagnostic, Event};
+use hamok::operating::{Role, Status};
+use hamok::stores::{RemoteResult, StoreError};
+use hamok::{Config, Node, NodeId, Ticks};
 
 use super::context::Context;
 use super::identity::card::{Card, Progress};
@@ -56,7 +56,7 @@ pub(crate) struct Running {
     /// The number of rounds in the current step.
     rounds: usize,
     /// It is empty between two steps.
-    outputs: Vec<hamok::Output>,
+    outputs: Vec<hamok::embedding::Output>,
 }
 
 /// The most steps of the node in one step of the server. Without a disk, each write causes another one.
@@ -287,17 +287,21 @@ impl Running {
         for output in outputs.drain(..) {
             let context = &mut endpoint.network.context;
             match output {
-                hamok::Output::Reply(reply) => context.outputs.push(Output::Reply(reply)),
-                hamok::Output::Event(event) => {
+                hamok::embedding::Output::Reply(reply) => {
+                    context.outputs.push(Output::Reply(reply))
+                }
+                hamok::embedding::Output::Event(event) => {
                     has_lost_data |=
                         matches!(event, Event::StorageLost { .. } | Event::StorageOutdated { .. });
                     self.on_event(slot, &mut endpoint.network, &event);
                     endpoint.network.context.outputs.push(Output::Event(event));
                 }
                 // The server is about to stop.
-                hamok::Output::Persist(_) | hamok::Output::Send(_) | hamok::Output::Remote(_)
+                hamok::embedding::Output::Persist(_)
+                | hamok::embedding::Output::Send(_)
+                | hamok::embedding::Output::Remote(_)
                     if has_lost_data => {}
-                hamok::Output::Persist(write) => {
+                hamok::embedding::Output::Persist(write) => {
                     if storage.holds_writes() && !is_admitted(&slot.status()) {
                         self.stepper().push(Input::Persisted(write.id()));
                         storage.hold(write);
@@ -305,15 +309,15 @@ impl Running {
                         self.stepper().push(Input::Persisted(durable));
                     }
                 }
-                hamok::Output::Send(envelope) => {
+                hamok::embedding::Output::Send(envelope) => {
                     if self.may_send(&envelope) {
                         endpoint.send(&envelope, uptime);
                     }
                 }
-                hamok::Output::Remote(call) if self.has_remote_store => {
+                hamok::embedding::Output::Remote(call) if self.has_remote_store => {
                     context.outputs.push(Output::Remote(call));
                 }
-                hamok::Output::Remote(call) => {
+                hamok::embedding::Output::Remote(call) => {
                     let error = StoreError::new(StoreError::NO_STORE);
                     self.stepper().push(Input::Remote(call.id(), RemoteResult::Unavailable(error)));
                 }

@@ -3,7 +3,9 @@
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
-use hamok::{Config, Input, Node, Output, Status, Ticker};
+use hamok::embedding::{Input, Output, Ticker};
+use hamok::operating::Status;
+use hamok::{Config, Node};
 
 use crate::settings::Settings;
 

@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use hamok::{Bootstrap, Config, Incarnation, Node, NodeId, RestoreError, Stored};
+use hamok::embedding::{Bootstrap, Incarnation, RestoreError, Stored};
+use hamok::{Config, Node, NodeId};
 
 use crate::address::{self, MAX_ADDRESS_BYTES, NO_ADDRESS};
 use crate::disk::{File, Job};
@@ -439,8 +440,10 @@ impl Folder<'_> {
 
 #[cfg(test)]
 mod tests {
+    use hamok::Cluster;
     use hamok::backup::Image;
-    use hamok::{Cluster, GroupId, Peer};
+    use hamok::embedding::Peer;
+    use hamok::operating::GroupId;
 
     use super::*;
     use crate::machine::testing::network;

@@ -10,7 +10,9 @@ use std::mem;
 use std::time::Duration;
 
 use hamok::clients::{Gateway, GatewayInput, GatewayOutput, GatewayStatus, Goodbye};
-use hamok::{Config, Event, Node, Reply, Request, RequestId, Ticker, Ticks};
+use hamok::embedding::{Reply, Request, RequestId, Ticker};
+use hamok::events::Event;
+use hamok::{Config, Node, Ticks};
 
 use super::context::Context;
 use super::departure::Departure;
@@ -25,7 +27,7 @@ pub(crate) struct Stepper {
     ticker: Ticker,
     gateway: Option<Gateway>,
     /// The inputs of the node's next step.
-    inputs: Vec<hamok::Input>,
+    inputs: Vec<hamok::embedding::Input>,
     /// The requests of the program. They come last, so they see what has arrived with them.
     requests: Vec<(RequestId, Request)>,
     pub(crate) departure: Departure,
@@ -39,7 +41,7 @@ pub(crate) struct Stepper {
     /// The time of the clock at which the node has work.
     due: Duration,
     /// Buffers that are empty between two calls.
-    of_node: Vec<hamok::Output>,
+    of_node: Vec<hamok::embedding::Output>,
     of_gateway: Vec<GatewayOutput>,
 }
 
@@ -88,10 +90,10 @@ impl Stepper {
 
     /// Whether the next step follows a pause, of which the node does not get all ticks.
     pub(crate) fn omits_ticks(&self) -> bool {
-        self.inputs.iter().any(|input| matches!(input, hamok::Input::Resumed))
+        self.inputs.iter().any(|input| matches!(input, hamok::embedding::Input::Resumed))
     }
 
-    pub(crate) fn push(&mut self, input: hamok::Input) {
+    pub(crate) fn push(&mut self, input: hamok::embedding::Input) {
         self.inputs.push(input);
     }
 
@@ -105,7 +107,7 @@ impl Stepper {
     pub(crate) fn own_request(&mut self, request: Request) -> RequestId {
         let id = RequestId::new(FIRST_OWN_ID | self.own_requests);
         self.own_requests += 1;
-        self.push(hamok::Input::Request(id, request));
+        self.push(hamok::embedding::Input::Request(id, request));
         id
     }
 
@@ -140,16 +142,17 @@ impl Stepper {
         &mut self,
         slot: &mut impl Slot,
         context: &mut Context,
-        outputs: &mut Vec<hamok::Output>,
+        outputs: &mut Vec<hamok::embedding::Output>,
     ) {
         debug_assert!(outputs.is_empty(), "the outputs of the last step were carried out");
-        let has_tick = self.inputs.iter().any(|input| matches!(input, hamok::Input::Tick(_)));
+        let has_tick =
+            self.inputs.iter().any(|input| matches!(input, hamok::embedding::Input::Tick(_)));
         if let Some(gateway) = &mut self.gateway {
             gateway.requests(&mut slot.node_mut(), &mut |request| self.inputs.push(request));
         }
         let copies = if self.unsent.is_some() { self.requests.clone() } else { Vec::new() };
         for (id, request) in self.requests.drain(..) {
-            self.inputs.push(hamok::Input::Request(id, request));
+            self.inputs.push(hamok::embedding::Input::Request(id, request));
         }
 
         if context.is_traced {
@@ -165,7 +168,7 @@ impl Stepper {
         self.departure.on_outputs(&self.of_node);
         if self.own_requests > 0 {
             for output in self.of_node.extract_if(.., |output| is_own_reply(output)) {
-                if let hamok::Output::Reply(reply) = output {
+                if let hamok::embedding::Output::Reply(reply) = output {
                     self.own_replies.push(reply);
                 }
             }
@@ -189,7 +192,7 @@ impl Stepper {
     /// changes nothing for the node, which finishes a tick before it takes the next input.
     fn step_traced(&mut self, slot: &mut impl Slot, context: &mut Context) {
         let last_tick =
-            self.inputs.iter().rposition(|input| matches!(input, hamok::Input::Tick(_)));
+            self.inputs.iter().rposition(|input| matches!(input, hamok::embedding::Input::Tick(_)));
         let rest = self.inputs.split_off(last_tick.map_or(0, |position| position + 1));
 
         for inputs in [mem::take(&mut self.inputs), rest] {
@@ -220,7 +223,7 @@ impl Stepper {
 
     /// Drops the messages that wait for the node's next step.
     pub(crate) fn drop_messages(&mut self) {
-        self.inputs.retain(|input| !matches!(input, hamok::Input::Receive(_)));
+        self.inputs.retain(|input| !matches!(input, hamok::embedding::Input::Receive(_)));
     }
 
     pub(crate) fn has_inputs(&self) -> bool {
@@ -249,12 +252,12 @@ impl Stepper {
     }
 }
 
-fn is_own_reply(output: &hamok::Output) -> bool {
-    matches!(output, hamok::Output::Reply(reply) if reply.id().get() >= FIRST_OWN_ID)
+fn is_own_reply(output: &hamok::embedding::Output) -> bool {
+    matches!(output, hamok::embedding::Output::Reply(reply) if reply.id().get() >= FIRST_OWN_ID)
 }
 
-fn names_leader(output: &hamok::Output) -> bool {
-    matches!(output, hamok::Output::Event(Event::LeaderChanged { leader: Some(_), .. }))
+fn names_leader(output: &hamok::embedding::Output) -> bool {
+    matches!(output, hamok::embedding::Output::Event(Event::LeaderChanged { leader: Some(_), .. }))
 }
 
 /// Closes the new connection of a client while no gateway runs.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{Write, WriteId};
+use hamok::embedding::{Write, WriteId};
 
 use crate::disk::{DiskError, DiskJob, Job};
 use crate::error::Error;

@@ -1,6 +1,6 @@
 //! The problem that the last survey has found, and how it completes the status of the node.
 
-use hamok::{Problem, ProblemKind, Status};
+use hamok::operating::{Problem, ProblemKind, Status};
 
 /// The problem that the last survey has found, if any.
 #[derive(Clone, Debug, Default, PartialEq)]

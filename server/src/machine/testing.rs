@@ -5,10 +5,9 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use hamok::{
-    Bootstrap, Cluster, Config, GroupId, Input, Node, NodeId, Output, Problem, Status, Ticks,
-    WriteId,
-};
+use hamok::embedding::{Bootstrap, Input, Output, WriteId};
+use hamok::operating::{GroupId, Problem, Status};
+use hamok::{Cluster, Config, Node, NodeId, Ticks};
 
 use super::identity::card::{Card, Profile, Progress, fingerprint};
 use super::identity::history::LastEntry;
@@ -43,9 +42,12 @@ pub(crate) fn status(leader: Option<char>) -> Status {
 pub(crate) fn write_ids() -> [WriteId; 2] {
     let config = Config::latest(1.into(), 1.into(), Bootstrap::Found);
     let mut node = Node::new(config).expect("it is valid");
-    let (request, _) = hamok::submit(Vec::new()).into_parts().expect("it can be encoded");
-    let mut inputs =
-        vec![Input::Request(hamok::RequestId::new(1), request), Input::Tick(Ticks::new(1))];
+    let (request, _) =
+        hamok::embedding::submit(Vec::new()).into_parts().expect("it can be encoded");
+    let mut inputs = vec![
+        Input::Request(hamok::embedding::RequestId::new(1), request),
+        Input::Tick(Ticks::new(1)),
+    ];
 
     let mut ids = Vec::new();
     while let Some(input) = inputs.pop() {

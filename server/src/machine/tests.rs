@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use hamok::clients::{GatewayInput, GatewaySettings, Rights};
-use hamok::{Bytes, Call, Lock, Map, ProblemKind, Reply, RequestId, Role};
+use hamok::codecs::Bytes;
+use hamok::embedding::{Reply, RequestId};
+use hamok::operating::{ProblemKind, Role};
+use hamok::{Call, Lock, Map};
 
 use super::{Input, Machine, Output, Rejection, Trace};
 use crate::health::{Certificate, CertificateRole};
@@ -197,8 +200,8 @@ fn a_trace_has_the_status_between_the_ticks_and_the_other_inputs() {
             steps.push(step.inputs);
         }
     }
-    assert!(matches!(steps[0][..], [hamok::Input::Tick(_)]), "{steps:?}");
-    assert!(matches!(steps[1][..], [hamok::Input::Request(..)]), "{steps:?}");
+    assert!(matches!(steps[0][..], [hamok::embedding::Input::Tick(_)]), "{steps:?}");
+    assert!(matches!(steps[1][..], [hamok::embedding::Input::Request(..)]), "{steps:?}");
 }
 
 #[test]
@@ -277,7 +280,7 @@ fn a_connection_whose_number_is_reused_is_closed_and_replaced() {
 fn a_leader_that_has_left_stops_and_the_others_continue() {
     let mut group = Group::of_servers();
     let leader = group.leader();
-    group.call(leader, hamok::leave());
+    group.call(leader, hamok::operating::leave());
     group.step(leader, Input::StopAfterLeaving);
     group.run_for(2);
 
@@ -290,15 +293,15 @@ fn a_leader_that_has_left_stops_and_the_others_continue() {
 fn a_server_that_has_not_left_stops_with_an_error() {
     let never_leaves: fn(&mut Group) = |_| {};
     let fails_to_leave = |group: &mut Group| {
-        let (request, _) = hamok::leave().into_parts().expect("it can be encoded");
+        let (request, _) = hamok::operating::leave().into_parts().expect("it can be encoded");
         group.silent = vec![1, 2];
         group.step(0, Input::Request(RequestId::new(1), request));
         group.run_for(20);
         assert_eq!(group.replies.len(), 1);
     };
     let returns = |group: &mut Group| {
-        group.call(0, hamok::leave());
-        group.call(0, hamok::join(true));
+        group.call(0, hamok::operating::leave());
+        group.call(0, hamok::operating::join(true));
     };
 
     for prepare in [never_leaves, fails_to_leave, returns] {

@@ -1,6 +1,8 @@
 //! What a machine reports to the checkers of the simulator. Any version may change it.
 
-use hamok::{Config, Envelope, Input, Output, Peer, Status, Stored, Ticks};
+use hamok::embedding::{Envelope, Input, Output, Peer, Stored};
+use hamok::operating::Status;
+use hamok::{Config, Ticks};
 
 /// Something that has happened inside a machine.
 #[derive(Clone, Debug)]

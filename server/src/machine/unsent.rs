@@ -5,7 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Config, Output, Request, RequestId, Ticks};
+use hamok::embedding::{Output, Request, RequestId};
+use hamok::{Config, Ticks};
 
 /// The limits of the node bound its size, since the node replies at once to a request that exceeds them.
 pub(crate) struct Unsent {
@@ -67,7 +68,8 @@ impl Unsent {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Bootstrap, Incarnation, NodeId};
+    use hamok::NodeId;
+    use hamok::embedding::{Bootstrap, Incarnation};
 
     use super::*;
 

@@ -11,7 +11,7 @@ use crate::log_file::LogFile;
 impl LogFile {
     /// Creates the folder if necessary, locks it, and restores the node from it. Without a log, it creates a new node.
     ///
-    /// So the node bootstraps again after its folder was lost. Never pass [`Bootstrap::Found`](hamok::Bootstrap::Found) at a
+    /// So the node bootstraps again after its folder was lost. Never pass [`Bootstrap::Found`](hamok::embedding::Bootstrap::Found) at a
     /// restart, and pass a new [incarnation](super::incarnation) at each start.
     ///
     /// ```
@@ -59,7 +59,8 @@ mod tests {
     use std::time::Duration;
     use std::{fs, mem};
 
-    use hamok::{Bootstrap, Input, Map, NodeId, Output, RequestId, RestoreError, Ticks, Write};
+    use hamok::embedding::{Bootstrap, Input, Output, RequestId, RestoreError, Write};
+    use hamok::{Map, NodeId, Ticks};
     use tempfile::tempdir;
 
     use super::*;

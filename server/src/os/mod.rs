@@ -28,7 +28,7 @@ mod tests;
 
 use std::io;
 
-use hamok::Incarnation;
+use hamok::embedding::Incarnation;
 
 pub use self::access::{create_folder, explain, inherit, open_lock};
 pub use self::clock::{now, slept};

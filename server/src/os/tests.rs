@@ -5,10 +5,9 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::{fs, iter};
 
-use hamok::{
-    Bootstrap, Config, Incarnation, Index, Input, Map, Node, NodeId, Output, RequestId, Stored,
-    Ticks, Write,
-};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output, RequestId, Stored, Write};
+use hamok::operating::Index;
+use hamok::{Config, Map, Node, NodeId, Ticks};
 use tempfile::{TempDir, tempdir};
 
 use super::files::Handles;

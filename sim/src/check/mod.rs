@@ -30,7 +30,7 @@ use crate::simulation::{Report, Simulation, Test};
 /// Runs an [`Application`](crate::Application), an `adapters::Adapter` or a workload once for each seed, and panics if a run fails.
 ///
 /// `workload` creates a new one for each run. A run fails if the workload panics, if it calls
-/// [`Context::fail`](crate::Context::fail), or if an invariant of hamok is violated. The panic then
+/// [`Context::fail`](crate::workloads::Context::fail), or if an invariant of hamok is violated. The panic then
 /// contains the first failing seed, and the files about a smaller run with the same failure. The seed is
 /// also printed before the search for that run.
 ///

@@ -1,7 +1,8 @@
 //! Checks that a node only acknowledges entries that are durable, still in its log, and equal to
 //! the leader's.
 
-use hamok::{DurabilityClaim, Index, Role, Term};
+use hamok::internal::DurabilityClaim;
+use hamok::operating::{Index, Role, Term};
 
 use super::committed_log::CommittedLog;
 use super::rule::Rule;
@@ -71,13 +72,15 @@ fn contradiction(
 }
 
 fn leads(node: &NodeState, term: Term) -> bool {
-    let leads = |status: &hamok::Status| status.role == Role::Leader && status.term == term;
+    let leads =
+        |status: &hamok::operating::Status| status.role == Role::Leader && status.term == term;
     node.up && node.status.as_ref().is_some_and(leads)
 }
 
 #[cfg(test)]
 mod tests {
-    use hamok::{NodeId, Stored};
+    use hamok::NodeId;
+    use hamok::embedding::Stored;
 
     use super::*;
     use crate::checkers::testing::{RecordedStep, Recording, assert_reports};

@@ -2,8 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use hamok::events::Diagnostic;
-use hamok::{AdminRequest, Envelope, Event, Identity, MemberChange, MemberRole, NodeId, Peer};
+use hamok::NodeId;
+use hamok::embedding::{Envelope, Identity, Peer};
+use hamok::events::{Diagnostic, Event};
+use hamok::internal::AdminRequest;
+use hamok::operating::{MemberChange, MemberRole};
 
 use super::steps::{envelopes, events, is_quorum};
 use crate::observation::Step;

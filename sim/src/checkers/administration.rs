@@ -5,10 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{
-    AdminRefusal, AdminRequest, ChangeRefusal, Configuration, Event, Index, MemberChange,
-    MemberRole, NodeId, NotExecuted, Outcome, Peer, Priority, RequestId, Role, Term, Unknown,
+use hamok::embedding::{Outcome, Peer, Priority, RequestId};
+use hamok::events::Event;
+use hamok::internal::AdminRequest;
+use hamok::operating::{
+    AdminRefusal, ChangeRefusal, Configuration, Index, MemberChange, MemberRole, Role, Term,
 };
+use hamok::{NodeId, NotExecuted, Unknown};
 
 use super::admin_queue::{Waiting, numbered};
 use super::committed_members::CommittedMembers;

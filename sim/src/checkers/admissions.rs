@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{AdminRequest, Admission, Bootstrap, MemberRole, Membership, NodeId, Peer, Role};
+use hamok::NodeId;
+use hamok::embedding::{Admission, Bootstrap, Peer};
+use hamok::internal::AdminRequest;
+use hamok::operating::{MemberRole, Membership, Role};
 
 use super::committed_members::CommittedMembers;
 use super::rule::Rule;

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Index, NodeId, RequestId, Term, Ticks};
+use hamok::embedding::RequestId;
+use hamok::operating::{Index, Term};
+use hamok::{NodeId, Ticks};
 
 use super::committed_log::CommittedLog;
 use super::committed_members::CommittedMembers;
@@ -85,7 +87,7 @@ impl Rule for Answers {
                 return Err(format!("{reply}, at tick {} to {asked:?}", node.ticks));
             }
         }
-        for id in replies(step).map(hamok::Reply::id) {
+        for id in replies(step).map(hamok::embedding::Reply::id) {
             let Some(asked) = process.calls.pending.swap_remove(&id) else { continue };
             process.deadlines.remove(&(asked.deadline.1, id));
         }

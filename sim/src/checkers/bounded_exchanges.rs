@@ -30,7 +30,7 @@ const MOST_MESSAGES: u64 = 40;
 
 #[cfg(test)]
 mod tests {
-    use hamok::Input;
+    use hamok::embedding::Input;
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_reports};

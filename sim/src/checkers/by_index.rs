@@ -1,6 +1,6 @@
 //! A list with one item for each entry of the log.
 
-use hamok::Index;
+use hamok::operating::Index;
 
 /// The items of consecutive entries. They begin with entry 1, or with the snapshot of a recovered group.
 #[derive(Clone, Debug, Hash)]

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Event, NodeId};
+use hamok::NodeId;
+use hamok::events::Event;
 
 use super::steps::events;
 use crate::observation::Step;

@@ -1,6 +1,8 @@
 //! Checks the rules of single kinds of collections.
 
-use hamok::{Event, Index, RemoteCall, RemoteResult};
+use hamok::events::Event;
+use hamok::operating::Index;
+use hamok::stores::{RemoteCall, RemoteResult};
 
 use super::steps::{events, stops};
 use crate::collections::{self, CollectionRule};

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{EntryId, Index, NodeId, Stored, Term};
+use hamok::NodeId;
+use hamok::embedding::Stored;
+use hamok::operating::{EntryId, Index, Term};
 
 use super::by_index::ByIndex;
 use super::rule::Rule;
@@ -108,7 +110,8 @@ impl Rule for CommitImmutability {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Membership, Stored};
+    use hamok::embedding::Stored;
+    use hamok::operating::Membership;
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_reports};

@@ -4,7 +4,11 @@
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
-use hamok::{Configuration, Entry, EntryId, Event, Index, NodeId, Peer, Role, Stored};
+use hamok::NodeId;
+use hamok::embedding::{Peer, Stored};
+use hamok::events::Event;
+use hamok::internal::Entry;
+use hamok::operating::{Configuration, EntryId, Index, Role};
 
 use super::committed_log::CommittedLog;
 use super::rule::Rule;
@@ -120,7 +124,7 @@ impl Rule for CommitQuorum {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Incarnation, Stored};
+    use hamok::embedding::{Incarnation, Stored};
 
     use super::*;
     use crate::checkers::testing::{RecordedStep, Recording, assert_reports};

@@ -1,6 +1,8 @@
 //! The committed entries. Checkers use them to examine logs that start with a snapshot.
 
-use hamok::{Entry, EntryId, Index, Stored, Term};
+use hamok::embedding::Stored;
+use hamok::internal::Entry;
+use hamok::operating::{EntryId, Index, Term};
 
 use super::by_index::ByIndex;
 use crate::observation::{Cluster, Step, newly_committed};

@@ -1,6 +1,7 @@
 //! The committed configurations.
 
-use hamok::{Configuration, Index, MemberRole, Peer};
+use hamok::embedding::Peer;
+use hamok::operating::{Configuration, Index, MemberRole};
 
 use crate::observation::{Cluster, Step};
 
@@ -16,7 +17,7 @@ impl CommittedMembers {
             self.committed = self.committed.next();
             let logs = [&cluster.node(step.node).issued].into_iter().chain(step.replaced);
             let entry = logs.filter_map(|log| log.entry(self.committed)).next();
-            let configuration = entry.and_then(hamok::Entry::configuration);
+            let configuration = entry.and_then(hamok::internal::Entry::configuration);
             self.all.extend(configuration.map(|it| (self.committed, it.clone())));
         }
     }

@@ -8,7 +8,9 @@
 
 use std::sync::Arc;
 
-use hamok::{Configuration, EntryId, Index, NodeId, Peer, Role, Status, Stored};
+use hamok::NodeId;
+use hamok::embedding::{Peer, Stored};
+use hamok::operating::{Configuration, EntryId, Index, Role, Status};
 
 use super::committed_log::CommittedLog;
 use super::rule::Rule;
@@ -176,7 +178,7 @@ impl Rule for ConfigurationSafety {
 #[cfg(test)]
 mod tests {
 
-    use hamok::{Membership, Term};
+    use hamok::operating::{Membership, Term};
 
     use super::*;
     use crate::checkers::testing::{RecordedStep, Recording, assert_reports};

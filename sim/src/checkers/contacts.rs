@@ -1,7 +1,9 @@
 //! When each leader last had contact with each member, in the leader's ticks.
 
-use hamok::events::Diagnostic;
-use hamok::{Event, Input, Life, NodeId, Peer, Role};
+use hamok::NodeId;
+use hamok::embedding::{Input, Life, Peer};
+use hamok::events::{Diagnostic, Event};
+use hamok::operating::Role;
 
 use super::steps::{events, stays_leader};
 use crate::observation::{Cluster, Step};

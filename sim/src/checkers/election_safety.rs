@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Identity, Input, NodeId, Peer, Role, Status, Term};
+use hamok::NodeId;
+use hamok::embedding::{Identity, Input, Peer};
+use hamok::operating::{Role, Status, Term};
 
 use super::rule::Rule;
 use super::steps::{elections, is_quorum};
@@ -85,14 +87,15 @@ impl Rule for ElectionSafety {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Event, Output};
+    use hamok::embedding::Output;
+    use hamok::events::Event;
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_reports};
 
     #[test]
     fn a_second_leader_of_a_term_is_reported() {
-        let follows = |status: &hamok::Status| {
+        let follows = |status: &hamok::operating::Status| {
             status.role == Role::Follower
                 && status.leader.is_some_and(|l| l != status.identity.peer.id)
         };

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use hamok::events::Diagnostic;
-use hamok::{Event, Input, NodeId, Peer, Priority, Role, VoteRefusal};
+use hamok::NodeId;
+use hamok::embedding::{Input, Peer, Priority};
+use hamok::events::{Diagnostic, Event, VoteRefusal};
+use hamok::operating::Role;
 
 use super::rule::Rule;
 use super::steps::{earliest_tick, envelopes, events, is_quorum};
@@ -141,7 +143,7 @@ impl Follower {
 
 #[cfg(test)]
 mod tests {
-    use hamok::Output;
+    use hamok::embedding::Output;
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_reports};

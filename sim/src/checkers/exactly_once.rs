@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Membership, NodeId, RequestId, Ticks};
+use hamok::embedding::RequestId;
+use hamok::operating::Membership;
+use hamok::{NodeId, Ticks};
 
 use super::reported_changes::{ReportedChange, ReportedChanges};
 use super::rule::Rule;
@@ -186,7 +188,7 @@ fn writers<'a>(calls: &'a [Call<'a>]) -> Writers<'a> {
 
 #[cfg(test)]
 mod tests {
-    use hamok::Output;
+    use hamok::embedding::Output;
 
     use super::*;
     use crate::checkers::testing::{RecordedStep, Recording, assert_reports, empty_end};
@@ -241,7 +243,7 @@ mod tests {
         let requests = BTreeMap::from([(RequestId::new(7), (SimTime::ZERO, timeout))]);
         checker.pending.insert(step.node, requests);
 
-        let moment = crate::Moment { at: SimTime::from_secs(seconds), step: 1 };
+        let moment = crate::workloads::Moment { at: SimTime::from_secs(seconds), step: 1 };
         let end = EndOfRun { moment, ..empty_end() };
         checker.check_all_answered(&Cluster { nodes: &step.nodes }, &end, &liveness).is_err()
     }

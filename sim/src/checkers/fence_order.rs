@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Fence, FenceCheck, GroupId, Role, Status, Term};
+use hamok::operating::{GroupId, Role, Status, Term};
+use hamok::{Fence, FenceCheck};
 
 use super::rule::Rule;
 use crate::observation::{Cluster, Invariant, Step, Subject};
@@ -53,7 +54,7 @@ impl Rule for FenceOrder {
 
 #[cfg(test)]
 mod tests {
-    use hamok::Index;
+    use hamok::operating::Index;
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_reports};

@@ -33,7 +33,8 @@ impl Rule for FollowerCatchUp {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Index, NodeId};
+    use hamok::NodeId;
+    use hamok::operating::Index;
 
     use super::*;
     use crate::checkers::testing::{assert_violation, check_end, empty_end};

@@ -1,7 +1,9 @@
 //! Checks that the log counts each tick once: never twice, and not less while a leader stays. Of the ticks
 //! without a leader, an entry contains at most four election timeouts.
 
-use hamok::{EntryContent, NodeId, Role};
+use hamok::NodeId;
+use hamok::internal::EntryContent;
+use hamok::operating::Role;
 
 use super::rule::Rule;
 use super::steps::{appended, earliest_tick, stays_leader};
@@ -51,11 +53,11 @@ impl Rule for GroupTime {
         let follows =
             step.before.role != Role::Leader && before.elections_won == after.elections_won;
         // A command on jobs stands for an entry without ticks. Rule TE checks that no deadline passes early.
-        let has_time = |entry: &hamok::Entry| {
+        let has_time = |entry: &hamok::internal::Entry| {
             entry.command().is_none() || !stays_leader(step) && entry.restarts_clock()
         };
         for entry in appended(cluster, step).filter(|it| it.is_none_or(has_time)) {
-            match entry.map(hamok::Entry::content) {
+            match entry.map(hamok::internal::Entry::content) {
                 Some(Some(EntryContent::Time(_) | EntryContent::Call { .. })) if follows => {
                     (count.until, count.outage) = ((now, now + 1), 0);
                 }

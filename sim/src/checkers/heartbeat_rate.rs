@@ -4,7 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{AdminRequest, Envelope, NodeId, Role, Term};
+use hamok::NodeId;
+use hamok::embedding::Envelope;
+use hamok::internal::AdminRequest;
+use hamok::operating::{Role, Term};
 
 use super::rule::Rule;
 use super::steps::{envelopes, requests};
@@ -83,7 +86,7 @@ fn rounds_in(step: &Step<'_>) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use hamok::Output;
+    use hamok::embedding::Output;
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_reports};

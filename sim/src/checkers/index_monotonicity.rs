@@ -1,7 +1,7 @@
 //! Checks the positions in a node's status: they are ordered, the commit and apply positions never
 //! decrease while the node runs, and all match its log and its disk.
 
-use hamok::{EntryId, Index, Status};
+use hamok::operating::{EntryId, Index, Status};
 
 use super::committed_log::CommittedLog;
 use super::rule::Rule;
@@ -117,7 +117,8 @@ mod tests {
 
     #[test]
     fn a_durable_position_beyond_the_disk_is_reported() {
-        let recording = changed(|step| step.node_state().confirmed = hamok::Stored::new());
+        let recording =
+            changed(|step| step.node_state().confirmed = hamok::embedding::Stored::new());
         assert_reports::<IndexMonotonicity>(&recording, "as durable, but the log ends with");
     }
 }

@@ -1,7 +1,6 @@
 //! Checks that a leader only appends to its log (Raft §5.3).
 
-use hamok::Event;
-use hamok::events::Diagnostic;
+use hamok::events::{Diagnostic, Event};
 
 use super::committed_log::CommittedLog;
 use super::rule::Rule;
@@ -40,7 +39,8 @@ impl Rule for LeaderAppendOnly {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{EntryId, Index, Output};
+    use hamok::embedding::Output;
+    use hamok::operating::{EntryId, Index};
 
     use super::*;
     use crate::checkers::testing::{RecordedStep, Recording, assert_reports};

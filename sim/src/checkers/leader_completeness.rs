@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{DurabilityClaim, EntryId, Peer, Term};
+use hamok::embedding::Peer;
+use hamok::internal::DurabilityClaim;
+use hamok::operating::{EntryId, Term};
 
 use super::committed_log::CommittedLog;
 use super::rule::Rule;
@@ -80,7 +82,8 @@ impl Rule for LeaderCompleteness {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{NodeId, Stored};
+    use hamok::NodeId;
+    use hamok::embedding::Stored;
 
     use super::*;
     use crate::checkers::testing::{RecordedStep, Recording, assert_reports};

@@ -5,7 +5,9 @@
 
 use std::sync::Arc;
 
-use hamok::{Input, NodeId, Peer, Role};
+use hamok::NodeId;
+use hamok::embedding::{Input, Peer};
+use hamok::operating::Role;
 
 use super::rule::Rule;
 use super::steps::{is_quorum, stays_leader};

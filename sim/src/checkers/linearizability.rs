@@ -3,7 +3,8 @@
 //! After the run, a [black-box search](crate::linearizability::search) judges the same history
 //! without the log.
 
-use hamok::{NodeId, Stored};
+use hamok::NodeId;
+use hamok::embedding::Stored;
 
 use super::reported_changes::ReportedChanges;
 use super::rule::Rule;

@@ -3,7 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Entry, EntryId, GroupId, Index, NodeId, Stored, Term};
+use hamok::NodeId;
+use hamok::embedding::Stored;
+use hamok::internal::Entry;
+use hamok::operating::{EntryId, GroupId, Index, Term};
 
 use super::rule::Rule;
 use super::steps::{digest_of, writes};

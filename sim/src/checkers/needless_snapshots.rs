@@ -4,7 +4,10 @@
 //! entries that the snapshot covers. A follower that lacks no more than these gets the entries, with
 //! few exceptions.
 
-use hamok::{EntryId, Envelope, Identity, Index, LogPart, NodeId, Peer};
+use hamok::NodeId;
+use hamok::embedding::{Envelope, Identity, Peer};
+use hamok::internal::LogPart;
+use hamok::operating::{EntryId, Index};
 
 use super::rule::Rule;
 use super::steps::envelopes;

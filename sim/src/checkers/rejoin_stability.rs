@@ -42,7 +42,8 @@ impl Rule for RejoinStability {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{NodeId, Term};
+    use hamok::NodeId;
+    use hamok::operating::Term;
 
     use super::*;
     use crate::checkers::testing::{assert_violation, check_end, empty_end};

@@ -2,7 +2,9 @@
 //!
 //! The format of the log is fixed: a version, the kind of the command, and its fields.
 
-use hamok::{Entry, Index, RemoteOperation, RemoteOutcome};
+use hamok::internal::Entry;
+use hamok::operating::Index;
+use hamok::stores::{RemoteOperation, RemoteOutcome};
 use serde::Deserialize;
 
 pub(super) enum RemoteEntry<'a> {

@@ -7,11 +7,12 @@
 
 use std::collections::BTreeMap;
 
-use hamok::events::Diagnostic;
-use hamok::{
-    Entry, Event, Index, Input, NodeId, Output, RemoteAnswer, RemoteCall, RemoteCallId,
-    RemoteOutcome, RemoteResult, Term,
-};
+use hamok::NodeId;
+use hamok::embedding::{Input, Output};
+use hamok::events::{Diagnostic, Event};
+use hamok::internal::Entry;
+use hamok::operating::{Index, Term};
+use hamok::stores::{RemoteAnswer, RemoteCall, RemoteCallId, RemoteOutcome, RemoteResult};
 
 use super::closed::ClosedCollections;
 use super::remote_log::{RemoteCommand, RemoteEntry};
@@ -220,7 +221,7 @@ impl Change {
 
 #[cfg(test)]
 mod tests {
-    use hamok::StoreError;
+    use hamok::stores::StoreError;
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_reports};

@@ -6,7 +6,10 @@
 
 use std::collections::VecDeque;
 
-use hamok::{EntryId, Identity, LogPart, NodeId, Role, Term};
+use hamok::NodeId;
+use hamok::embedding::Identity;
+use hamok::internal::LogPart;
+use hamok::operating::{EntryId, Role, Term};
 
 use super::rule::Rule;
 use super::steps::envelopes;
@@ -184,7 +187,7 @@ impl Rule for RepeatedParts {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Envelope, Output};
+    use hamok::embedding::{Envelope, Output};
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_violation};

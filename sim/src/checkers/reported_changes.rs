@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Event, Index};
+use hamok::events::Event;
+use hamok::operating::Index;
 
 use super::steps::{events, stops};
 use crate::collections::{Change, Kind, Report};
@@ -15,7 +16,7 @@ use crate::setup::SimTime;
 /// Collects every change from the first node that applied it. Another checker compares the nodes.
 #[derive(Debug, Default)]
 pub(super) struct ReportedChanges {
-    changes: Vec<(SimTime, hamok::Change)>,
+    changes: Vec<(SimTime, hamok::events::Change)>,
     applied: Index,
 }
 

@@ -15,7 +15,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use hamok::clients::Gateway;
-use hamok::{Config, Load, MAX_ENVELOPE_BYTES, NodeId, Output, RequestId};
+use hamok::embedding::{MAX_ENVELOPE_BYTES, Output, RequestId};
+use hamok::operating::Load;
+use hamok::{Config, NodeId};
 
 use super::rule::Rule;
 use super::steps::{replies, requests, stays_leader};

@@ -1,6 +1,8 @@
 //! The short form of a checker.
 
-use hamok::{Identity, NodeId, Peer, RemoteCall, RemoteResult, Stored, Ticks};
+use hamok::embedding::{Identity, Peer, Stored};
+use hamok::stores::{RemoteCall, RemoteResult};
+use hamok::{NodeId, Ticks};
 
 use crate::observation::{Checker, Cluster, EndOfRun, Invariant, Phase, Step, Subject, Violation};
 use crate::setup::Moment;

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::MemberRole::{Incoming, Learner, Outgoing, Voter};
-use hamok::{
-    AdminRequest, Config, Configuration, Counters, EntryContent, Event, Identity, NextRole, NodeId,
-    Output, Peer, Priority, Role, Ticks,
-};
+use hamok::embedding::{Identity, Output, Peer, Priority};
+use hamok::events::Event;
+use hamok::internal::{AdminRequest, EntryContent};
+use hamok::operating::MemberRole::{Incoming, Learner, Outgoing, Voter};
+use hamok::operating::{Configuration, Counters, NextRole, Role};
+use hamok::{Config, NodeId, Ticks};
 
 use super::contacts::{Contacts, Leader};
 use super::rule::Rule;
@@ -92,7 +93,7 @@ impl Rule for SilentMembers {
         mistake = mistake.or_else(|| decision.false_report());
         // Only a tick ends processes.
         let entries = appended(cluster, step).take_while(|_| step.received().next().is_none());
-        for content in entries.flatten().filter_map(hamok::Entry::content) {
+        for content in entries.flatten().filter_map(hamok::internal::Entry::content) {
             let EntryContent::End { processes, .. } = content else { continue };
             mistake = mistake.or_else(|| decision.early_end(&processes, &self.runs));
         }
@@ -272,7 +273,7 @@ impl Decision<'_> {
         let is_regular = requests(self.step).next().is_none()
             && self.leader.rounds[1] - self.leader.rounds[0]
                 >= self.config.heartbeat_interval.get()
-            && self.step.inputs.iter().all(|it| matches!(it, hamok::Input::Tick(_)))
+            && self.step.inputs.iter().all(|it| matches!(it, hamok::embedding::Input::Tick(_)))
             && events(self.step).any(|event| matches!(event, Event::Heartbeat { .. }));
         let is_unchanged = before.configuration_index == self.step.after.configuration_index;
         (is_free && is_regular && is_unchanged && !members.is_joint()).then_some(())?;

@@ -3,8 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use hamok::events::Diagnostic;
-use hamok::{Configuration, EntryId, Event, Index, NodeId, SnapshotHead, Stored};
+use hamok::NodeId;
+use hamok::embedding::Stored;
+use hamok::events::{Diagnostic, Event};
+use hamok::internal::SnapshotHead;
+use hamok::operating::{Configuration, EntryId, Index};
 
 use super::by_index::ByIndex;
 use super::rule::Rule;
@@ -151,7 +154,7 @@ mod tests {
         let recording = Recording::of_snapshots().with_change(|step| {
             let taken = replaces_log(step).then(|| step.nodes[&step.node].issued.start());
             let digest = step.outputs.iter_mut().find_map(|output| {
-                let hamok::Output::Event(Event::Diagnostic(Diagnostic::Applied {
+                let hamok::embedding::Output::Event(Event::Diagnostic(Diagnostic::Applied {
                     entry,
                     digest,
                     ..

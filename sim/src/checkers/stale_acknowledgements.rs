@@ -3,7 +3,8 @@
 //! Their sender may have replaced the entries since. That rarely leads to a wrong commit, so this
 //! checker does not wait for one.
 
-use hamok::{DurabilityClaim, Role};
+use hamok::internal::DurabilityClaim;
+use hamok::operating::Role;
 
 use super::rule::Rule;
 use crate::observation::{Cluster, Invariant, Step, Subject};
@@ -34,7 +35,7 @@ impl Rule for StaleAcknowledgements {
 
 #[cfg(test)]
 mod tests {
-    use hamok::Input;
+    use hamok::embedding::Input;
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_reports};

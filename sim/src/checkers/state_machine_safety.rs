@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use hamok::events::Diagnostic;
-use hamok::{EntryId, Event, Index, NodeId, Status, Stored};
+use hamok::NodeId;
+use hamok::embedding::Stored;
+use hamok::events::{Diagnostic, Event};
+use hamok::operating::{EntryId, Index, Status};
 
 use super::by_index::ByIndex;
 use super::closed::{Closed, ClosedCollections};
@@ -205,7 +207,7 @@ fn is_effect(event: &Event) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use hamok::Output;
+    use hamok::embedding::Output;
 
     use super::*;
     use crate::checkers::testing::{RecordedStep, Recording, assert_reports};

@@ -1,9 +1,10 @@
 //! Questions that several checkers ask about a step.
 
-use hamok::{
-    Configuration, DurabilityClaim, Entry, Envelope, Event, Index, Input, Output, Peer, Reply,
-    Request, RequestId, Role, Term, Ticks,
-};
+use hamok::Ticks;
+use hamok::embedding::{Envelope, Input, Output, Peer, Reply, Request, RequestId};
+use hamok::events::Event;
+use hamok::internal::{DurabilityClaim, Entry};
+use hamok::operating::{Configuration, Index, Role, Term};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::observation::{Cluster, Step};

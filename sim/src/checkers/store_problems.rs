@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{
-    Config, Index, Input, NodeId, Output, ProblemKind, RemoteCallId, RemoteResult, RequestId, Role,
-    WaitsFor,
-};
+use hamok::embedding::{Input, Output, RequestId, WaitsFor};
+use hamok::operating::{Index, ProblemKind, Role};
+use hamok::stores::{RemoteCallId, RemoteResult};
+use hamok::{Config, NodeId};
 
 use super::remote_log::RemoteEntry;
 use super::rule::Rule;
@@ -206,7 +206,7 @@ fn change_in(text: &str) -> Option<Index> {
 
 #[cfg(test)]
 mod tests {
-    use hamok::Problem;
+    use hamok::operating::Problem;
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_reports};

@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{NodeId, Peer, Stored, Term};
+use hamok::NodeId;
+use hamok::embedding::{Peer, Stored};
+use hamok::operating::Term;
 
 use super::rule::Rule;
 use crate::observation::{Cluster, Invariant, Step, Subject};

@@ -3,8 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::events::Diagnostic;
-use hamok::{DropReason, Event, Input, NodeId};
+use hamok::NodeId;
+use hamok::embedding::Input;
+use hamok::events::{Diagnostic, DropReason, Event};
 
 use super::rule::Rule;
 use super::steps::events;
@@ -65,7 +66,9 @@ fn is_impossible(event: &Event) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{NodeId, Output, ProtocolViolation};
+    use hamok::NodeId;
+    use hamok::embedding::Output;
+    use hamok::events::ProtocolViolation;
 
     use super::*;
     use crate::checkers::testing::{RecordedEvent, RecordedStep, Recording, assert_reports};
@@ -114,7 +117,8 @@ mod tests {
 
     #[test]
     fn a_node_may_halt_if_its_upgrade_is_undone_at_the_last_moment() {
-        let (index, version) = (hamok::Index::new(9), hamok::GroupVersion::Schema(1));
+        let (index, version) =
+            (hamok::operating::Index::new(9), hamok::operating::GroupVersion::Schema(1));
         let mut recording = with_event(|_| Event::VersionUnsupported { index, version });
         assert_reports::<UnexpectedErrors>(&recording, "schema");
         let RecordedEvent::Start(id, nodes) = &mut recording.events[0] else {

@@ -1,7 +1,7 @@
 //! Checks that term and vote are durable before a node sends the vote (Raft Figure 2, persistent
 //! state).
 
-use hamok::DurabilityClaim;
+use hamok::internal::DurabilityClaim;
 
 use super::rule::Rule;
 use super::steps::claims;
@@ -37,7 +37,7 @@ impl Rule for VoteDurability {
 
 #[cfg(test)]
 mod tests {
-    use hamok::Stored;
+    use hamok::embedding::Stored;
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_reports};

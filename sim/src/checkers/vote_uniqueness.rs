@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{DurabilityClaim, Peer, Term};
+use hamok::embedding::Peer;
+use hamok::internal::DurabilityClaim;
+use hamok::operating::Term;
 
 use super::rule::Rule;
 use super::steps::claims;

@@ -6,7 +6,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok::{Index, MemberRole, NodeId, Peer, Role};
+use hamok::NodeId;
+use hamok::embedding::Peer;
+use hamok::operating::{Index, MemberRole, Role};
 
 use super::rule::Rule;
 use super::steps::envelopes;

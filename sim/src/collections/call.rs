@@ -1,7 +1,9 @@
 //! Calls of clients: a request, and how its reply is read.
 
 use crate::setup::parts_of;
-use hamok::{Call, ConditionFailed, Failure, Field, Fields, Reply, Request, Results, Ticket};
+use hamok::embedding::{Reply, Request, Ticket};
+use hamok::results::{ConditionFailed, Fields, Results};
+use hamok::{Call, Failure, Field};
 
 use super::result::CallResult;
 

@@ -6,10 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{
-    Change, GroupId, Index, RemoteAction, RemoteCall, RemoteFence, RemoteOutcome, RemoteResult,
-    Term,
-};
+use hamok::events::Change;
+use hamok::operating::{GroupId, Index, Term};
+use hamok::stores::{RemoteAction, RemoteCall, RemoteFence, RemoteOutcome, RemoteResult};
 
 use super::rule::CollectionRule;
 
@@ -130,10 +129,9 @@ impl ExecutedOperations {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{
-        Bootstrap, Config, Event, Incarnation, Input, Node, NodeId, Output, RemoteMap, RequestId,
-        Ticks,
-    };
+    use hamok::embedding::{Bootstrap, Incarnation, Input, Output, RequestId};
+    use hamok::events::Event;
+    use hamok::{Config, Node, NodeId, RemoteMap, Ticks};
 
     use super::*;
     use crate::setup::request_of;
@@ -191,7 +189,8 @@ mod tests {
     fn operations_out_of_order_or_with_another_outcome_are_reported() {
         let (calls, _) = calls();
         let [first, second, third] = [0, 1, 2].map(|place| calls[place].clone());
-        let other = RemoteResult::Completed(RemoteOutcome::Done(hamok::RemoteAnswer::Count(7)));
+        let other =
+            RemoteResult::Completed(RemoteOutcome::Done(hamok::stores::RemoteAnswer::Count(7)));
         let invalid = [
             vec![first.clone(), third.clone()],
             vec![second.clone()],
@@ -208,9 +207,10 @@ mod tests {
 
     #[test]
     fn a_call_of_a_deposed_leader_is_reported() {
-        let (RemoteAction::Execute { fence, .. }, outcome) =
-            (calls().0[0].0.action().clone(), RemoteOutcome::Done(hamok::RemoteAnswer::Nothing))
-        else {
+        let (RemoteAction::Execute { fence, .. }, outcome) = (
+            calls().0[0].0.action().clone(),
+            RemoteOutcome::Done(hamok::stores::RemoteAnswer::Nothing),
+        ) else {
             panic!("it is a write");
         };
         let mut map = ExecutedOperations::default();

@@ -1,6 +1,8 @@
 //! Collections that can be exported and imported.
 
-use hamok::{Call, Collection, Export, Node, Request, ViewError};
+use hamok::embedding::Request;
+use hamok::operating::Export;
+use hamok::{Call, Collection, Node, ViewError};
 
 use super::map::{TextMap, pairs};
 use super::queue::TextQueue;

@@ -109,7 +109,7 @@ impl Kind {
     }
 
     /// Reads a reported change. Returns `None` if it is not a change of text in such a collection.
-    pub(crate) fn report(self, change: &hamok::Change) -> Option<Report> {
+    pub(crate) fn report(self, change: &hamok::events::Change) -> Option<Report> {
         match self {
             Self::Map => map::report(change),
             Self::Queue => queue::report(change),

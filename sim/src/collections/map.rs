@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use hamok::{Map, MapEvent, Node, Transaction};
+use hamok::events::MapEvent;
+use hamok::{Map, Node, Transaction};
 use serde::{Deserialize, Serialize};
 
 use super::access::{Access, Action, Returns, borrowed};
@@ -297,7 +298,7 @@ impl Generator<'_> {
 }
 
 /// Reads a reported change. Returns `None` if it is not a change to a map of text.
-pub(super) fn report(change: &hamok::Change) -> Option<Report> {
+pub(super) fn report(change: &hamok::events::Change) -> Option<Report> {
     let map = TextMap::named(change.collection().to_owned()).ok()?;
     let change = match map.event(change)?.ok()? {
         MapEvent::Insert { key, value } => Change::Insert { key, value },

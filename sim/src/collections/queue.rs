@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 use std::fmt;
 
-use hamok::{Node, Queue, QueueEvent};
+use hamok::events::QueueEvent;
+use hamok::{Node, Queue};
 use serde::{Deserialize, Serialize};
 
 use super::access::{Access, Action, Returns};
@@ -152,7 +153,7 @@ impl Generator<'_> {
 }
 
 /// Reads a reported change. Returns `None` if it is not a change to a queue of text.
-pub(super) fn report(change: &hamok::Change) -> Option<Report> {
+pub(super) fn report(change: &hamok::events::Change) -> Option<Report> {
     let queue = TextQueue::named(change.collection().to_owned()).ok()?;
     let change = match queue.event(change)?.ok()? {
         QueueEvent::Add { value } => Change::Push { value },

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hamok::{Change, CollectionKind, Index, Queue, QueueEvent};
+use hamok::Queue;
+use hamok::events::{Change, QueueEvent};
+use hamok::operating::{CollectionKind, Index};
 
 use super::rule::CollectionRule;
 

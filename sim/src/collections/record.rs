@@ -3,7 +3,8 @@
 
 use std::fmt;
 
-use hamok::{Field, Node, Record, RecordEvent};
+use hamok::events::RecordEvent;
+use hamok::{Field, Node, Record};
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::access::{Access, Action, Returns, borrowed};
@@ -221,7 +222,7 @@ impl Generator<'_> {
 }
 
 /// Reads a reported change. Returns `None` if it is not a change to a record with text fields.
-pub(super) fn report(change: &hamok::Change) -> Option<Report> {
+pub(super) fn report(change: &hamok::events::Change) -> Option<Report> {
     let record = Record::<()>::named(change.collection().to_owned()).ok()?;
     let text = |bytes| Field::<String>::new("").decode(&bytes).ok();
     let change = match record.event(change)? {
@@ -238,7 +239,8 @@ pub(super) fn report(change: &hamok::Change) -> Option<Report> {
 
 /// Returns the fields of a record on one node.
 pub(super) fn contents(node: &Node, name: &'static str) -> State<String> {
-    let text = |bytes: &hamok::Bytes| Field::<String>::new("").decode(bytes).unwrap_or_default();
+    let text =
+        |bytes: &hamok::codecs::Bytes| Field::<String>::new("").decode(bytes).unwrap_or_default();
     let record = node.record(&Record::<()>::new(name));
     State::Entries(record.iter().map(|(field, value)| (field, text(&value))).collect())
 }

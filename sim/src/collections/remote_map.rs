@@ -1,6 +1,8 @@
 //! Maps in an external store. Their operations and their sequential model are those of maps.
 
-use hamok::{RemoteAction, RemoteCall, RemoteFence, RemoteMap, RemoteMapEvent};
+use hamok::RemoteMap;
+use hamok::events::RemoteMapEvent;
+use hamok::stores::{RemoteAction, RemoteCall, RemoteFence};
 
 use super::call::{AnyTicket, typed};
 use super::generator::{Drawn, Generator};
@@ -37,7 +39,7 @@ pub(super) fn draw(generator: &mut Generator<'_>, reads: bool) -> Drawn<MapOpera
 }
 
 /// Reads a reported change. Returns `None` if it is not a change to a remote map of text.
-pub(super) fn report(change: &hamok::Change) -> Option<Report> {
+pub(super) fn report(change: &hamok::events::Change) -> Option<Report> {
     let map = TextRemoteMap::named(change.collection().to_owned()).ok()?;
     let change = match map.event(change)?.ok()? {
         RemoteMapEvent::Insert { key, value } => Change::Insert { key, value },

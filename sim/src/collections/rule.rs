@@ -1,6 +1,7 @@
 //! Rules that hold for one kind of collection.
 
-use hamok::{Change, RemoteCall, RemoteResult};
+use hamok::events::Change;
+use hamok::stores::{RemoteCall, RemoteResult};
 
 /// A rule about one kind of collection. It sees what all nodes report.
 pub(crate) trait CollectionRule {

@@ -9,9 +9,10 @@ use clap::builder::{PossibleValuesParser, RangedI64ValueParser, TypedValueParser
 use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser, Subcommand, ValueEnum, value_parser};
 use hamok_sim::checkers::invariants;
 use hamok_sim::collections::Kind;
-use hamok_sim::deployments::{self, ServerProfile};
+use hamok_sim::internal::deployments::{self, ServerProfile};
 use hamok_sim::reports::Format;
-use hamok_sim::{Bounds, Exploration, Fault, Profile, Settings, SimTime};
+use hamok_sim::searches::{Bounds, Exploration};
+use hamok_sim::{Fault, Profile, Settings, SimTime};
 
 use super::output::note;
 use super::values::{duration, election_timeout, micros, number, rate, round_trip, seeds, shard};
@@ -296,7 +297,7 @@ pub(super) struct ShowArguments {
 #[derive(Debug, Args)]
 pub(super) struct ShrinkingArguments {
     /// The step budget of the search for a smaller run after a failure; 0 disables the search
-    #[arg(long, value_name = "N", default_value_t = hamok_sim::SHRINK_STEPS)]
+    #[arg(long, value_name = "N", default_value_t = hamok_sim::searches::SHRINK_STEPS)]
     pub(super) shrink_steps: u64,
 }
 

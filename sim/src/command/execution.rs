@@ -1,8 +1,9 @@
 //! Executes a run in its world: that of nodes, or that of whole servers.
 
-use hamok_sim::deployments::{self, ServerProfile, Simulated};
 use hamok_sim::history::{History, Tally};
-use hamok_sim::{Plan, Report, Schedule, Settings, Stopwatch};
+use hamok_sim::internal::deployments::{self, ServerProfile, Simulated};
+use hamok_sim::searches::{Plan, Schedule, Stopwatch};
+use hamok_sim::{Report, Settings};
 
 use super::output::RealTime;
 

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use hamok_sim::reports::ExplorationResult;
-use hamok_sim::{Exploration, ExplorationVerdict, Stopwatch};
+use hamok_sim::searches::{Exploration, ExplorationVerdict, Stopwatch};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::arguments::ExploreArguments;

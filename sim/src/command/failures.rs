@@ -4,8 +4,10 @@ use std::fs;
 use std::path::Path;
 
 use hamok_sim::history::History;
+use hamok_sim::internal::deployments;
 use hamok_sim::reports::shell_word;
-use hamok_sim::{Plan, Report, Schedule, Shrunk, Simulation, deployments, shrink};
+use hamok_sim::searches::{Plan, Schedule, Shrunk, shrink};
+use hamok_sim::{Report, Simulation};
 
 use super::execution::Execution;
 use super::output::{self, Error, note};
@@ -98,7 +100,7 @@ pub(super) fn save_history(path: &Path, history: &History) -> Result<String, Err
 /// Returns the source code of a test for a failure. `schedule` is the file beside it.
 fn test_of(name: &str, schedule: &str) -> String {
     format!(
-        r#"use hamok_sim::Schedule;
+        r#"use hamok_sim::searches::Schedule;
 
 #[test]
 fn {name}_passes() {{

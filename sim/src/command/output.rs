@@ -6,7 +6,8 @@ use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
 
 use hamok_sim::reports::{Format, Style};
-use hamok_sim::{Report, RunVerdict, Stopwatch, SwarmReport};
+use hamok_sim::searches::{Stopwatch, SwarmReport};
+use hamok_sim::{Report, RunVerdict};
 
 /// The exit code of the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

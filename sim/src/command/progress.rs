@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok_sim::SwarmReport;
+use hamok_sim::searches::SwarmReport;
 use indicatif::{FormattedDuration, ProgressBar, ProgressFinish, ProgressStyle};
 
 use super::output::note;

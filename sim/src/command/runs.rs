@@ -2,8 +2,10 @@
 
 use std::path::{self, Path};
 
+use hamok_sim::RunVerdict;
+use hamok_sim::internal::deployments;
 use hamok_sim::reports::RunResult;
-use hamok_sim::{RunVerdict, Schedule, deployments};
+use hamok_sim::searches::Schedule;
 
 use super::arguments::{RunArguments, RunOutputArguments};
 use super::execution::{Execution, Options, execute, schedule_of};

@@ -4,8 +4,9 @@ use std::io::{self, IsTerminal};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use hamok_sim::Report;
 use hamok_sim::reports::Picture;
-use hamok_sim::{Report, Schedule};
+use hamok_sim::searches::Schedule;
 
 use super::arguments::ShowArguments;
 use super::execution::{Execution, Options, execute};

@@ -7,9 +7,9 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::Duration;
 
-use hamok_sim::deployments::{mixed_swarm, observed_swarm};
+use hamok_sim::internal::deployments::{mixed_swarm, observed_swarm};
 use hamok_sim::reports::SwarmResult;
-use hamok_sim::{SeedResult, Shrunk, Stopwatch, Swarm, SwarmReport};
+use hamok_sim::searches::{SeedResult, Shrunk, Stopwatch, Swarm, SwarmReport};
 use signal_hook::consts::{SIGINT, SIGTERM};
 
 use super::arguments::SwarmArguments;
@@ -201,8 +201,10 @@ const EXPLAINED: usize = 10;
 mod tests {
     use std::fs::File;
 
-    use hamok_sim::deployments::{ServerProfile, summarize};
-    use hamok_sim::{Invariant, RunVerdict, Schedule, Settings};
+    use hamok_sim::internal::deployments::{ServerProfile, summarize};
+    use hamok_sim::searches::Schedule;
+    use hamok_sim::workloads::Invariant;
+    use hamok_sim::{RunVerdict, Settings};
 
     use super::*;
     use crate::command::execution::schedule_of;

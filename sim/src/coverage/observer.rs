@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::events::Diagnostic;
-use hamok::{Event, Index, Membership, NodeId, Output, Role, Status, Stored, VoteRefusal};
+use hamok::NodeId;
+use hamok::embedding::{Output, Stored};
+use hamok::events::{Diagnostic, Event, VoteRefusal};
+use hamok::operating::{Index, Membership, Role, Status};
 
 use super::mark::{Coverage, Mark};
 use crate::observation::{NodeState, Step, Subject};

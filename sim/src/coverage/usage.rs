@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Bootstrap, Config, Incarnation, NodeId};
+use hamok::embedding::{Bootstrap, Incarnation};
+use hamok::{Config, NodeId};
 
 use super::mark::Reached;
 
@@ -23,7 +24,7 @@ macro_rules! counted {
     }};
     ($uses:expr, $function:ident ($($argument:expr),*)) => {{
         $uses.push(("hamok", stringify!($function)));
-        hamok::$function($($argument),*)
+        $function($($argument),*)
     }};
 }
 pub(crate) use counted;

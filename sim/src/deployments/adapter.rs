@@ -6,8 +6,8 @@ use std::panic::resume_unwind;
 use std::time::Duration;
 
 use hamok::clients::GatewayOutput;
-use hamok::events::Diagnostic;
-use hamok::{Event, Role};
+use hamok::events::{Diagnostic, Event};
+use hamok::operating::Role;
 use hamok_server::machine::{NodeStart, NodeStep, Trace};
 use hamok_server::{Connection, Error, Handle, Input, Level, Lookup, Output};
 
@@ -211,19 +211,19 @@ impl World {
 
         for input in &step.inputs {
             match input {
-                hamok::Input::Receive(_) => counts.delivered += 1,
-                hamok::Input::Request(..) => counts.requests += 1,
+                hamok::embedding::Input::Receive(_) => counts.delivered += 1,
+                hamok::embedding::Input::Request(..) => counts.requests += 1,
                 _ => {}
             }
         }
         for output in &step.outputs {
             match output {
-                hamok::Output::Send(_) => counts.sent += 1,
-                hamok::Output::Persist(_) => counts.writes += 1,
-                hamok::Output::Event(Event::Diagnostic(Diagnostic::Applied { .. })) => {
-                    counts.applied += 1
-                }
-                hamok::Output::Event(Event::Removed { .. }) => counts.removals += 1,
+                hamok::embedding::Output::Send(_) => counts.sent += 1,
+                hamok::embedding::Output::Persist(_) => counts.writes += 1,
+                hamok::embedding::Output::Event(Event::Diagnostic(Diagnostic::Applied {
+                    ..
+                })) => counts.applied += 1,
+                hamok::embedding::Output::Event(Event::Removed { .. }) => counts.removals += 1,
                 _ => {}
             }
         }

@@ -9,7 +9,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use hamok::{Failure, GroupId, Outcome, Reply, Request, Ticks};
+use hamok::embedding::{Outcome, Reply, Request};
+use hamok::operating::GroupId;
+use hamok::{Failure, Ticks};
 use hamok_app::AppNode;
 
 use crate::collections::{ClientOperation, Generator, LastValues};
@@ -212,7 +214,7 @@ fn outcome_of(
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Problem, ProblemKind};
+    use hamok::operating::{Problem, ProblemKind};
 
     use super::*;
     use crate::setup::{Draws, Stream};

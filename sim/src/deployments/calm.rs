@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use hamok::{Emitter, Peer, ProblemKind, RemoteMap};
+use hamok::embedding::Peer;
+use hamok::operating::ProblemKind;
+use hamok::{Emitter, RemoteMap};
 use hamok_app::EmittedEvents;
 use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use hamok_server::{Command, Input};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use hamok::{Problem, ProblemKind};
+use hamok::operating::{Problem, ProblemKind};
 use hamok_server::Level;
 
 use super::pid::Pid;

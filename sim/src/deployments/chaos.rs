@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use hamok_server::Limits;
 use hamok_server::disk::File;
+use hamok_server::internal::Limits;
 
 use super::causes::Cause;
 use super::deployment::{Deployment, PendingRepair, Repair};

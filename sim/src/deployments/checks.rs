@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use hamok::{GroupId, NodeId, Problem};
+use hamok::NodeId;
+use hamok::operating::{GroupId, Problem};
 use hamok_server::{Handle, Level, Server};
 
 use super::causes::Line;

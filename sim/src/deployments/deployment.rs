@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use hamok::{Config, GroupId, Ticks};
-use hamok_server::{Error, Limits};
+use hamok::operating::GroupId;
+use hamok::{Config, Ticks};
+use hamok_server::Error;
+use hamok_server::internal::Limits;
 
 use super::causes::Causes;
 use super::checks::STOPS;

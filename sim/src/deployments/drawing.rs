@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hamok::{Event, Input, NodeId, Output, Write};
+use hamok::NodeId;
+use hamok::embedding::{Input, Output, Write};
+use hamok::events::Event;
 use hamok_server::machine::{NodeStart, NodeStep};
 
 use super::pid::Pid;

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{
-    Codec, Collection, Failure, Postcard, Problem, ProblemKind, RemoteMap, Ticks, Unknown,
-};
+use hamok::codecs::{Codec, Postcard};
+use hamok::operating::{Problem, ProblemKind};
+use hamok::{Collection, Failure, RemoteMap, Ticks, Unknown};
 use hamok_app::Missed;
 
 use super::deployment::Deployment;
@@ -152,7 +152,7 @@ fn give_up(world: &mut World, pid: Pid, map: Far) {
 
 #[cfg(test)]
 mod tests {
-    use hamok::StoreError;
+    use hamok::stores::StoreError;
 
     use super::*;
 

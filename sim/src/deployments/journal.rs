@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::ProblemKind;
+use hamok::operating::ProblemKind;
 use hamok_server::machine::Trace;
 use hamok_server::{Bytes, Level, Output};
 
@@ -62,5 +62,5 @@ impl Journal {
 
 fn reports_ended_peer(trace: &Trace) -> bool {
     let Trace::Stepped(step) = trace else { return false };
-    step.inputs.iter().any(|input| matches!(input, hamok::Input::PeerEnded(_)))
+    step.inputs.iter().any(|input| matches!(input, hamok::embedding::Input::PeerEnded(_)))
 }

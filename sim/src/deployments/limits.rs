@@ -2,7 +2,7 @@
 //!
 //! They delay and drop messages, so they count as a fault.
 
-use hamok_server::Limits;
+use hamok_server::internal::Limits;
 
 use super::world::World;
 use crate::setup::Rng;

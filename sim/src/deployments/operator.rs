@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hamok::{Peer, Status};
+use hamok::embedding::Peer;
+use hamok::operating::Status;
 use hamok_server::{Command, Input};
 
 use super::causes::Cause;

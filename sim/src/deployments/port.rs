@@ -73,7 +73,7 @@ impl Port {
 
 impl FrameReader {
     /// Returns the frames that these bytes complete.
-    pub(super) fn read(&mut self, bytes: &[u8]) -> Vec<hamok::Bytes> {
+    pub(super) fn read(&mut self, bytes: &[u8]) -> Vec<hamok::codecs::Bytes> {
         self.0.extend_from_slice(bytes);
 
         let mut frames = Vec::new();

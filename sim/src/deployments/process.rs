@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
-use hamok::{Counters, Term};
+use hamok::operating::{Counters, Term};
 use hamok_app::{Platform, Runtime};
 use hamok_server::{Connection, Error, Handle, Input, Output, Server};
 

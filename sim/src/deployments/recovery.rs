@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::ProblemKind;
+use hamok::operating::ProblemKind;
 
 use super::causes::Cause;
 use super::deployment::Deployment;

@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{Failure, Problem, ProblemKind, Role, Status};
+use hamok::Failure;
+use hamok::operating::{Problem, ProblemKind, Role, Status};
 use hamok_server::{Error, Handle};
 
 use super::checks::{READY, STOPS};

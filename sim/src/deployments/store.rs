@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{RemoteCall, RemoteResult};
+use hamok::stores::{RemoteCall, RemoteResult};
 use hamok_server::Input;
 
 use super::pid::Pid;

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Envelope, Identity, NodeId};
+use hamok::NodeId;
+use hamok::embedding::{Envelope, Identity};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::pid::Pid;
@@ -181,7 +182,8 @@ mod tests {
 
     /// Returns the first message of a node that joins.
     fn any_envelope() -> Envelope {
-        use hamok::{Bootstrap, Config, Incarnation, Input, Node, Output, Ticks};
+        use hamok::embedding::{Bootstrap, Incarnation, Input, Output};
+        use hamok::{Config, Node, Ticks};
 
         let bootstrap = Bootstrap::Join { contacts: vec![NodeId::new(2)], voter: true };
         let config = Config::latest(NodeId::new(1), Incarnation::new(1), bootstrap);

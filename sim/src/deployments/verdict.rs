@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::{Configuration, Problem, ProblemKind};
+use hamok::operating::{Configuration, Problem, ProblemKind};
 
 use super::causes::Cause;
 use super::checks::{COPIES, DURABLE, ONE_GROUP, READY, REPORTS};

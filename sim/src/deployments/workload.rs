@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{GroupId, Lock, Map, NodeId};
+use hamok::operating::GroupId;
+use hamok::{Lock, Map, NodeId};
 use hamok_app::LockGuard;
 use hamok_server::Handle;
 

@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use hamok::clients::GatewayOutput;
-use hamok::{GroupId, RemoteCall};
+use hamok::operating::GroupId;
+use hamok::stores::RemoteCall;
 use hamok_server::address::NO_ADDRESS;
 use hamok_server::{Input, MemberReport, Output, Server};
 use xxhash_rust::xxh3::Xxh3;

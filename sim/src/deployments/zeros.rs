@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::Stored;
+use hamok::embedding::Stored;
 use hamok_server::Error;
 
 use super::causes::Cause;
@@ -54,7 +54,7 @@ impl Deployment<'_> {
     pub(super) fn cut_power_in_long_write(&mut self) {
         let mut n = self.any();
         let Some(any) = self.running(n) else { return };
-        let leads = |pid: &_| self.world.status(*pid).role == hamok::Role::Leader;
+        let leads = |pid: &_| self.world.status(*pid).role == hamok::operating::Role::Leader;
         let writer = self.pids().into_iter().find(leads).unwrap_or(any);
 
         // The calls of one step share a write, but only on the leader. A record holds 1 MiB, so five large values need two.

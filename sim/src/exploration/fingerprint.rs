@@ -43,7 +43,8 @@ const IGNORED: &[&str] = &["counters", "buffer"];
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Bootstrap, Config, Incarnation, Input, NodeId, Ticks};
+    use hamok::embedding::{Bootstrap, Incarnation, Input};
+    use hamok::{Config, NodeId, Ticks};
 
     use super::*;
 

@@ -1,6 +1,7 @@
 //! The transitions between the states of a group.
 
-use hamok::{Config, NodeId, Status, Ticks};
+use hamok::operating::Status;
+use hamok::{Config, NodeId, Ticks};
 
 use super::bounds::Bounds;
 use super::memories::Memories;

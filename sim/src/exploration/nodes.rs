@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{
-    Bootstrap, Config, Envelope, Event, Incarnation, Input, Map, Node, NodeId, Output, Preceding,
-    RequestId, Role, Status, Stored, Ticks, Write,
+use hamok::embedding::{
+    Bootstrap, Envelope, Incarnation, Input, Output, Preceding, RequestId, Stored, Write,
 };
+use hamok::events::Event;
+use hamok::operating::{Role, Status};
+use hamok::{Config, Map, Node, NodeId, Ticks};
 
 use super::fingerprint::fingerprint;
 use super::interning::{Interner, digest, ids};

@@ -1,7 +1,7 @@
 //! Describes the way to a state.
 
+use hamok::embedding::{Envelope, Output};
 use hamok::events::Diagnostic;
-use hamok::{Envelope, Output};
 use serde::Serialize;
 
 use super::model::Model;
@@ -63,13 +63,13 @@ fn describe_action(model: &Model, state: &State, Action { event, slows_disk }: A
 }
 
 /// Returns the event if it changes a role or a log.
-fn shown(output: &Output) -> Option<&hamok::Event> {
+fn shown(output: &Output) -> Option<&hamok::events::Event> {
     let Output::Event(event) = output else { return None };
     matches!(
         event,
-        hamok::Event::RoleChanged { .. }
-            | hamok::Event::Committed { .. }
-            | hamok::Event::Diagnostic(Diagnostic::LogTruncated { .. })
+        hamok::events::Event::RoleChanged { .. }
+            | hamok::events::Event::Committed { .. }
+            | hamok::events::Event::Diagnostic(Diagnostic::LogTruncated { .. })
     )
     .then_some(event)
 }

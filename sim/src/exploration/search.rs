@@ -184,7 +184,7 @@ impl Search {
 mod tests {
     use std::collections::BTreeSet;
 
-    use hamok::Role;
+    use hamok::operating::Role;
 
     use super::*;
     use crate::observation::{Checker, Cluster, Invariant, Step};

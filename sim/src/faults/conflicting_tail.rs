@@ -63,7 +63,7 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
 /// Gives a leader commands, just after it was cut off.
 fn lengthen_tail(world: &mut World, node: NodeId, commands: u64) {
     for _ in 0..commands {
-        let request = Box::new(request_of(hamok::submit(Vec::new())));
+        let request = Box::new(request_of(hamok::embedding::submit(Vec::new())));
         let event = SimEvent::Request { node, requester: Requester::Admin, request };
         world.queue.push(world.now.plus(1), event);
     }

@@ -1,6 +1,7 @@
 //! What faults do to the world.
 
-use hamok::{NodeId, Role};
+use hamok::NodeId;
+use hamok::operating::Role;
 
 use super::membership::request_change;
 use super::{conflicting_tail, hung_follower};
@@ -83,7 +84,11 @@ fn apply(world: &mut World, fault: &ScheduledFault) {
         }
         FaultEffect::Compaction => {
             if let Some(leader) = world.leader().map(|leader| leader.identity.peer.id) {
-                world.request(leader, Requester::Admin, request_of(hamok::take_snapshot()));
+                world.request(
+                    leader,
+                    Requester::Admin,
+                    request_of(hamok::operating::take_snapshot()),
+                );
             }
         }
         FaultEffect::DiskBurst(node) => world.machine(*node).disk.set_bursty(true),

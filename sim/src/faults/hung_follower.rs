@@ -37,7 +37,7 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
 
 #[cfg(test)]
 mod tests {
-    use hamok::Role;
+    use hamok::operating::Role;
 
     use super::*;
     use crate::world::testing::voters;

@@ -5,9 +5,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use hamok::{
-    Incarnation, MemberChange, Membership, NodeId, Peer, Request, Role, Status, change_members,
-    join, leave, transfer_leadership,
+use hamok::NodeId;
+use hamok::embedding::{Incarnation, Peer, Request};
+use hamok::operating::{
+    MemberChange, Membership, Role, Status, change_members, join, leave, transfer_leadership,
 };
 
 use crate::setup::{Rng, request_of};

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Bootstrap, Config, Input, Node, Stored, Ticks};
+use hamok::embedding::{Bootstrap, Input, Stored};
+use hamok::{Config, Node, Ticks};
 
 use crate::collections::{Kind, Operation, State};
 use crate::history::{CallId, CallOutcome, History};

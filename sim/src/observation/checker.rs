@@ -1,6 +1,8 @@
 //! The interface of checkers.
 
-use hamok::{Identity, NodeId, Peer, RemoteCall, RemoteResult, Stored, Ticks};
+use hamok::embedding::{Identity, Peer, Stored};
+use hamok::stores::{RemoteCall, RemoteResult};
+use hamok::{NodeId, Ticks};
 
 use super::cluster::{Cluster, Step};
 use super::phase::{CatchUpResult, LivenessResult, Phase, RejoinResult, TransferResult};

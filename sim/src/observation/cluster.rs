@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Config, Envelope, Input, Life, NodeId, Output, Status, Stored};
+use hamok::embedding::{Envelope, Input, Life, Output, Stored};
+use hamok::operating::Status;
+use hamok::{Config, NodeId};
 
 use crate::setup::Moment;
 

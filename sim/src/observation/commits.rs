@@ -1,6 +1,7 @@
 //! The entries that a step commits.
 
-use hamok::{Entry, Index, Membership, Status};
+use hamok::internal::Entry;
+use hamok::operating::{Index, Membership, Status};
 
 use super::cluster::{Cluster, Step};
 

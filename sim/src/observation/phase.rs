@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use hamok::{Index, NodeId, Term};
+use hamok::NodeId;
+use hamok::operating::{Index, Term};
 
 use crate::setup::SimTime;
 

@@ -1,6 +1,7 @@
 //! Which members a simulated leader marks as replaceable.
 
-use hamok::{Config, Peer, Ticks};
+use hamok::embedding::Peer;
+use hamok::{Config, Ticks};
 
 /// Returns the argument of [`set_replaceable`](hamok::Node::set_replaceable) for a member, if the leader marks it.
 ///

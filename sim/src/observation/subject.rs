@@ -5,8 +5,10 @@
 
 use std::ops::{BitOr, BitOrAssign};
 
-use hamok::events::Diagnostic;
-use hamok::{Counters, DurabilityClaim, Envelope, Event, Input, Output, Role, Status};
+use hamok::embedding::{Envelope, Input, Output};
+use hamok::events::{Diagnostic, Event};
+use hamok::internal::DurabilityClaim;
+use hamok::operating::{Counters, Role, Status};
 
 use super::cluster::Step;
 

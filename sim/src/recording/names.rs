@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{NodeId, Peer};
+use hamok::NodeId;
+use hamok::embedding::Peer;
 
 use super::place::Place;
 

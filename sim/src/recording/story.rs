@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::describe::Edit;
+use hamok::internal::describe::Edit;
 
 /// The story of an application's run.
 #[derive(Clone, Debug)]

@@ -1,6 +1,8 @@
 //! The state of a node, as the picture shows it.
 
-use hamok::{Entry, Membership, Role, Status, Stored};
+use hamok::embedding::Stored;
+use hamok::internal::Entry;
+use hamok::operating::{Membership, Role, Status};
 
 use crate::observation::NodeState;
 

@@ -1,7 +1,7 @@
 //! What an event is about.
 
-use hamok::events::Diagnostic;
-use hamok::{Event, Role};
+use hamok::events::{Diagnostic, Event};
+use hamok::operating::Role;
 
 /// What an event is about. The picture has a filter for each topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,7 +53,7 @@ impl Topic {
         (Self::Violation, "violation"),
     ];
 
-    /// Returns the topic of a message, given its [kind](hamok::Envelope::kind).
+    /// Returns the topic of a message, given its [kind](hamok::embedding::Envelope::kind).
     pub(crate) fn of_message(kind: &str) -> Self {
         match kind {
             "PreVote" | "PreVoteGranted" | "PreVoteRefused" | "RequestVote"

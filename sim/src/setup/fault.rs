@@ -89,7 +89,7 @@ faults! {
         "Crash a node when it becomes leader";
     /// All nodes crash at once.
     CrashAll: "crash-all", "seconds", (5_000, 20_000), "Crash all nodes at once";
-    /// A node is asked to [stop](hamok::stop) and is taken down when it has stopped.
+    /// A node is asked to [stop](hamok::embedding::stop) and is taken down when it has stopped.
     Stop: "stop", "seconds of each node", (6_000, 20_000), "Stop a node gracefully";
     /// A node is suspended for a while.
     Pause: "pause", "seconds of each node", (15_000, 40_000), "Suspend a node";

@@ -1,6 +1,7 @@
 //! The node configuration that a run uses.
 
-use hamok::{Bootstrap, Config, Incarnation, NodeId, Ticks};
+use hamok::embedding::{Bootstrap, Incarnation};
+use hamok::{Config, NodeId, Ticks};
 use serde::{Deserialize, Serialize};
 
 use super::random::Rng;

@@ -24,7 +24,7 @@ mod rates;
 mod request;
 mod scenarios;
 #[doc(hidden)]
-pub mod servers;
+pub(crate) mod servers;
 mod settings;
 mod simplifications;
 mod time;

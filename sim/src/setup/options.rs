@@ -1,11 +1,12 @@
 //! The parts of a plan that only runs of the simulator's own clients use.
 
-use hamok::{Admission, Bootstrap, Config, NodeId, Priority, Ticks};
+use hamok::embedding::{Admission, Bootstrap, Priority};
+use hamok::{Config, NodeId, Ticks};
 use serde::{Deserialize, Serialize};
 
 use super::random::Rng;
 
-/// Further settings, faults and tasks of a run with [`Clients`](crate::Clients). The default has none.
+/// Further settings, faults and tasks of a run with [`Clients`](crate::workloads::Clients). The default has none.
 ///
 /// Other workloads run without them, since an application relies on its own settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,8 +14,8 @@ use super::random::Rng;
 #[non_exhaustive]
 pub struct Options {
     /// Tasks mix all calls with deadlines and owners, and a model predicts each result and event. They
-    /// replace the other tasks with deadlines and owners. [`Plan::leases`](crate::Plan::leases) and
-    /// [`Plan::jobs`](crate::Plan::jobs) limit them to those calls.
+    /// replace the other tasks with deadlines and owners. [`Plan::leases`](crate::searches::Plan::leases) and
+    /// [`Plan::jobs`](crate::searches::Plan::jobs) limit them to those calls.
     pub model: bool,
     /// Tasks make bulk calls and rare calls on collections that no other task uses.
     pub scripts: bool,
@@ -54,17 +55,17 @@ pub struct Options {
     pub state_limit: Option<u64>,
     /// Backups are taken and restored.
     pub backups: bool,
-    /// All envelopes are also packed into [bundles](hamok::Bundle).
+    /// All envelopes are also packed into [bundles](hamok::embedding::Bundle).
     pub bundles: bool,
     /// Nodes get [reports of backlogs](hamok::Node::report_backlog), also wrong ones.
     pub backlogs: bool,
     /// The external store also returns outdated reads, long errors, and results of the wrong kind.
     pub odd_store: bool,
-    /// The external store executes [batches](hamok::RemoteBatch).
+    /// The external store executes [batches](hamok::stores::RemoteBatch).
     pub batches: bool,
     /// A node whose store executes no batches: node 1 in all of its starts, and any other in every second one.
     pub older_store: Option<NodeId>,
-    /// A task uses a remote map in a [plain store](hamok::PlainStore).
+    /// A task uses a remote map in a [plain store](hamok::stores::PlainStore).
     pub plain_store: bool,
     /// That task also uses a store with a row. Both stores [refuse some of its keys](crate::KeyFault).
     pub refused_keys: bool,

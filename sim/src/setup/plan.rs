@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Bootstrap, Config, Incarnation, NodeId, Priority};
+use hamok::embedding::{Bootstrap, Incarnation, Priority};
+use hamok::{Config, NodeId};
 use serde::{Deserialize, Serialize};
 
 use super::fault::Fault;

@@ -1,7 +1,8 @@
 //! Requests made from typed calls. The arguments of the simulator's own calls can always be
 //! encoded.
 
-use hamok::{Call, Request, Ticket};
+use hamok::Call;
+use hamok::embedding::{Request, Ticket};
 
 /// The request of a call, and the ticket for its reply.
 pub(crate) fn parts_of<R>(call: Call<R>) -> (Request, Ticket<R>) {

@@ -10,7 +10,7 @@ use super::settings::Settings;
 /// What distinguishes a run of whole servers from a run of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ServerSetup {
+pub(crate) struct ServerSetup {
     /// `None` if the servers and clients run the functions of a test.
     pub scenario: Option<ServerProfile>,
     pub deployment: Plan,
@@ -35,7 +35,7 @@ pub enum ServerProfile {
 /// The servers of a deployment, and how they find each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Plan {
+pub(crate) struct Plan {
     pub size: usize,
     pub seeds: Seeds,
     pub max_servers: usize,
@@ -49,7 +49,7 @@ pub struct Plan {
 /// The addresses with which a server starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Seeds {
+pub(crate) enum Seeds {
     /// The addresses of all servers at the time of a start.
     All,
     FirstThree,

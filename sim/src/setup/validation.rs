@@ -3,7 +3,8 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use hamok::{ConfigError, Node};
+use hamok::Node;
+use hamok::embedding::ConfigError;
 
 use super::load::Load;
 use super::plan::{MOST_NODES, PastRuns, Plan};

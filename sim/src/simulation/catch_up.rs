@@ -7,7 +7,8 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Index, NodeId};
+use hamok::NodeId;
+use hamok::operating::Index;
 
 use super::isolation::replaceable_followers;
 use super::progress::Stage;

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Membership, NodeId, Peer, Term};
+use hamok::NodeId;
+use hamok::embedding::Peer;
+use hamok::operating::{Membership, Term};
 
 use super::progress::Stage;
 use super::run::Run;

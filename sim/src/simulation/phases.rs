@@ -8,7 +8,10 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Bootstrap, Entry, EntryContent, Index, Input, Map, Membership, NodeId, Role, Ticks};
+use hamok::embedding::{Bootstrap, Input};
+use hamok::internal::{Entry, EntryContent};
+use hamok::operating::{Index, Membership, Role};
+use hamok::{Map, NodeId, Ticks};
 
 use super::progress::{LastStage, Stage, copy_served};
 use super::recovered::check_recovered;

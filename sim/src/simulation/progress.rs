@@ -18,7 +18,7 @@ pub(super) struct Phases {
     /// The group has recovered once.
     pub(super) settled: bool,
     /// The end of the longest log when the faults ended.
-    pub(super) earlier_entries: hamok::Index,
+    pub(super) earlier_entries: hamok::operating::Index,
     pub(super) transfer: Option<TransferResult>,
     pub(super) catch_up: Option<CatchUpResult>,
     pub(super) last_stage: LastStage,

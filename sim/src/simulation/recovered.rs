@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{
-    Configuration, MemberRole, Membership, NodeId, Peer, Priority, ProblemKind, Role, Status,
-};
+use hamok::NodeId;
+use hamok::embedding::{Peer, Priority};
+use hamok::operating::{Configuration, MemberRole, Membership, ProblemKind, Role, Status};
 
 use crate::world::World;
 
@@ -155,7 +155,7 @@ fn compare(
 mod tests {
     use std::sync::Arc;
 
-    use hamok::{Index, MemberChange, Term};
+    use hamok::operating::{Index, MemberChange, Term};
 
     use super::*;
     use crate::checkers::testing::{Nodes, Recording};
@@ -318,7 +318,7 @@ mod tests {
         asking.machine(id).asked_after = status(&mut asking, leader(&aware)).configuration_index;
         assert_disagreement(&asking, "has not joined");
         // It has asked before a configuration that contains it, and was removed after that one.
-        asking.machine(id).asked_after = hamok::Index::ZERO;
+        asking.machine(id).asked_after = hamok::operating::Index::ZERO;
         assert_eq!(check_recovered(&asking, &all(&asking)), Ok(()));
         let mut new = world();
         new.group = Default::default();

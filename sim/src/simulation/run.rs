@@ -1,6 +1,6 @@
 //! The main loop of a run.
 
-use hamok::Input;
+use hamok::embedding::Input;
 
 use super::progress::Phases;
 use crate::faults::{self, WINDOW, faults_in};

@@ -3,7 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{NodeId, Priority, Status, Ticks};
+use hamok::embedding::Priority;
+use hamok::operating::Status;
+use hamok::{NodeId, Ticks};
 
 use super::progress::{OrdinaryFault, Service, Stage};
 use super::run::Run;

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{NodeId, Peer, Priority, transfer_leadership};
+use hamok::NodeId;
+use hamok::embedding::{Peer, Priority};
+use hamok::operating::transfer_leadership;
 
 use super::isolation::replaceable_followers;
 use super::progress::{Stage, TransferRequest};

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use hamok::CollectionKind::{Map, Record, RemoteMap};
-use hamok::describe::{Edit, UntypedCall};
-use hamok::{Failure, Index, NotExecuted, Outcome, Refusal};
-use hamok_app::observation::{Activity, Progress};
+use hamok::embedding::Outcome;
+use hamok::internal::describe::{Edit, UntypedCall};
+use hamok::operating::CollectionKind::{Map, Record, RemoteMap};
+use hamok::operating::Index;
+use hamok::{Failure, NotExecuted, Refusal};
+use hamok_app::internal::observation::{Activity, Progress};
 
 use super::line::{Kind, RESULT_WIDTH, Suspicion, clipped, overlap, seconds};
 use super::narrator::Narrator;

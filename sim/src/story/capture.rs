@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use hamok::describe::{LocalRead, ReadObserver};
-use hamok_app::observation::{Activity, Observer, Progress, set_observer};
+use hamok::internal::describe::{LocalRead, ReadObserver};
+use hamok_app::internal::observation::{Activity, Observer, Progress, set_observer};
 use tracing_core::{Dispatch, Event, Level, dispatcher};
 
 use super::logs;

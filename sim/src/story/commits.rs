@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::{Change, CollectionKind, Entry, Identity, Index, Stored};
+use hamok::embedding::{Identity, Stored};
+use hamok::events::Change;
+use hamok::internal::Entry;
+use hamok::operating::{CollectionKind, Index};
 
 /// In the order of the log.
 #[derive(Default)]

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::describe::Key;
+use hamok::internal::describe::Key;
 
 use super::commits::Commits;
 use super::line::{Kind, Line, Suspicion, overlap};

@@ -1,8 +1,9 @@
 //! Counts what the tasks of an application have achieved. Each run has these counts, also if it is not recorded.
 
-use hamok::describe::{Effect, UntypedCall};
-use hamok::{Failure, NotExecuted, Outcome, Unknown};
-use hamok_app::observation::{Activity, Progress};
+use hamok::embedding::Outcome;
+use hamok::internal::describe::{Effect, UntypedCall};
+use hamok::{Failure, NotExecuted, Unknown};
+use hamok_app::internal::observation::{Activity, Progress};
 
 use crate::collections::CallResult;
 use crate::history::{CallOutcome, Efforts, Tally, TimedCall};

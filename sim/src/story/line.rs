@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use hamok::Index;
-use hamok::describe::{Key, Nature};
+use hamok::internal::describe::{Key, Nature};
+use hamok::operating::Index;
 
 use super::trail::{Actor, Mention, Stamp};
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::describe::{Edit, Key};
-use hamok::{CollectionKind, Index};
-use hamok_app::observation::{Activity, Progress};
+use hamok::internal::describe::{Edit, Key};
+use hamok::operating::{CollectionKind, Index};
+use hamok_app::internal::observation::{Activity, Progress};
 
 use super::calls::suspicion_of;
 use super::line::{Kind, Line, Suspicion};

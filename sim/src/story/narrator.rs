@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hamok::describe::{Catalog, Description, Key};
-use hamok::{Index, Shape};
-use hamok_app::observation::Activity;
+use hamok::codecs::Shape;
+use hamok::internal::describe::{Catalog, Description, Key};
+use hamok::operating::Index;
+use hamok_app::internal::observation::Activity;
 
 use super::commits::{Commit, Commits};
 use super::line::{Kind, Line};

@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::Index;
-use hamok::describe::Key;
+use hamok::internal::describe::Key;
+use hamok::operating::Index;
 
 use super::folding::fold;
 use super::line::{Kind, Line, Suspicion, overlap, seconds};

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use hamok::describe::LocalRead;
-use hamok::{Index, JobId};
-use hamok_app::observation::{Activity, Progress};
+use hamok::JobId;
+use hamok::internal::describe::LocalRead;
+use hamok::operating::Index;
+use hamok_app::internal::observation::{Activity, Progress};
 
 use super::ledger::{Entry, Ledger};
 use crate::recording::Place;

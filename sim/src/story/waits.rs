@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::describe::Catalog;
-use hamok_app::observation::Activity;
+use hamok::internal::describe::Catalog;
+use hamok_app::internal::observation::Activity;
 
 use super::line::{CALL_WIDTH, clipped};
 use super::trail::{Act, Task, TaskId, Trail};

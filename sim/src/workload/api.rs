@@ -1,6 +1,8 @@
 //! The interface of workloads.
 
-use hamok::{Event, NodeId, Reply};
+use hamok::NodeId;
+use hamok::embedding::Reply;
+use hamok::events::Event;
 
 use super::context::Context;
 use crate::history::History;
@@ -18,7 +20,7 @@ use crate::observation::{Phase, Violation};
 /// - Ask [`Context::takes_place`] before each operation. The search for a smaller run can then remove the operations
 ///   that the failure does not need.
 /// - [`history`](Workload::history) returns the calls that must be linearizable.
-/// - To check a rule of your own after every step, implement [`Checker`](crate::Checker).
+/// - To check a rule of your own after every step, implement [`Checker`](crate::workloads::Checker).
 pub trait Workload {
     /// The run begins. Set the first timers here.
     fn on_start(&mut self, context: &mut Context<'_>);
@@ -53,7 +55,7 @@ pub trait Workload {
         true
     }
 
-    /// Returns whether a run may have a [small limit](crate::Options::state_limit) for its state. The group then
+    /// Returns whether a run may have a [small limit](crate::searches::Options::state_limit) for its state. The group then
     /// refuses many writes.
     fn expects_full_state(&self) -> bool {
         false

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Failure, NotExecuted, Refusal, Sequence, SessionId, Ticket, Unknown};
+use hamok::embedding::{Sequence, SessionId, Ticket};
+use hamok::{Failure, NotExecuted, Refusal, Unknown};
 
 use crate::collections::ClientOperation;
 use crate::history::{CallId, CallOutcome};

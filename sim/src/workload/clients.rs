@@ -5,7 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Event, NodeId, Outcome, Reply, Sequence, open_session};
+use hamok::NodeId;
+use hamok::embedding::{Outcome, Reply, Sequence, open_session};
+use hamok::events::Event;
 
 use super::api::Workload;
 use super::application::Application;

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Config, Entry, Identity, Membership, Node, NodeId, Request, Status};
+use hamok::embedding::{Identity, Request};
+use hamok::internal::Entry;
+use hamok::operating::{Membership, Status};
+use hamok::{Config, Node, NodeId};
 
 use crate::coverage::{Mark, Use};
 use crate::faults;
@@ -93,7 +96,7 @@ impl<'a> Context<'a> {
 
     /// Sends a client's request to a node. If neither the request nor its reply is lost,
     /// [`Workload::on_reply`](super::Workload::on_reply) gets the reply with the same `token`. To
-    /// [cancel](hamok::cancel) the request, use that token as its id.
+    /// [cancel](hamok::embedding::cancel) the request, use that token as its id.
     ///
     /// # Panics
     /// If there is no such node.
@@ -120,7 +123,7 @@ impl<'a> Context<'a> {
     }
 
     /// Replaces the machine of a node by an empty one, which starts after `downtime` microseconds.
-    /// The node loses its disk, and a new incarnation [joins](hamok::Bootstrap::Join) under the
+    /// The node loses its disk, and a new incarnation [joins](hamok::embedding::Bootstrap::Join) under the
     /// same id. This counts as [`Fault::Wipe`](crate::Fault::Wipe).
     ///
     /// Returns false and does nothing if the group could not continue without this disk, or if the
@@ -136,7 +139,7 @@ impl<'a> Context<'a> {
 
     /// Crashes nodes and erases their disks, even if the group cannot continue without them. They
     /// restart after `downtime` microseconds as in their first start: founders
-    /// [meet](hamok::Bootstrap::Discover). Each node counts as [`Fault::Wipe`](crate::Fault::Wipe).
+    /// [meet](hamok::embedding::Bootstrap::Discover). Each node counts as [`Fault::Wipe`](crate::Fault::Wipe).
     ///
     /// If no node has any data of the group after this, the nodes found a new group. The checkers
     /// treat it as unrelated. Acknowledged writes of the old group are lost, so a [`history`] over
@@ -228,7 +231,7 @@ impl<'a> Context<'a> {
         self.world.late_messages
     }
 
-    /// Puts the [options](crate::Options) of the run into effect, before any node starts.
+    /// Puts the [options](crate::searches::Options) of the run into effect, before any node starts.
     pub(crate) fn use_options(&mut self) {
         self.world.has_own_clients = true;
         self.world.plan.use_options(self.world.options);
@@ -275,7 +278,10 @@ impl<'a> Context<'a> {
             (self.plan().longest_election(), self.plan().rate(Fault::Transfer) > 0);
         let target = self.plan().founders().find(|id| *id != leader && self.member(*id).is_some());
         if has_transfers && target.is_some_and(|id| self.restart(id, downtime)) {
-            self.world.request_as_admin(leader, request_of(hamok::transfer_leadership(target)));
+            self.world.request_as_admin(
+                leader,
+                request_of(hamok::operating::transfer_leadership(target)),
+            );
         }
     }
 
@@ -367,11 +373,6 @@ impl<'a> Context<'a> {
     /// Like [`fail`](Context::fail), for the program of a node.
     pub(crate) fn fail_at(&mut self, id: NodeId, text: String) {
         self.world.report(Err(Invariant::APPLICATION.violated(Some(id), text)));
-    }
-
-    /// Adds a line to what the picture shows of a node.
-    pub(crate) fn note_at(&mut self, id: NodeId, text: String) {
-        self.world.record_note(Place::Node(id), text);
     }
 
     /// Returns whether an operation takes place. It does unless the run only has chosen events.

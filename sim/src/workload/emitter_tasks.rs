@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Event, Failure, Identity, NodeId, Reply, Request};
+use hamok::embedding::{Identity, Reply, Request};
+use hamok::events::Event;
+use hamok::{Failure, NodeId};
 
 use super::context::Context;
 use super::rounds::{self, Rounds};

@@ -6,7 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Change, Event, NodeId};
+use hamok::NodeId;
+use hamok::events::{Change, Event};
 
 use super::context::Context;
 use crate::collections::{Kind, Report, State};
@@ -97,10 +98,8 @@ pub(super) const EVENTS_COMPLETE: Invariant =
 
 #[cfg(test)]
 mod tests {
-    use hamok::{
-        Bootstrap, Config, Incarnation, Input, Map, Node, Output, Queue, Record, Request,
-        RequestId, Ticks,
-    };
+    use hamok::embedding::{Bootstrap, Incarnation, Input, Output, Request, RequestId};
+    use hamok::{Config, Map, Node, Queue, Record, Ticks};
 
     use super::*;
     use crate::setup::request_of;

@@ -1,7 +1,9 @@
 //! Exports collections from a node, imports them under other names, writes the same values again, and
 //! compares the next exports.
 
-use hamok::{CollectionKind, Export, NodeId, Outcome, Reply, Ticket};
+use hamok::NodeId;
+use hamok::embedding::{Outcome, Reply, Ticket};
+use hamok::operating::{CollectionKind, Export};
 
 use super::context::Context;
 use super::pending_call;

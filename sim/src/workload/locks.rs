@@ -5,7 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Event, Fence, FenceCheck, Lock, LockEvent, LockRequest, NodeId, Reply};
+use hamok::embedding::Reply;
+use hamok::events::{Event, LockEvent};
+use hamok::results::LockRequest;
+use hamok::{Fence, FenceCheck, Lock, NodeId};
 
 use super::context::Context;
 use super::pending_call::{self, PendingCall, Redeem, redeemed_by};

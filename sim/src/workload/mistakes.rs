@@ -4,10 +4,11 @@
 
 use std::collections::VecDeque;
 
+use hamok::embedding::{JobClaim, Outcome, Reply, Request, Sequence, SessionId};
+use hamok::operating::{CollectionKind as Kind, Index, drop_collection};
 use hamok::{
-    Call, Collection, CollectionKind as Kind, Emitter, Index, JobClaim, Jobs, Leases, Lock, Map,
-    NodeId, NotExecuted, Outcome, Queue, Refusal, RemoteMap, Reply, Request, Schedule, Sequence,
-    SessionId, Ticks, Transaction, Unknown, drop_collection,
+    Call, Collection, Emitter, Jobs, Leases, Lock, Map, NodeId, NotExecuted, Queue, Refusal,
+    RemoteMap, Schedule, Ticks, Transaction, Unknown,
 };
 
 use super::context::Context;
@@ -175,7 +176,7 @@ fn calls(name: &'static str) -> Vec<(Kind, Request)> {
         (Kind::Leases, request_of(Leases::<u8>::new(name).open(0, Ticks::new(9)))),
         (
             Kind::Lock,
-            request_of(Lock::<u8>::new(name).release(hamok::LockRequest::at(Index::ZERO))),
+            request_of(Lock::<u8>::new(name).release(hamok::results::LockRequest::at(Index::ZERO))),
         ),
         dropped(Kind::Record),
         dropped(Kind::Map),

@@ -7,10 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use hamok::{
-    Collection, Event, Failure, Index, Map, MapEvent, NodeId, Outcome, RemoteMap, Reply, RequestId,
-    Ticket, Ticks,
-};
+use hamok::embedding::{Outcome, Reply, RequestId, Ticket, cancel};
+use hamok::events::{Event, MapEvent};
+use hamok::operating::Index;
+use hamok::{Collection, Failure, Map, NodeId, RemoteMap, Ticks};
 
 use super::context::Context;
 use super::rounds::{self, Rounds};

@@ -1,6 +1,7 @@
 //! The call of a task beside a node that has no reply yet.
 
-use hamok::{Failure, NodeId, Reply, Request};
+use hamok::embedding::{Reply, Request};
+use hamok::{Failure, NodeId};
 
 use super::context::Context;
 use crate::collections::CallResult;

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Event, NodeId, Reply};
+use hamok::NodeId;
+use hamok::embedding::Reply;
+use hamok::events::Event;
 
 use super::context::Context;
 use crate::history::Tally;

@@ -8,9 +8,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok::{
-    Call, Codec, Collection, Failure, NodeId, Postcard, ProblemKind, RemoteMap, Reply, Request,
-};
+use hamok::codecs::{Codec, Postcard};
+use hamok::embedding::{Reply, Request};
+use hamok::operating::ProblemKind;
+use hamok::{Call, Collection, Failure, NodeId, RemoteMap};
 
 use super::context::Context;
 use super::rounds::{Rounds, Task};

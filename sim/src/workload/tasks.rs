@@ -3,7 +3,9 @@
 use std::fmt;
 use std::panic::AssertUnwindSafe;
 
-use hamok::{Event, NodeId, Reply};
+use hamok::NodeId;
+use hamok::embedding::Reply;
+use hamok::events::Event;
 
 use super::consistency::{self, Consistency};
 use super::context::Context;

@@ -1,9 +1,10 @@
 //! Follows the requests with which a workload administers the group, like those of the simulator's administrator.
 
-use hamok::{
-    AdminRequest, Index, MemberChange, NodeId, Outcome, Peer, Refusal, RemoteCall, RemoteRefusal,
-    RemoteResult, Reply, Request, RequestId,
-};
+use hamok::embedding::{Outcome, Peer, Reply, Request, RequestId};
+use hamok::internal::AdminRequest;
+use hamok::operating::{Index, MemberChange};
+use hamok::stores::{RemoteCall, RemoteRefusal, RemoteResult};
+use hamok::{NodeId, Refusal};
 
 use super::state::World;
 

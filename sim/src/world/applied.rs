@@ -2,8 +2,10 @@
 
 use std::collections::VecDeque;
 
-use hamok::events::Diagnostic;
-use hamok::{Change, Entry, Event, Index, Output, SessionId};
+use hamok::embedding::{Output, SessionId};
+use hamok::events::{Change, Diagnostic, Event};
+use hamok::internal::Entry;
+use hamok::operating::Index;
 
 use crate::observation::{Cluster, Step};
 

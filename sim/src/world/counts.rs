@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
 
-use hamok::Counters;
+use hamok::operating::Counters;
 use serde::{Deserialize, Serialize};
 
 use crate::setup::Fault;

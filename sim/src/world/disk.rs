@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use hamok::{Preceding, RestoreError, Stored, Write, WriteId};
+use hamok::embedding::{Preceding, RestoreError, Stored, Write, WriteId};
 
 use super::sectors::{Order, SECTOR, lose_sectors};
 use crate::setup::{Draws, Fault, Plan, Rng, SimTime, Stream};
@@ -354,9 +354,8 @@ const UNMARKED_FRAME: u8 = 1;
 
 #[cfg(test)]
 mod tests {
-    use hamok::{
-        Bootstrap, Config, Incarnation, Input, Map, Node, NodeId, Output, RequestId, Ticks,
-    };
+    use hamok::embedding::{Bootstrap, Incarnation, Input, Output, RequestId};
+    use hamok::{Config, Map, Node, NodeId, Ticks};
 
     use super::*;
     use crate::setup::parts_of;

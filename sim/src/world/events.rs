@@ -3,7 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use hamok::{NodeId, RemoteCall, RemoteCallId, RemoteResult, Reply, Request, WriteId};
+use hamok::NodeId;
+use hamok::embedding::{Reply, Request, WriteId};
+use hamok::stores::{RemoteCall, RemoteCallId, RemoteResult};
 
 use super::external_store::CallDelivery;
 use super::fault::ScheduledFault;

@@ -1,6 +1,6 @@
 //! The external store of remote maps: one server that all nodes call.
 //!
-//! The store is correct: it follows [`RemoteFence::judge`](hamok::RemoteFence::judge). Faults affect
+//! The store is correct: it follows [`RemoteFence::judge`](hamok::stores::RemoteFence::judge). Faults affect
 //! the calls. A call or its answer can be lost or slow, and the store can reject a call permanently.
 //! A replica of the store can lag behind, and a faulty adapter can return the wrong kind of result.
 //! A call continues when its node crashes or loses the leadership. The store may execute only the beginning of a batch.
@@ -8,10 +8,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{
-    Bytes, GroupId, Index, NodeId, PlainError, RemoteAction, RemoteAnswer, RemoteBatch, RemoteCall,
-    RemoteFence, RemoteOperation, RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult,
-    RemoteRow, RemoteVerdict, StoreError, Term,
+use hamok::NodeId;
+use hamok::codecs::Bytes;
+use hamok::operating::{GroupId, Index, Term};
+use hamok::stores::{
+    PlainError, RemoteAction, RemoteAnswer, RemoteBatch, RemoteCall, RemoteFence, RemoteOperation,
+    RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, RemoteRow, RemoteVerdict, StoreError,
 };
 
 use super::plain_store::PlainTable;
@@ -418,7 +420,7 @@ pub(crate) const LONGEST_STORE_CALL: u64 = 40_000;
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Codec, Postcard};
+    use hamok::codecs::{Codec, Postcard};
 
     use super::*;
     use crate::checkers::testing::Recording;

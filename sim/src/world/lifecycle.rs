@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Entry, Input, Node, NodeId, SnapshotHead, Stored, Ticks, Write, stop};
+use hamok::embedding::{Input, Stored, Write, stop};
+use hamok::internal::{Entry, SnapshotHead};
+use hamok::{Node, NodeId, Ticks};
 
 use super::disk::{DiskError, content_of};
 use super::events::SimEvent;
@@ -272,7 +274,7 @@ fn has_one_voter(file: &[Write]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use hamok::Output;
+    use hamok::embedding::Output;
 
     use super::*;
     use crate::checkers::testing::Recording;

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Index, IndexMut};
 
-use hamok::{Envelope, Input, Node, NodeId, Output, Request, RequestId, Ticks};
+use hamok::embedding::{Envelope, Input, Output, Request, RequestId};
+use hamok::{Node, NodeId, Ticks};
 
 use super::clock::Clock;
 use super::disk::Disk;
@@ -40,8 +41,8 @@ pub(crate) struct Machine {
     /// It was asked to join the group again, or does so by itself.
     pub(crate) rejoins: bool,
     /// The index of the latest configuration in any log, when it was last asked to join.
-    pub(crate) asked_after: hamok::Index,
-    /// Its node has [stopped](hamok::stop), so it rejects all requests.
+    pub(crate) asked_after: hamok::operating::Index,
+    /// Its node has [stopped](hamok::embedding::stop), so it rejects all requests.
     pub(crate) is_stopped: bool,
     /// The number of steps with a write and other outputs. The key of
     /// [`Fault::CrashMidway`](crate::Fault).
@@ -264,7 +265,8 @@ impl Pause {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Bootstrap, Config, Incarnation};
+    use hamok::Config;
+    use hamok::embedding::{Bootstrap, Incarnation};
 
     use super::*;
 

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use hamok::{Configuration, GroupId, Index, NodeId, Peer, RequestId, Role, Status, Term};
+use hamok::NodeId;
+use hamok::embedding::{Peer, RequestId};
+use hamok::operating::{Configuration, GroupId, Index, Role, Status, Term};
 
 use crate::observation::{Invariant, Violation};
 use crate::setup::SimTime;

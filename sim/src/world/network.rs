@@ -1,6 +1,6 @@
 //! The network: whether, when and how often a message arrives.
 
-use hamok::Envelope;
+use hamok::embedding::Envelope;
 
 use super::link::Link;
 use crate::setup::{Draws, FastMap, Fault, Plan, Rates, Rng, SimTime, Stream};

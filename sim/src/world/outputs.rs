@@ -1,7 +1,9 @@
 //! How the world carries out the outputs of a step. The node can crash between any two of them.
 
-use hamok::events::Diagnostic;
-use hamok::{Event, MemberChange, NodeId, Outcome, Output, Reply, Role, change_members};
+use hamok::NodeId;
+use hamok::embedding::{Outcome, Output, Reply};
+use hamok::events::{Diagnostic, Event};
+use hamok::operating::{MemberChange, Role, change_members};
 
 use super::events::{Requester, SimEvent};
 use super::fault::{FaultEffect, GroupRequest, ScheduledFault};
@@ -118,7 +120,7 @@ impl World {
                 self.emitted.push((id, event));
             }
             Output::Remote(call) => {
-                if matches!(call.action(), hamok::RemoteAction::ExecuteBatch { .. }) {
+                if matches!(call.action(), hamok::stores::RemoteAction::ExecuteBatch { .. }) {
                     self.check_batch(id);
                 }
                 let delivery = self.external_store.deliver(&self.plan, &self.draws, self.healed);

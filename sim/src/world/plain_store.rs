@@ -7,9 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard};
 
 use futures_util::FutureExt;
-use hamok::{
-    Bytes, Index, MemoryStore, PlainError, PlainPage, PlainStore, RemoteCall, RemoteOperation,
-    RemoteResult, StoreError, Term,
+use hamok::codecs::Bytes;
+use hamok::operating::{Index, Term};
+use hamok::stores::{
+    MemoryStore, PlainError, PlainPage, PlainStore, RemoteCall, RemoteOperation, RemoteResult,
+    StoreError,
 };
 
 use super::store_faults::{StoreFaults, operations_of};

@@ -3,7 +3,9 @@
 //! The leader waits for a lock timeout after the last message of a process. So a claim must rest on a message
 //! that has arrived, and may last for the part of the timeout that is safe with inaccurate clocks.
 
-use hamok::{Envelope, Input, NodeId, Role};
+use hamok::NodeId;
+use hamok::embedding::{Envelope, Input};
+use hamok::operating::Role;
 
 use super::state::World;
 use crate::observation::{Invariant, Violation};

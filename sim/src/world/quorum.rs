@@ -7,7 +7,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Configuration, Index, NodeId, Peer, Stored};
+use hamok::NodeId;
+use hamok::embedding::{Peer, Stored};
+use hamok::operating::{Configuration, Index};
 
 use super::state::World;
 use crate::observation::NodeState;
@@ -91,7 +93,7 @@ pub(crate) const FEWEST_VOTERS: u64 = 3;
 
 #[cfg(test)]
 mod tests {
-    use hamok::MemberChange;
+    use hamok::operating::MemberChange;
 
     use super::*;
     use crate::checkers::testing::Recording;
@@ -132,7 +134,7 @@ mod tests {
     fn a_group_cannot_lose_a_node_before_all_founders_have_its_log() {
         let mut world = voters(5);
         let late = NodeId::new(5);
-        world.node_mut(late).confirmed = hamok::Stored::new();
+        world.node_mut(late).confirmed = hamok::embedding::Stored::new();
         assert!(!can_lose(&world, &[]) && !can_lose(&world, &[5]));
         world.machine(late).past.wiped = true;
         assert!(can_lose(&world, &[]), "the founder had the log and lost it");
@@ -142,7 +144,7 @@ mod tests {
     fn lost_incarnations_count_as_lost() {
         let mut world = voters(5);
         for lost in [2, 3].map(NodeId::new) {
-            world.node_mut(lost).confirmed = hamok::Stored::new();
+            world.node_mut(lost).confirmed = hamok::embedding::Stored::new();
             world.machine(lost).past.wiped = true;
         }
         assert!(can_lose(&world, &[]) && can_lose(&world, &[2, 3]));

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{
-    DurabilityClaim, Envelope, Event, Input, LogPart, NodeId, Output, Reply, Request, RequestId,
-};
+use hamok::NodeId;
+use hamok::embedding::{Envelope, Input, Output, Reply, Request, RequestId};
+use hamok::events::Event;
+use hamok::internal::{DurabilityClaim, LogPart};
 
 use super::events::Requester;
 use super::network::Delivery;
@@ -384,7 +385,7 @@ fn origin_of(requester: Option<&Requester>) -> &'static str {
 }
 
 /// Describes a change of a collection. The contents of the clients' collections are text.
-fn change_note(change: &hamok::Change) -> Note {
+fn change_note(change: &hamok::events::Change) -> Note {
     let (name, index) = (change.collection(), change.index());
     let report = Kind::ALL.into_iter().find_map(|kind| kind.report(change));
     let Some(Report::Change(reported)) = report else {

@@ -1,6 +1,7 @@
 //! Old messages that are delivered again.
 
-use hamok::{NodeId, Role};
+use hamok::NodeId;
+use hamok::operating::Role;
 
 use super::events::{Message, SimEvent};
 use super::link::{Endpoint, Link};
@@ -28,7 +29,7 @@ impl World {
     /// Keeps a copy of some messages to leaders, until their receiver leads again.
     pub(super) fn keep_for_leader(&mut self, from: NodeId, to: NodeId, bytes: &[u8]) {
         let rate = self.rates.of(Fault::ReplayToLeader);
-        let leads = |status: &hamok::Status| status.role == Role::Leader;
+        let leads = |status: &hamok::operating::Status| status.role == Role::Leader;
         if rate == 0 || self.healed || !self.nodes[&to].status.as_ref().is_some_and(leads) {
             return;
         }

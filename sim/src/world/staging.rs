@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Bytes, RemoteAnswer, RemoteOperation, StagedChanges, StagedEntries};
+use hamok::codecs::Bytes;
+use hamok::stores::{RemoteAnswer, RemoteOperation, StagedChanges, StagedEntries};
 
 use crate::observation::Invariant;
 

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hamok::Membership::{Learner, Voter};
-use hamok::{
-    AdminRequest, Bundle, Envelope, Event, Input, Node, NodeId, Outcome, Output, Reply, Request,
-    Role, Status, Stored,
-};
+use hamok::embedding::{Bundle, Envelope, Input, Outcome, Output, Reply, Request, Stored};
+use hamok::events::Event;
+use hamok::internal::AdminRequest;
+use hamok::operating::Membership::{Learner, Voter};
+use hamok::operating::{Role, Status};
+use hamok::{Node, NodeId};
 
 use super::applied::AppliedLog;
 use super::backups::Backup;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Map, NodeId, Outcome, Reply, Ticks, Unknown};
+use hamok::embedding::{Outcome, Reply};
+use hamok::{Map, NodeId, Ticks, Unknown};
 
 use super::events::{Requester, SimEvent};
 use crate::observation::LoadResult;
@@ -148,7 +149,7 @@ const WRITTEN: Map<u64, u64> = Map::new("hamok-sim load");
 
 #[cfg(test)]
 mod tests {
-    use hamok::Output;
+    use hamok::embedding::Output;
 
     use super::*;
     use crate::checkers::testing::Recording;

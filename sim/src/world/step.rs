@@ -3,10 +3,10 @@
 
 use std::mem;
 
-use hamok::{
-    Input, Membership, NodeId, Output, RemoteCallId, RemoteResult, Role, Status, Stored, Ticks,
-    Write,
-};
+use hamok::embedding::{Input, Output, Stored, Write};
+use hamok::operating::{Membership, Role, Status};
+use hamok::stores::{RemoteCallId, RemoteResult};
+use hamok::{NodeId, Ticks};
 
 use super::backups::{BACKUP, Backup};
 use super::events::SimEvent;

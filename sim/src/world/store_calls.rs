@@ -1,6 +1,7 @@
 //! Carries the calls of nodes to the external store, and lets the checkers see them.
 
-use hamok::{NodeId, RemoteAction, RemoteAnswer, RemoteCall, RemoteOutcome, RemoteResult};
+use hamok::NodeId;
+use hamok::stores::{RemoteAction, RemoteAnswer, RemoteCall, RemoteOutcome, RemoteResult};
 
 use super::events::SimEvent;
 use super::external_store::{CallDelivery, LONGEST_DELAY, check_verdicts};

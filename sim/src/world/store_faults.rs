@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Bytes, PlainError, RemoteAction, RemoteCall, RemoteOperation, StoreError};
+use hamok::codecs::Bytes;
+use hamok::stores::{PlainError, RemoteAction, RemoteCall, RemoteOperation, StoreError};
 
 /// How the store of a remote map [refuses a key](crate::Application::refuse_keys), for good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,7 +2,8 @@
 //!
 //! The leader usually replaces it with its first message, so few other inputs meet it.
 
-use hamok::{Envelope, NodeId};
+use hamok::NodeId;
+use hamok::embedding::Envelope;
 
 use super::state::World;
 

@@ -2,7 +2,9 @@
 
 use std::hash::{Hash, Hasher};
 
-use hamok::{Input, NodeId, Output, Preceding, Status};
+use hamok::NodeId;
+use hamok::embedding::{Input, Output, Preceding};
+use hamok::operating::Status;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::setup::SimTime;

@@ -1,6 +1,8 @@
 //! What the transport of a server adds: it packs envelopes into bundles, and reports backlogs.
 
-use hamok::{Bundle, Envelope, Input, LogPart, NodeId, Ticks};
+use hamok::embedding::{Bundle, Envelope, Input};
+use hamok::internal::LogPart;
+use hamok::{NodeId, Ticks};
 
 use super::machine::Backlog;
 use super::network::{Delivery, damaged};

@@ -1,6 +1,7 @@
 //! Disk writes: when they are confirmed, and when they fail.
 
-use hamok::{Input, NodeId, Write, WriteId};
+use hamok::NodeId;
+use hamok::embedding::{Input, Write, WriteId};
 
 use super::events::SimEvent;
 use super::fault::{FaultEffect, ScheduledFault};

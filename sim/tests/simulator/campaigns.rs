@@ -1,6 +1,7 @@
 //! Swarms with time limits, shards and signals.
 
-use hamok_sim::{Settings, Swarm};
+use hamok_sim::Settings;
+use hamok_sim::searches::Swarm;
 
 use crate::command::{json_of, output};
 

@@ -3,8 +3,11 @@
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use hamok::{Map, NodeId, Outcome, Reply};
-use hamok_sim::{Context, Fault, Profile, RunVerdict, Schedule, SimTime, Workload, check_with};
+use hamok::embedding::{Outcome, Reply};
+use hamok::{Map, NodeId};
+use hamok_sim::searches::Schedule;
+use hamok_sim::workloads::{Context, Workload};
+use hamok_sim::{Fault, Profile, RunVerdict, SimTime, check_with};
 
 const NUMBERS: Map<u64, u64> = Map::new("numbers");
 

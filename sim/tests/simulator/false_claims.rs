@@ -1,10 +1,12 @@
 //! Checkers object to a correct run if they are shown other settings or requests than the nodes had.
 
-use hamok::{AdminRequest, Admission, Input, NodeId, Ticks, transfer_leadership};
-use hamok_sim::{
-    Checker, Clients, Cluster, Invariant, NodeState, Plan, Profile, Settings, Simulation, Step,
-    Violation, checkers,
-};
+use hamok::embedding::{Admission, Input};
+use hamok::internal::AdminRequest;
+use hamok::operating::transfer_leadership;
+use hamok::{NodeId, Ticks};
+use hamok_sim::searches::Plan;
+use hamok_sim::workloads::{Checker, Clients, Cluster, Invariant, NodeState, Step};
+use hamok_sim::{Profile, Settings, Simulation, Violation, checkers};
 
 type Change = fn(&mut NodeState, &mut [Input]);
 

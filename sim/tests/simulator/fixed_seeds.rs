@@ -7,12 +7,10 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use hamok::{Index, Term};
+use hamok::operating::{Index, Term};
 use hamok_sim::history::Tally;
-use hamok_sim::{
-    Checker, Clients, Cluster, Fault, Invariant, Profile, Report, Settings, SimTime, Simulation,
-    Step, Violation,
-};
+use hamok_sim::workloads::{Checker, Clients, Cluster, Invariant, Step};
+use hamok_sim::{Fault, Profile, Report, Settings, SimTime, Simulation, Violation};
 
 fn run(seed: u64, profile: Profile, nodes: Option<u64>) -> (Report, Tally) {
     let mut simulation = Simulation::new(seed).profile(profile);
@@ -52,7 +50,7 @@ fn storms_reach_all_lasting_faults_of_the_stores() {
     settings.profile = Profile::Storm;
 
     for seed in 0..2_000 {
-        let options = hamok_sim::Plan::draw(&settings, seed).options;
+        let options = hamok_sim::searches::Plan::draw(&settings, seed).options;
         if options.plain_store && options.refused_keys && options.store_outages && !options.model {
             let (report, _) = run(seed, Profile::Storm, None);
             assert!(report.passed(), "{report}");
@@ -84,7 +82,7 @@ fn groups_survive_the_highest_fault_rates() {
 
 #[test]
 fn a_group_survives_the_loss_of_disks_and_members() {
-    let mut counts = hamok_sim::Counts::default();
+    let mut counts = hamok_sim::searches::Counts::default();
     for seed in 0..12 {
         let simulation = Simulation::new(seed).profile(Profile::Storm).nodes(5);
         let simulation = simulation.fault(Fault::Wipe, 150_000).fault(Fault::RemoveNode, 300_000);

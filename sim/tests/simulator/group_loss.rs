@@ -9,11 +9,12 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{GroupId, Map, Membership, Node, NodeId, Outcome, Reply};
-use hamok_sim::{
-    Context, Fault, Invariant, Phase, Plan, Profile, Settings, SimTime, Simulation, Violation,
-    Workload,
-};
+use hamok::embedding::{Outcome, Reply};
+use hamok::operating::{GroupId, Membership};
+use hamok::{Map, Node, NodeId};
+use hamok_sim::searches::Plan;
+use hamok_sim::workloads::{Context, Invariant, Phase, Workload};
+use hamok_sim::{Fault, Profile, Settings, SimTime, Simulation, Violation};
 
 #[test]
 fn all_nodes_restart_at_once() {
@@ -176,8 +177,8 @@ impl Workload for LosingWorkload {
     }
 
     /// Collects the groups of nodes that have applied a write.
-    fn on_event(&mut self, context: &mut Context<'_>, id: NodeId, event: &hamok::Event) {
-        if !matches!(event, hamok::Event::Changed(_)) {
+    fn on_event(&mut self, context: &mut Context<'_>, id: NodeId, event: &hamok::events::Event) {
+        if !matches!(event, hamok::events::Event::Changed(_)) {
             return;
         }
         self.groups.extend(context.node(id).and_then(|node| node.status().group));

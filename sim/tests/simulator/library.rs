@@ -1,15 +1,17 @@
 //! The public interface: schedules, overrides, custom checkers and custom workloads.
 
-use hamok::{Event, Map, NodeId, Output, Reply};
-use hamok_sim::{
-    Checker, Clients, Cluster, Context, Fault, Invariant, Override, Plan, Profile, Report,
-    RunVerdict, SHRINK_STEPS, Schedule, Settings, SimTime, Simulation, Step, Stopwatch, Stream,
-    Swarm, Violation, Workload, shrink,
+use hamok::embedding::{Output, Reply};
+use hamok::events::Event;
+use hamok::{Map, NodeId};
+use hamok_sim::searches::{
+    Override, Plan, SHRINK_STEPS, Schedule, Stopwatch, Stream, Swarm, shrink,
 };
+use hamok_sim::workloads::{Checker, Clients, Cluster, Context, Invariant, Step, Workload};
+use hamok_sim::{Fault, Profile, Report, RunVerdict, Settings, SimTime, Simulation, Violation};
 
 #[test]
 fn a_storm_contains_every_fault() {
-    let mut counts = hamok_sim::Counts::default();
+    let mut counts = hamok_sim::searches::Counts::default();
     for seed in 0..12 {
         let (report, _) = Simulation::new(seed).profile(Profile::Storm).nodes(5).run_clients();
         counts += &report.counts;
@@ -203,7 +205,7 @@ impl Workload for EventCollector {
         }
     }
 
-    fn on_phase(&mut self, _: &mut Context<'_>, phase: hamok_sim::Phase) {
+    fn on_phase(&mut self, _: &mut Context<'_>, phase: hamok_sim::workloads::Phase) {
         self.phases.push(phase.to_string());
     }
 

@@ -2,11 +2,13 @@
 //! while clients use the group and the network is faulty. No acknowledged write may be lost, and
 //! writes must not stop for longer than a few election timeouts.
 
-use hamok::{Event, Map, Node, NodeId, Outcome, Reply, Role, Status};
-use hamok_sim::{
-    Clients, Context, Fault, Invariant, Phase, Plan, Profile, Settings, SimTime, Simulation,
-    Violation, Workload,
-};
+use hamok::embedding::{Outcome, Reply};
+use hamok::events::Event;
+use hamok::operating::{Role, Status};
+use hamok::{Map, Node, NodeId};
+use hamok_sim::searches::Plan;
+use hamok_sim::workloads::{Clients, Context, Invariant, Phase, Workload};
+use hamok_sim::{Fault, Profile, Settings, SimTime, Simulation, Violation};
 
 #[test]
 fn no_write_is_lost_when_all_machines_are_replaced() {

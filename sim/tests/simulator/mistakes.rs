@@ -3,13 +3,20 @@
 use std::fmt::Debug;
 
 use hamok::backup::{Image, ImageError};
+use hamok::codecs::{Codec, Postcard, Unreadable};
+use hamok::embedding::{
+    Bootstrap, ConfigError, DecodeError, Envelope, Incarnation, MAX_ENVELOPE_BYTES, Peer,
+    RestoreError, Sequence, Stored, open_session, stop,
+};
+use hamok::operating::{
+    AdminRefusal, CollectionKind, Export, GroupId, GroupVersion, ImportError, MemberChange,
+    change_members, leave, set_state_limit,
+};
+use hamok::results::InstanceError;
 use hamok::{
-    AdminRefusal, Bootstrap, Call, Cbor, Cluster, Codec, Collection, CollectionKind, Config,
-    ConfigError, DecodeError, Emitter, EncodeError, Envelope, Export, Failure, GroupId,
-    GroupVersion, ImportError, Incarnation, InstanceError, Leases, Lock, MAX_ENVELOPE_BYTES, Map,
-    MemberChange, Node, NodeId, NotExecuted, Peer, Postcard, Queue, Record, Refusal, RestoreError,
-    Schedule, Sequence, Stored, Ticks, Transaction, Unknown, Unreadable, ValueError, ViewError,
-    change_members, leave, open_session, set_state_limit, stop,
+    Call, Cbor, Cluster, Collection, Config, Emitter, EncodeError, Failure, Leases, Lock, Map,
+    Node, NodeId, NotExecuted, Queue, Record, Refusal, Schedule, Ticks, Transaction, Unknown,
+    ValueError, ViewError,
 };
 use serde::{Deserialize, Serialize};
 
@@ -128,7 +135,7 @@ fn calls_that_a_node_does_not_accept() -> Result<(), Failure> {
 #[test]
 fn changes_that_would_end_the_group() {
     let cluster = &mut cluster(3, |_| {});
-    cluster.call(hamok::transfer_leadership(Some(1.into()))).expect("all nodes run");
+    cluster.call(hamok::operating::transfer_leadership(Some(1.into()))).expect("all nodes run");
     cluster.crash(3);
     cluster.advance(Ticks::new(30));
     let declined = Failure::NotExecuted(NotExecuted::Declined(AdminRefusal::NoResponsiveMajority));
@@ -320,7 +327,7 @@ fn bytes_that_are_no_envelope() {
 #[test]
 fn wrong_settings_of_a_server() {
     use hamok_server::{Error, Invitation, InvitationError, RecoverError};
-    use hamok_sim::deployments::{Spec, World};
+    use hamok_sim::internal::deployments::{Spec, World};
 
     let world = &mut World::new(1);
     let [address] = world.addresses();

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use hamok::{CollectionKind, Event, NodeId, Reply};
-use hamok_sim::{
-    Clients, Context, Fault, Options, Phase, Plan, Profile, RunVerdict, Settings, SimTime,
-    Simulation, Violation, Workload,
-};
+use hamok::NodeId;
+use hamok::embedding::Reply;
+use hamok::events::Event;
+use hamok::operating::CollectionKind;
+use hamok_sim::searches::{Options, Plan};
+use hamok_sim::workloads::{Clients, Context, Phase, Workload};
+use hamok_sim::{Fault, Profile, RunVerdict, Settings, SimTime, Simulation, Violation};
 
 /// The simulator's clients, which miss some events or replies after the recovery.
 struct Deaf {

@@ -6,17 +6,22 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
-use hamok::events::Diagnostic;
+use hamok::embedding::{
+    Bootstrap, Envelope, Input, Outcome, Output, Reply, Request, RequestId, Sequence, SessionId,
+};
+use hamok::events::{Diagnostic, Event, JobsEvent};
+use hamok::internal::{Entry, EntryContent, LogPart};
+use hamok::operating::{CollectionKind, Index, MemberRole, Membership, NextRole, Role};
+use hamok::results::JobFailure;
 use hamok::{
-    Bootstrap, Call, CollectionKind, Config, Emitter, Entry, EntryContent, Envelope, Event, Index,
-    Input, JobFailure, Jobs, JobsEvent, Leases, LogPart, Map, MemberRole, Membership, NextRole,
-    Node, NodeId, NotExecuted, Outcome, Output, Queue, Refusal, Reply, Request, RequestId, Role,
-    Sequence, SessionId, Ticks, Unknown,
+    Call, Config, Emitter, Jobs, Leases, Map, Node, NodeId, NotExecuted, Queue, Refusal, Ticks,
+    Unknown,
 };
-use hamok_sim::{
-    Checker, Clients, Cluster, Context, Fault, Invariant, Moment, Options, Phase, Plan, Profile,
-    Settings, SimTime, Simulation, Step, Violation, Workload, checkers,
+use hamok_sim::searches::{Options, Plan};
+use hamok_sim::workloads::{
+    Checker, Clients, Cluster, Context, Invariant, Moment, Phase, Step, Workload,
 };
+use hamok_sim::{Fault, Profile, Settings, SimTime, Simulation, Violation, checkers};
 
 /// A step, with what a mark needs to recognize its situation.
 struct Seen<'a> {
@@ -401,7 +406,7 @@ fn a_leader_cannot_know_of_a_restart_while_the_first_write_hangs() {
             (true, true, 20, 5);
     };
     assert_reaches(&[(Fault::SlowDisk, 100_000), (Fault::Crash, 100_000)], change, |it| {
-        let is_starting = |ended: &hamok::Identity| {
+        let is_starting = |ended: &hamok::embedding::Identity| {
             let status = it.cluster.node(ended.peer.id).status.as_ref();
             status
                 .is_some_and(|it| it.identity.life > ended.life && it.counters.envelopes_sent == 0)
@@ -460,7 +465,9 @@ fn the_refusal_of_an_earlier_copy_completes_a_retry() {
     };
     outcomes(Vec::new());
     outcomes(vec![request(Map::<u8, u8>::new("map").set(0, 0))]);
-    let [Outcome::Done { index, .. }] = outcomes(vec![request(hamok::open_session())])[..] else {
+    let [Outcome::Done { index, .. }] =
+        outcomes(vec![request(hamok::embedding::open_session())])[..]
+    else {
         panic!("the session opens")
     };
     let pop = |below| {
@@ -560,7 +567,7 @@ fn is_refusal_for_leader(event: &Event) -> bool {
     matches!(
         event,
         Event::Diagnostic(Diagnostic::VoteRefused {
-            reason: hamok::VoteRefusal::LeaderAlive { .. },
+            reason: hamok::events::VoteRefusal::LeaderAlive { .. },
             ..
         })
     )
@@ -574,7 +581,7 @@ fn a_second_transfer_waits_after_the_first_has_failed() {
     assert_reaches(&[(Fault::Transfer, ALWAYS), (Fault::Drop, 2 * OFTEN)], change, move |it| {
         let is_transfer = |input: &Input| {
             let Input::Request(_, request) = input else { return false };
-            matches!(request.administration(), Some(hamok::AdminRequest::Transfer(_)))
+            matches!(request.administration(), Some(hamok::internal::AdminRequest::Transfer(_)))
         };
         if it.step.before.transferring_to.is_some() && it.step.inputs.iter().any(is_transfer) {
             asked = Some((it.step.node, it.step.after.term));
@@ -704,7 +711,7 @@ fn a_leader_replies_in_the_step_in_which_its_disk_fails() {
     let write = |context: &mut Context<'_>, round: u64, opened: Option<Index>| {
         let node = 1 + round % 3;
         let Some(session) = opened.map(SessionId::new) else {
-            return call_at(context, node, hamok::open_session());
+            return call_at(context, node, hamok::embedding::open_session());
         };
         // The number of the second command is below the `answered_below` of the first.
         for number in [round + 1, round].map(Sequence::new) {

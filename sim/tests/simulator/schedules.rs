@@ -3,8 +3,9 @@
 use std::fs;
 use std::panic::catch_unwind;
 
-use hamok_sim::deployments::{self, ServerProfile};
-use hamok_sim::{Plan, PlanError, Profile, Schedule, ScheduleError, Settings, SimTime};
+use hamok_sim::internal::deployments::{self, ServerProfile};
+use hamok_sim::searches::{Plan, PlanError, Schedule, ScheduleError};
+use hamok_sim::{Profile, Settings, SimTime};
 use serde_json::{Value, json};
 
 use crate::command::{SHORT, json_of, output, scratch};

@@ -26,11 +26,11 @@ use crate::types::{Bytes, NodeId, ShownTypes};
 ///
 /// **Subscriptions** are replicated. A node subscribes itself; all nodes have the same list. A
 /// subscription lasts until the node unsubscribes, is no longer a member, or is replaced by a new
-/// incarnation. It survives restarts. Every node emits an [`Event::Changed`](crate::Event) per
+/// incarnation. It survives restarts. Every node emits an [`Event::Changed`](crate::events::Event) per
 /// changed subscription. [`event`](Emitter::event) decodes it.
 ///
 /// **Events** are sent from node to node and are not stored. A subscriber emits each one as an
-/// [`Event::Emitted`](crate::Event), which [`emitted`](Emitter::emitted) decodes.
+/// [`Event::Emitted`](crate::events::Event), which [`emitted`](Emitter::emitted) decodes.
 ///
 /// - [`publish`](Emitter::publish) retries until the subscribers have acknowledged the event, and
 ///   returns which have. A subscriber receives an event at most once per process run, and the
@@ -47,10 +47,10 @@ use crate::types::{Bytes, NodeId, ShownTypes};
 /// receives all events of the emitter on its behalf, until a minute after its last client has unsubscribed or left.
 /// `publish` waits for that member as for a subscriber.
 ///
-/// Each method returns a [`Call`], which a node executes as an [`Input::Request`](crate::Input). An
-/// [`EmitterView`](crate::EmitterView), which [`Node::emitter`](crate::Node::emitter) returns,
-/// lists the subscriptions. Statistics are in [`Counters`](crate::Counters) and
-/// [`Load`](crate::Load). The costs below are for an emitter of *n* subscriptions, *k* of them by
+/// Each method returns a [`Call`], which a node executes as an [`Input::Request`](crate::embedding::Input). An
+/// [`EmitterView`](crate::views::EmitterView), which [`Node::emitter`](crate::Node::emitter) returns,
+/// lists the subscriptions. Statistics are in [`Counters`](crate::operating::Counters) and
+/// [`Load`](crate::operating::Load). The costs below are for an emitter of *n* subscriptions, *k* of them by
 /// this node, in a group of *m* members.
 ///
 /// ```
@@ -265,7 +265,7 @@ impl<E, M, C: Codec<E>> Emitter<E, M, C> {
     /// - Without an answer, events are sent again after
     ///   [`Config::heartbeat_interval`](crate::Config). With a shorter timeout of the call there is
     ///   no retry.
-    /// - The position in the [`Outcome`](crate::Outcome) is the last entry that the publisher has
+    /// - The position in the [`Outcome`](crate::embedding::Outcome) is the last entry that the publisher has
     ///   applied. The event itself is not in the log.
     ///
     /// O(m log n), and one message per subscriber.
@@ -576,9 +576,9 @@ mod tests {
     #[test]
     fn a_reply_to_something_else_is_recognised() {
         let (_, ticket) = CHAT.publish("said", string("a")).into_parts().expect("it encodes");
-        let index = crate::Index::new(3);
+        let index = crate::operating::Index::new(3);
         let answer = Answer(crate::commands::AnswerData::Flag(true));
-        let outcome = crate::Outcome::Done { index, answer };
+        let outcome = crate::embedding::Outcome::Done { index, answer };
         let reply = Reply { id: RequestId::new(1), outcome };
         assert_eq!(ticket.redeem(reply), Err(Failure::WrongReply));
     }

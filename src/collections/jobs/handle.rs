@@ -26,7 +26,7 @@ use crate::types::{Identity, Name, NameTooLong, Ticks};
 /// used up, it remains in the queue as failed.
 ///
 /// - [`claim`](Jobs::claim) requests jobs, and returns at once. Once it has them,
-///   [`JobsView::claimed`](crate::JobsView::claimed) returns them, and the group emits
+///   [`JobsView::claimed`](crate::views::JobsView::claimed) returns them, and the group emits
 ///   [`JobsEvent::Claimed`].
 /// - [`complete`](Jobs::complete) removes a job. It has no effect if the attempt has ended, because
 ///   another worker may already have the job.
@@ -37,7 +37,7 @@ use crate::types::{Identity, Name, NameTooLong, Ticks};
 ///
 /// Two workers can execute a job at the same time, if the first one is slow and does not notice that
 /// its time has passed. A resource that must not be used by both can check the
-/// [fence](crate::ClaimedJob::fence) of the job: later attempts have later fences.
+/// [fence](crate::results::ClaimedJob::fence) of the job: later attempts have later fences.
 ///
 /// ```
 /// use hamok::{Cluster, Jobs, Ticks};

@@ -48,7 +48,7 @@ use crate::types::{ShownTypes, Ticks};
 /// - **Storage.** One command completes the job and stores its result. If a transaction of the job contains
 ///   [`complete`](Service::complete), the worker's own completion does nothing. Only members and trusted clients store
 ///   results. The group does not compare the type of results.
-/// - **The budget.** The results of all queues may take a fifth of the [limit of the state](crate::set_state_limit), and do not
+/// - **The budget.** The results of all queues may take a fifth of the [limit of the state](crate::operating::set_state_limit), and do not
 ///   count against that limit. Without room, `request`, `ask` and `complete` fail with
 ///   [`ResultsFull`](crate::Refusal::ResultsFull).
 /// - **The share of a user.** A user has room while its results stay smaller than four times the free budget, and always for its

@@ -20,7 +20,7 @@ use crate::types::{Identity, Index, ShownTypes};
 ///
 /// - [`acquire`](Lock::acquire) adds a request to a queue, and returns at once. The first request of
 ///   the queue holds the lock.
-/// - [`LockView::fence`](crate::LockView::fence) returns whether a request of this process holds the
+/// - [`LockView::fence`](crate::views::LockView::fence) returns whether a request of this process holds the
 ///   lock. Check it **before each action** that needs the lock, since the process may have lost it.
 /// - [`release`](Lock::release) removes the request. It must also be called for a request that still
 ///   waits and is no longer needed.
@@ -34,7 +34,7 @@ use crate::types::{Identity, Index, ShownTypes};
 ///
 /// A process that is cut off loses its locks without a message. Therefore its node no longer reports
 /// a lock as held once the group may have given it to another process, and emits
-/// [`Event::LocksUncertain`](crate::Event::LocksUncertain). For this, the ticks of the members may be
+/// [`Event::LocksUncertain`](crate::events::Event::LocksUncertain). For this, the ticks of the members may be
 /// up to 30 % too fast or too slow.
 ///
 /// A process that was paused may act before it notices how much time has passed. Only a

@@ -40,7 +40,8 @@ mod tests {
     use alloc::string::String;
 
     use super::*;
-    use crate::{Cbor, Cluster, Codec, Failure, Map, Ticks};
+    use crate::codecs::Codec;
+    use crate::{Cbor, Cluster, Failure, Map, Ticks};
 
     #[test]
     fn numbers_have_the_encoding_of_the_codec() {

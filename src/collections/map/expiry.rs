@@ -12,7 +12,7 @@ impl<K, V, C> Map<K, V, C> {
     /// Returns a handle whose calls let the entries that they write expire after `time`.
     ///
     /// The group removes an expired entry on all nodes at once, and emits
-    /// [`MapEvent::Expired`](crate::MapEvent::Expired). Until then, all reads and conditions see it.
+    /// [`MapEvent::Expired`](crate::events::MapEvent::Expired). Until then, all reads and conditions see it.
     /// Each further write through the handle, or [`renew`](Map::renew), starts the time again.
     ///
     /// The leader measures the time in its ticks, and the next leader continues. So an entry never
@@ -47,11 +47,11 @@ impl<K, V, C> Map<K, V, C> {
     ///
     /// The group removes them when that process has not responded for
     /// [`Config::lock_timeout`](crate::Config::lock_timeout), or when it has restarted, and emits
-    /// [`MapEvent::Expired`](crate::MapEvent::Expired) for each. They need no renewal. The entries
+    /// [`MapEvent::Expired`](crate::events::MapEvent::Expired) for each. They need no renewal. The entries
     /// of a client end with [its lease](crate::manual::clients#what-a-client-owns) instead.
     ///
-    /// Before a process exits, [`remove_owned_entries`](crate::remove_owned_entries) removes its entries without
-    /// that delay. [`end_process`](crate::end_process) also releases its locks and jobs.
+    /// Before a process exits, [`remove_owned_entries`](crate::embedding::remove_owned_entries) removes its entries without
+    /// that delay. [`end_process`](crate::embedding::end_process) also releases its locks and jobs.
     ///
     /// If a process owns very many entries, the group removes them in several steps. Deadlines, locks and jobs do
     /// not wait for these steps. So the next holder of a lock may still see entries of the previous holder.
@@ -83,7 +83,7 @@ impl<K, V, C> Map<K, V, C> {
     /// Returns a handle whose calls let the entries that they write end with a [lease](crate::Leases).
     ///
     /// The group removes them when the lease has ended, and emits
-    /// [`MapEvent::Expired`](crate::MapEvent::Expired) for each. Afterwards, calls through this handle are
+    /// [`MapEvent::Expired`](crate::events::MapEvent::Expired) for each. Afterwards, calls through this handle are
     /// refused with [`Refusal::LeaseEnded`](crate::Refusal::LeaseEnded).
     #[must_use]
     pub const fn owned_by(mut self, lease: Lease) -> Self {

@@ -37,10 +37,10 @@ use crate::types::Ticks;
 ///
 /// - **Changes** take effect at most once and are linearizable. They are atomic unless they exceed
 ///   [`Config::max_keys`](crate::Config) or [`Config::max_values`](crate::Config). Each method
-///   returns a [`Call`], which any node executes as an [`Input::Request`](crate::Input).
+///   returns a [`Call`], which any node executes as an [`Input::Request`](crate::embedding::Input).
 /// - **Reads** of a [`MapView`], which [`Node::map`](crate::Node::map) returns, are local and may
 ///   lag behind the group. The calls named `read` are linearizable.
-/// - **Events**: every node emits an [`Event::Changed`](crate::Event) per changed entry.
+/// - **Events**: every node emits an [`Event::Changed`](crate::events::Event) per changed entry.
 ///   [`event`](Map::event) decodes it.
 ///
 /// Iteration follows insertion order, which is the same on all nodes. An update keeps the position
@@ -505,7 +505,7 @@ mod tests {
     fn calls_about_no_map_have_theirs() {
         let group = &mut Group::new();
         assert_eq!(group.run(crate::sync()), Ok(()));
-        assert_eq!(group.run(crate::open_session()), Ok(SessionId::new(Index::new(2))));
+        assert_eq!(group.run(crate::embedding::open_session()), Ok(SessionId::new(Index::new(2))));
     }
 
     #[test]

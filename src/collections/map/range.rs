@@ -28,7 +28,7 @@ use crate::interface::{Follow, NodeRequest, RequestKind};
 /// rank 0.
 ///
 /// The calls of this type are linearizable. For local reads, pass it to
-/// [`MapView::range`](crate::MapView::range). A map that does not exist reads as empty. For a map without a
+/// [`MapView::range`](crate::views::MapView::range). A map that does not exist reads as empty. For a map without a
 /// complete [index](Map::build_index), the calls fail with [`Refusal::NoIndex`](crate::Refusal).
 ///
 /// The costs are for a map of *n* entries, of which a call returns *m*. The

@@ -24,7 +24,7 @@ use crate::collections::trace::is_sample;
 /// The default codec records the direction and the type of the number, and rejects other handles and exports.
 /// [`Cbor`](crate::Cbor) records neither. With `Cbor`, you can widen the type, as from `u32` to `u64`. If you change the
 /// direction, or change between unsigned, signed and float, you read wrong numbers. A codec of your own has ranges if
-/// it implements [`SortedCodec`](crate::SortedCodec).
+/// it implements [`SortedCodec`](crate::codecs::SortedCodec).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ascending<T>(pub T);
 

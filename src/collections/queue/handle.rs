@@ -28,15 +28,15 @@ use crate::interface::RequestKind;
 ///
 /// Each value is returned by at most one [`pop`](Queue::pop), even if the call is retried or the
 /// leader changes. If a pop ends as [`Unknown`](crate::Failure::Unknown), its value may have been
-/// removed without being returned. If that is not acceptable, [open a session](crate::open_session)
+/// removed without being returned. If that is not acceptable, [open a session](crate::embedding::open_session)
 /// and retry in it until there is a result ([`Call::in_session`]).
 ///
 /// - **Changes** take effect at most once and are linearizable. They are atomic unless they exceed
 ///   [`Config::max_values`](crate::Config). Each method returns a [`Call`], which any node executes
-///   as an [`Input::Request`](crate::Input). Concurrent pops cost one command each.
-/// - **Reads** of a [`QueueView`](crate::QueueView), which [`Node::queue`](crate::Node::queue)
+///   as an [`Input::Request`](crate::embedding::Input). Concurrent pops cost one command each.
+/// - **Reads** of a [`QueueView`](crate::views::QueueView), which [`Node::queue`](crate::Node::queue)
 ///   returns, are local and may lag behind the group. The calls named `read` are linearizable.
-/// - **Events**: every node emits an [`Event::Changed`](crate::Event) per change.
+/// - **Events**: every node emits an [`Event::Changed`](crate::events::Event) per change.
 ///   [`event`](Queue::event) decodes it.
 ///
 /// The costs below are for a queue of *n* values and a call on *m* of them. Positions are 64-bit
@@ -141,7 +141,7 @@ impl<T, C: Codec<T>> Queue<T, C> {
     /// - More than 1,024 values, or than [`Config::max_values`](crate::Config), are removed by
     ///   several commands, and other pops may come in between. In a
     ///   [session](crate::Call::in_session) such a call is rejected.
-    /// - If the values exceed [`SessionLimits::max_reply_bytes`](crate::SessionLimits), a retry in
+    /// - If the values exceed [`SessionLimits::max_reply_bytes`](crate::embedding::SessionLimits), a retry in
     ///   a session does not return them.
     /// - On a client, values above the [limit of a result](crate::manual::clients#large-results) stay in the queue, and
     ///   the call fails.

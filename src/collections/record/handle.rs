@@ -40,10 +40,10 @@ use crate::types::{Bytes, HandleTypes, KeyValue, Shape, ShownTypes};
 /// - **Changes** take effect at most once and are linearizable. They are atomic, except
 ///   [`insert_instance`](Record::insert_instance) of more fields than
 ///   [`Config::max_keys`](crate::Config) or [`max_values`](crate::Config). Each method returns a
-///   [`Call`], which any node executes as an [`Input::Request`](crate::Input).
-/// - **Reads** of a [`RecordView`](crate::RecordView), which [`Node::record`](crate::Node::record)
+///   [`Call`], which any node executes as an [`Input::Request`](crate::embedding::Input).
+/// - **Reads** of a [`RecordView`](crate::views::RecordView), which [`Node::record`](crate::Node::record)
 ///   returns, are local and may lag behind the group. The calls named `read` are linearizable.
-/// - **Events**: every node emits an [`Event::Changed`](crate::Event) per changed field.
+/// - **Events**: every node emits an [`Event::Changed`](crate::events::Event) per changed field.
 ///   [`event`](Record::event) converts it.
 ///
 /// Values are compared by their encoding. A field without a value is not the same as a field with

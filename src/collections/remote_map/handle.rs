@@ -29,25 +29,25 @@ use crate::types::{Bytes, Index, KeyValue, ShownTypes};
 ///
 /// Creating a handle is free, and it may be a constant. Any node may execute a [`Call`]. The leader
 /// performs the operations, and a node performs the reads that it is asked for. Both emit
-/// [`Output::Remote`](crate::Output::Remote) for each call to the store, so every node that may
+/// [`Output::Remote`](crate::embedding::Output::Remote) for each call to the store, so every node that may
 /// lead or read must be able to reach it.
 ///
 /// - An operation is committed to a queue, executed by the leader, and completes once its outcome
 ///   is committed.
 /// - It takes effect exactly once, as long as the store maintains the row described at
-///   [`RemoteFence`](crate::RemoteFence).
+///   [`RemoteFence`](crate::stores::RemoteFence).
 /// - While the store is unavailable, operations wait in order. A call that times out meanwhile ends
 ///   as [`Unknown::TimedOut`](crate::Unknown), and its operation may take effect later.
-/// - The members then report [`StoreFailing`](crate::ProblemKind::StoreFailing). [`give_up`](Self::give_up) ends an
+/// - The members then report [`StoreFailing`](crate::operating::ProblemKind::StoreFailing). [`give_up`](Self::give_up) ends an
 ///   operation that the store will never execute.
-/// - If the queue exceeds [`RemoteQueueLimits`](crate::RemoteQueueLimits), calls are
+/// - If the queue exceeds [`RemoteQueueLimits`](crate::embedding::RemoteQueueLimits), calls are
 ///   [refused](crate::Refusal::RemoteQueueFull).
 /// - A permanent failure of the store is [`Failure::Store`](crate::Failure).
 /// - If a result exceeds [`Config::max_entry_bytes`](crate::Config), the operation takes effect but
 ///   its call ends as [`Unknown::ResultUnavailable`](crate::Unknown). Of a call that was split, no
 ///   later command is started. Streams report a gap instead of its changes.
 ///
-/// **Events**: every node emits an [`Event::Changed`](crate::Event) per changed entry, in the order
+/// **Events**: every node emits an [`Event::Changed`](crate::events::Event) per changed entry, in the order
 /// of the operations. [`event`](RemoteMap::event) decodes it. Events need the removed values, which
 /// therefore pass through the log. A handle [`without_events`](RemoteMap::without_events) avoids
 /// that, except for values that are the result of the call.
@@ -140,10 +140,10 @@ impl<K, V, C> RemoteMap<K, V, C> {
     ///
     /// Call it when the entries belong to another group or to an earlier group of the same nodes,
     /// after the map was dropped, or after the store was restored from a backup. Until then the
-    /// store [refuses](crate::Event::RemoteRefused) every operation, except those that were queued
+    /// store [refuses](crate::events::Event::RemoteRefused) every operation, except those that were queued
     /// before this call.
     ///
-    /// Streams report a [gap](crate::Event::Unreported), since the stored entries may differ from those that they have shown.
+    /// Streams report a [gap](crate::events::Event::Unreported), since the stored entries may differ from those that they have shown.
     ///
     /// The other group must no longer exist: if two groups adopt the entries alternately, the
     /// operations of both take effect. In a group that was [recovered](crate::Node::recover), an
@@ -155,16 +155,16 @@ impl<K, V, C> RemoteMap<K, V, C> {
     /// Gives up the change that blocks this map, so that the later ones continue. Returns whether there was one.
     ///
     /// It only affects the first change of the queue, and only once the group has the problem
-    /// [`StoreFailing`](crate::ProblemKind::StoreFailing) for it. A change in a batch must first have failed alone,
+    /// [`StoreFailing`](crate::operating::ProblemKind::StoreFailing) for it. A change in a batch must first have failed alone,
     /// and the problem then advises this call. Use it if the store will never execute that change.
     /// During an outage it does not help, and it loses a change that would have succeeded.
     ///
     /// The call of that change ends with [`Unknown::ResultUnavailable`](crate::Unknown), and streams report a gap.
     /// [`sync`](Self::sync) waits for that.
     ///
-    /// - A store with a [row](crate::RemoteRow) must first record the end there, so no late copy takes effect. If it had
+    /// - A store with a [row](crate::stores::RemoteRow) must first record the end there, so no late copy takes effect. If it had
     ///   executed the change before, the call may get its true result.
-    /// - A [plain store](crate::PlainStore) may still execute a call that is under way.
+    /// - A [plain store](crate::stores::PlainStore) may still execute a call that is under way.
     ///
     /// Until the change ends, the waiting calls count against [a limit](crate::manual::guarantees#limits) that all
     /// remote maps of a node share.

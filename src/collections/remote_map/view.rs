@@ -23,7 +23,7 @@ impl RemoteMapView {
     }
 
     /// Returns the log position of the last operation that was executed, as in
-    /// [`Outcome::Done`](crate::Outcome::Done), or [`Index::ZERO`].
+    /// [`Outcome::Done`](crate::embedding::Outcome::Done), or [`Index::ZERO`].
     #[must_use]
     pub fn executed(&self) -> Index {
         self.executed

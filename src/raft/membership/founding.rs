@@ -5,7 +5,7 @@
 //!
 //! If the founder is lost for good before a second node has stored the first entry, other nodes may
 //! have entered a group without a log. They contain no data. Wipe those whose
-//! [`Status`](crate::Status) shows a group and an empty log, and they found a new one.
+//! [`Status`](crate::operating::Status) shows a group and an empty log, and they found a new one.
 
 use alloc::boxed::Box;
 

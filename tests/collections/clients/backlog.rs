@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use hamok::clients::{AtMost, Rights};
-use hamok::{Collection, Emitter, Event, Map, Queue};
+use hamok::events::Event;
+use hamok::{Collection, Emitter, Map, Queue};
 
 use super::{World, patient};
 

@@ -1,8 +1,10 @@
 //! The calls of a client run at most once, and in their order.
 
+use hamok::embedding::{Sequence, open_session};
+use hamok::operating::{leave, set_state_limit, take_snapshot};
 use hamok::{
-    Ascending, Collection, Emitter, Failure, Map, NotExecuted, Queue, Refusal, Schedule, Sequence,
-    Ticks, Transaction, Unknown, leave, open_session, set_state_limit, sync, take_snapshot,
+    Ascending, Collection, Emitter, Failure, Map, NotExecuted, Queue, Refusal, Schedule, Ticks,
+    Transaction, Unknown, sync,
 };
 
 use super::{World, patient};
@@ -71,7 +73,7 @@ fn without_a_connection_a_call_is_not_executed() {
     let client = world.start_client(1, "wrong");
     assert_eq!(world.call(client, LINE.push(1)), Err(Failure::NotExecuted(NotExecuted::TimedOut)));
     let pending = world.request(client, patient(LINE.push(2)));
-    world.call(client, hamok::cancel(pending.0)).unwrap();
+    world.call(client, hamok::embedding::cancel(pending.0)).unwrap();
     assert_eq!(world.result(pending), Err(Failure::NotExecuted(NotExecuted::Cancelled)));
     world.clients[client].token = "token";
     world.call(client, patient(LINE.push(3))).unwrap();
@@ -151,7 +153,7 @@ fn wrong_calls_fail_and_change_nothing() {
         Err(Failure::Refused(Refusal::OtherShape))
     );
     assert_eq!(world.call(client, other.read("ada")), Err(Failure::Refused(Refusal::OtherShape)));
-    for call in [leave(), set_state_limit(Some(1)), SCORES.close(), hamok::stop()] {
+    for call in [leave(), set_state_limit(Some(1)), SCORES.close(), hamok::embedding::stop()] {
         assert_eq!(world.call(client, call), Err(Failure::NotExecuted(NotExecuted::NotForClients)));
     }
     let large = Queue::<String>::new("large").push("x".repeat(2 << 20));
@@ -246,9 +248,10 @@ fn calls_that_wait_for_a_store_delay_no_others_and_end_with_their_connection() {
 #[test]
 fn the_greatest_sequence_number_is_refused() {
     let mut world = World::new();
-    let (client, last) = (world.client(1), hamok::Sequence::MAX);
-    let session = world.call(client, hamok::open_session()).unwrap();
-    let result = world.call(client, hamok::remove_owned_entries().in_session(session, last, last));
+    let (client, last) = (world.client(1), hamok::embedding::Sequence::MAX);
+    let session = world.call(client, hamok::embedding::open_session()).unwrap();
+    let result = world
+        .call(client, hamok::embedding::remove_owned_entries().in_session(session, last, last));
     assert!(
         matches!(result, Err(Failure::Refused(hamok::Refusal::OutsideWindow { .. }))),
         "{result:?}"

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use hamok::clients::{ClientInput, GatewayInput, GatewayOutput, Goodbye, Rights};
-use hamok::{Bytes, Collection, Map, ProblemKind, Ticks};
+use hamok::codecs::Bytes;
+use hamok::operating::ProblemKind;
+use hamok::{Collection, Map, Ticks};
 use proptest::prelude::{any, prop, proptest};
 
 use super::{LEASE, Member, World, patient};

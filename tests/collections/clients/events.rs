@@ -1,7 +1,8 @@
 //! Clients publish to each other, whatever the programs of their members subscribe to.
 
 use hamok::clients::Rights;
-use hamok::{Collection, Emitter, Event, Failure, Map, NodeId, Refusal};
+use hamok::events::Event;
+use hamok::{Collection, Emitter, Failure, Map, NodeId, Refusal};
 
 use super::World;
 
@@ -115,7 +116,7 @@ fn without_a_relay_a_client_needs_the_subscription_of_its_member() {
 fn the_log_does_not_grow_with_the_relays_that_a_full_state_refuses() {
     let mut world = World::new();
     world.on_member(0, Map::<u8, String>::new("filler").set(0, "x".repeat(10_000))).unwrap();
-    world.on_member(0, hamok::set_state_limit(Some(1_000))).unwrap();
+    world.on_member(0, hamok::operating::set_state_limit(Some(1_000))).unwrap();
     let client = world.client(1);
     let rooms = Vec::from_iter((0..50).map(|n| Emitter::<u8>::named(format!("room {n}")).unwrap()));
     for room in &rooms {
@@ -128,7 +129,7 @@ fn the_log_does_not_grow_with_the_relays_that_a_full_state_refuses() {
     let entries = world.members[0].node.status().applied.get() - before;
     assert!(entries <= 11, "{entries} entries in 10 seconds");
 
-    world.on_member(0, hamok::set_state_limit(None)).unwrap();
+    world.on_member(0, hamok::operating::set_state_limit(None)).unwrap();
     world.advance(22);
     for room in rooms.iter().rev() {
         assert_eq!(world.call(client, room.subscribe("said", ())), Ok(true));

@@ -1,9 +1,8 @@
 //! What a client can read locally, and how it continues after a new connection.
 
-use hamok::{
-    Collection, CollectionKind, Emitter, Event, Failure, Map, MapEvent, Queue, Refusal, Ticks,
-    ValueError, ViewError,
-};
+use hamok::events::{Event, MapEvent};
+use hamok::operating::CollectionKind;
+use hamok::{Collection, Emitter, Failure, Map, Queue, Refusal, Ticks, ValueError, ViewError};
 
 use super::{World, patient};
 

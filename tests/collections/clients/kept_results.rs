@@ -81,7 +81,7 @@ fn the_results_of_killed_clients_are_limited() {
         }
     };
     kill_clients(&mut world, 40);
-    world.on_member(2, hamok::take_snapshot()).unwrap();
+    world.on_member(2, hamok::operating::take_snapshot()).unwrap();
     assert!(kept(&mut world).iter().all(|bytes| (20 << 20..=32 << 20).contains(bytes)));
 
     // This member gets the limit from its snapshot.

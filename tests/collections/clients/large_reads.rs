@@ -1,7 +1,8 @@
 //! The reads of clients copy a bounded number of bytes in a step.
 
 use hamok::clients::Rights;
-use hamok::{Denial, Failure, Map, NotExecuted};
+use hamok::results::Denial;
+use hamok::{Failure, Map, NotExecuted};
 
 use super::{World, denied};
 

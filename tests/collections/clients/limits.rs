@@ -1,7 +1,8 @@
 //! The limits of a user.
 
 use hamok::clients::{AtMost, Goodbye, Rights};
-use hamok::{Collection, Denial, Failure, Map, NotExecuted, Queue};
+use hamok::results::Denial;
+use hamok::{Collection, Failure, Map, NotExecuted, Queue};
 
 use super::connections::RESUME;
 use super::{World, denied};

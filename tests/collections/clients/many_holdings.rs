@@ -1,6 +1,8 @@
 //! A client with many requests for one lock, or many claims of one queue, only gets those that change.
 
-use hamok::{Collection, JobClaim, Jobs, Lock, LockRequest, Ticks};
+use hamok::embedding::JobClaim;
+use hamok::results::LockRequest;
+use hamok::{Collection, Jobs, Lock, Ticks};
 
 use super::World;
 

@@ -34,10 +34,10 @@ use hamok::clients::{
     Client, ClientEvent, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput,
     GatewaySettings, Goodbye, Notice, Rights,
 };
-use hamok::{
-    Bootstrap, Call, Config, Event, Failure, Incarnation, Input, Node, NodeId, NodeView, Output,
-    Reply, RequestId, Stored, Ticket, Ticks,
-};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output, Reply, RequestId, Stored, Ticket};
+use hamok::events::Event;
+use hamok::views::NodeView;
+use hamok::{Call, Config, Failure, Node, NodeId, Ticks};
 
 const TICK: Duration = Duration::from_millis(50);
 
@@ -120,7 +120,7 @@ impl World {
             world.members.push(Member { config, node, gateway, inputs, disk, is_isolated: false });
         }
         world.advance(60);
-        world.on_member(0, hamok::transfer_leadership(Some(NodeId::new(0)))).unwrap();
+        world.on_member(0, hamok::operating::transfer_leadership(Some(NodeId::new(0)))).unwrap();
         world.advance(25);
         world
     }
@@ -177,7 +177,7 @@ impl World {
         self.settle();
     }
 
-    fn prepare<R>(&mut self, call: Call<R>) -> (Pending<R>, hamok::Request) {
+    fn prepare<R>(&mut self, call: Call<R>) -> (Pending<R>, hamok::embedding::Request) {
         self.requests += 1;
         let (request, ticket) = call.into_parts().unwrap();
         (Pending(RequestId::new(self.requests), ticket), request)
@@ -387,6 +387,6 @@ fn patient<R>(call: Call<R>) -> Call<R> {
     call.with_timeout(Ticks::new(1_500))
 }
 
-fn denied<R>(reason: hamok::Denial) -> Result<R, Failure> {
+fn denied<R>(reason: hamok::results::Denial) -> Result<R, Failure> {
     Err(Failure::NotExecuted(hamok::NotExecuted::Denied(reason)))
 }

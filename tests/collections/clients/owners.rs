@@ -1,10 +1,11 @@
 //! What a client owns ends with it, and not before.
 
 use hamok::clients::ClientInput;
-use hamok::{
-    Collection, CollectionKind, Event, Failure, JobState, Jobs, Leases, Lock, Map, Refusal, Ticks,
-    Transaction, end_process,
-};
+use hamok::embedding::end_process;
+use hamok::events::Event;
+use hamok::operating::CollectionKind;
+use hamok::results::JobState;
+use hamok::{Collection, Failure, Jobs, Leases, Lock, Map, Refusal, Ticks, Transaction};
 
 use super::{LEASE, World};
 

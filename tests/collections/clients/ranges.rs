@@ -1,7 +1,9 @@
 //! Follows of one key and of a range.
 
 use hamok::clients::Rights;
-use hamok::{Ascending, Denial, Event, Failure, Map, NotExecuted, ViewError};
+use hamok::events::Event;
+use hamok::results::Denial;
+use hamok::{Ascending, Failure, Map, NotExecuted, ViewError};
 
 use super::{World, denied};
 

@@ -1,11 +1,11 @@
 //! Requests, and the budget of results.
 
-use hamok::RequestState::{Answered, Expired, Failed, Pending, Unknown};
 use hamok::clients::{AtMost, Rights};
-use hamok::{
-    ClaimedJob, Cluster, Denial, Failure, JobResult, JobTicket, Jobs, NotExecuted, Refusal,
-    RequestState, RoomFor, Service, Ticks, Transaction, set_state_limit,
-};
+use hamok::internal::RoomFor;
+use hamok::operating::set_state_limit;
+use hamok::results::RequestState::{Answered, Expired, Failed, Pending, Unknown};
+use hamok::results::{ClaimedJob, Denial, JobResult, JobTicket, RequestState};
+use hamok::{Cluster, Failure, Jobs, NotExecuted, Refusal, Service, Ticks, Transaction};
 
 use super::World;
 
@@ -129,7 +129,7 @@ fn results_have_their_own_budget_and_survive_a_restart() {
     assert_eq!(cluster.call(answer(1)), Ok(true));
 
     let before = cluster.node(1).status().load.job_result_bytes;
-    cluster.call(hamok::take_snapshot()).unwrap();
+    cluster.call(hamok::operating::take_snapshot()).unwrap();
     cluster.advance(SOON);
     cluster.restart(1);
     cluster.advance(Ticks::new(40));

@@ -3,9 +3,13 @@
 use std::time::Duration;
 
 use hamok::clients::{AtMost, GatewayInput, Goodbye, Rights};
+use hamok::codecs::Codec;
+use hamok::embedding::{Sequence, SessionId};
+use hamok::events::Event;
+use hamok::results::Denial;
 use hamok::{
-    Cbor, Codec, Collection, Denial, EncodeError, Event, Failure, Jobs, Lock, Map, NotExecuted,
-    Queue, Sequence, SessionId, Ticks, Transaction, Unknown, ValueError, ViewError,
+    Cbor, Collection, EncodeError, Failure, Jobs, Lock, Map, NotExecuted, Queue, Ticks,
+    Transaction, Unknown, ValueError, ViewError,
 };
 use serde::{Deserialize, Serialize};
 
@@ -199,7 +203,8 @@ fn a_worker_cannot_end_the_attempts_of_others() {
         Vec::from_iter(world.members[0].node.jobs(&JOBS).claimed(claim).map(|it| it.receipt));
     let [receipt] = receipts[..] else { panic!("the right permits one job: {receipts:?}") };
     assert_eq!(world.call(ada, JOBS.claim(1, TIME)), denied(Denial::Full { limit: 1 }));
-    let future = hamok::JobClaim::at(hamok::Index::new(claim.index().get() + 99));
+    let future =
+        hamok::embedding::JobClaim::at(hamok::operating::Index::new(claim.index().get() + 99));
     for call in [
         JOBS.complete(receipt),
         JOBS.extend(receipt, TIME),
@@ -222,7 +227,7 @@ fn the_sessions_of_others_do_not_exist_for_a_user() {
     }
     let last = world.members[0].node.status().applied.get();
     world.restart_from_snapshots();
-    for session in (1..=last).map(|it| SessionId::new(hamok::Index::new(it))) {
+    for session in (1..=last).map(|it| SessionId::new(hamok::operating::Index::new(it))) {
         let call =
             NOTES.set(key("bob", 1), "").in_session(session, Sequence::new(1), Sequence::new(1));
         assert_eq!(world.call(bob, patient(call)), Err(Failure::Unknown(Unknown::SessionExpired)));
@@ -314,7 +319,7 @@ impl World {
     fn restart_from_snapshots(&mut self) {
         self.on_member(0, Map::<u8, u8>::new("other").set(1, 1)).unwrap();
         for member in 0..3 {
-            self.on_member(member, hamok::take_snapshot()).unwrap();
+            self.on_member(member, hamok::operating::take_snapshot()).unwrap();
             self.advance(2);
             self.restart(member);
             self.advance(60);

@@ -1,11 +1,9 @@
 //! The pushers of jobs, and their results.
 
-use hamok::JobResult::{Answered, Failed, Gone, Pending, Unanswered};
 use hamok::clients::{AtMost, Rights};
-use hamok::{
-    ClaimedJob, Collection, Failure, JobResult, JobTicket, Jobs, NotExecuted, Pusher, Service,
-    Ticks, Transaction,
-};
+use hamok::results::JobResult::{Answered, Failed, Gone, Pending, Unanswered};
+use hamok::results::{ClaimedJob, JobResult, JobTicket, Pusher};
+use hamok::{Collection, Failure, Jobs, NotExecuted, Service, Ticks, Transaction};
 
 use super::{World, patient};
 
@@ -159,7 +157,7 @@ fn a_result_outlasts_a_restart_from_a_snapshot_and_then_expires_without_a_trace(
     let mut world = World::new();
     let ada = world.customer("ada");
     let ticket = world.answered(ada, "done");
-    world.on_member(2, hamok::take_snapshot()).unwrap();
+    world.on_member(2, hamok::operating::take_snapshot()).unwrap();
     world.advance(5);
     world.restart(2);
     world.move_to(ada, 2);

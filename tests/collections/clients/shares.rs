@@ -1,7 +1,9 @@
 //! The share that one user has of the budget of results, across services.
 
 use hamok::clients::{AtMost, Rights};
-use hamok::{Collection, Failure, Jobs, Refusal, RoomFor, Service, Ticks, set_state_limit};
+use hamok::internal::RoomFor;
+use hamok::operating::set_state_limit;
+use hamok::{Collection, Failure, Jobs, Refusal, Service, Ticks};
 
 use super::World;
 
@@ -87,7 +89,7 @@ fn a_share_outlasts_a_snapshot_and_is_free_again_without_its_queue() {
     let [first, second, ..] = &SERVICES;
     while request(&mut world, eve, first).is_ok() {}
 
-    world.on_member(2, hamok::take_snapshot()).unwrap();
+    world.on_member(2, hamok::operating::take_snapshot()).unwrap();
     world.advance(20);
     world.restart(2);
     world.advance(60);

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use hamok::clients::{AtMost, ClientInput, Rights};
+use hamok::embedding::{Outcome, Request, RequestId};
+use hamok::operating::{CollectionKind, Index};
+use hamok::results::{Denial, JobReceipt, JobTicket, LockRequest};
 use hamok::{
-    Call, Cbor, Collection, CollectionKind, Condition, Denial, Emitter, Index, JobReceipt,
-    JobTicket, Jobs, Lease, Leases, Lock, LockRequest, Map, NotExecuted, Outcome, Queue, Record,
-    RemoteMap, Request, RequestId, Schedule, Service, Ticks, Transaction,
+    Call, Cbor, Collection, Condition, Emitter, Jobs, Lease, Leases, Lock, Map, NotExecuted, Queue,
+    Record, RemoteMap, Schedule, Service, Ticks, Transaction,
 };
 
 use super::World;
@@ -131,7 +133,7 @@ fn other_calls(lease: Lease, receipt: JobReceipt) -> Vec<Row> {
         "Jobs::extend" JOBS.extend(receipt, TIME),
         "Jobs::remove" JOBS.remove(receipt.job()),
         "Jobs::retry_failed" JOBS.retry_failed(receipt.job()),
-        "clear_collection" hamok::clear_collection("jobs", CollectionKind::Jobs).unwrap().unwrap(),
+        "clear_collection" hamok::operating::clear_collection("jobs", CollectionKind::Jobs).unwrap().unwrap(),
         "Lock::acquire" LOCK.acquire(1),
         "Lock::release" LOCK.release(LockRequest::at(Index::new(1))),
         "Lock::follow" LOCK.follow(),
@@ -148,11 +150,11 @@ fn other_calls(lease: Lease, receipt: JobReceipt) -> Vec<Row> {
         "Leases::open" LEASES.open(1, TIME),
         "Leases::renew" LEASES.renew(lease),
         "Leases::end" LEASES.end(lease),
-        "submit" hamok::submit(b"message".to_vec()),
-        "open_session" hamok::open_session(),
+        "submit" hamok::embedding::submit(b"message".to_vec()),
+        "open_session" hamok::embedding::open_session(),
         "sync" hamok::sync(),
-        "remove_owned_entries" hamok::remove_owned_entries(),
-        "end_process" hamok::end_process(),
+        "remove_owned_entries" hamok::embedding::remove_owned_entries(),
+        "end_process" hamok::embedding::end_process(),
     ]
 }
 

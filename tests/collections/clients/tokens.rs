@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use hamok::clients::{AtMost, ClientEvent, GatewayInput, Goodbye, MAX_TOKEN_BYTES, Rights};
-use hamok::{Collection, Failure, Map, NotExecuted, Unknown, end_process};
+use hamok::embedding::end_process;
+use hamok::{Collection, Failure, Map, NotExecuted, Unknown};
 
 use super::{LEASE, World, patient};
 

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use hamok::clients::{AtMost, Goodbye, Rights};
-use hamok::{Collection, Event, Failure, Jobs, Lock, Map, Ticks, Unknown};
+use hamok::events::Event;
+use hamok::{Collection, Failure, Jobs, Lock, Map, Ticks, Unknown};
 
 use super::connections::RESUME;
 use super::slow_link::BYTES_PER_SECOND;

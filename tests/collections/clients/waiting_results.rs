@@ -1,9 +1,9 @@
 //! What the group does after it has refused a result.
 
-use hamok::{
-    Call, ClaimedJob, Cluster, Failure, JobClaim, JobReceipt, Jobs, Refusal, Service, Ticks,
-    set_state_limit, take_snapshot,
-};
+use hamok::embedding::JobClaim;
+use hamok::operating::{set_state_limit, take_snapshot};
+use hamok::results::{ClaimedJob, JobReceipt};
+use hamok::{Call, Cluster, Failure, Jobs, Refusal, Service, Ticks};
 
 const JOBS: Jobs<u16> = Jobs::new("reports").with_max_attempts(1);
 const REPORTS: Service<u16, String> = Service::new(JOBS);

@@ -1,10 +1,12 @@
 //! Batches of operations, and reads that share a call.
 
-use hamok::events::Diagnostic;
-use hamok::{
-    Config, Event, Index, Input, NodeId, RemoteAction, RemoteCall, RemoteOutcome, RemoteQuery,
-    RemoteRefusal, RemoteResult, RequestId, StoreError, Ticks, take_snapshot, transfer_leadership,
+use hamok::embedding::{Input, RequestId};
+use hamok::events::{Diagnostic, Event};
+use hamok::operating::{Index, take_snapshot, transfer_leadership};
+use hamok::stores::{
+    RemoteAction, RemoteCall, RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, StoreError,
 };
+use hamok::{Config, NodeId, Ticks};
 
 use super::{USERS, fence, set, text};
 use crate::support::group::{Group, Pending, config, join};

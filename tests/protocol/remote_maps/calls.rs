@@ -1,7 +1,8 @@
 //! Steps with which a test answers the calls to the external store.
 
-use hamok::events::Diagnostic;
-use hamok::{Event, Input, RemoteCall, RemoteResult};
+use hamok::embedding::Input;
+use hamok::events::{Diagnostic, Event};
+use hamok::stores::{RemoteCall, RemoteResult};
 
 use crate::support::group::Group;
 

@@ -12,6 +12,6 @@ impl Store {
     /// Changes the group id in the fence row of a map.
     pub(crate) fn change_group(&mut self, map: &str) {
         let row = self.rows.get_mut(map).expect("the map has a row");
-        row.group = hamok::GroupId::new(row.group.get() ^ 1);
+        row.group = hamok::operating::GroupId::new(row.group.get() ^ 1);
     }
 }

@@ -1,6 +1,8 @@
 //! Stores that keep failing: the problem, `give_up`, and keys that cannot be read.
 
-use hamok::{Bytes, GroupId, Index, ProblemKind, RemoteQuery, RemoteRefusal, Term, take_snapshot};
+use hamok::codecs::Bytes;
+use hamok::operating::{GroupId, Index, ProblemKind, Term, take_snapshot};
+use hamok::stores::{RemoteQuery, RemoteRefusal};
 
 use super::batches::group_with;
 use super::*;

@@ -1,10 +1,9 @@
 //! Random schedules with several maps and small limits: few concurrent calls, a small step budget,
 //! and names that change their kind.
 
-use hamok::{
-    Call, Collection, Queue, RemoteAction, RemoteAnswer, RemoteCall, RemoteMap, RemoteOutcome,
-    RemoteResult, Ticks, transfer_leadership,
-};
+use hamok::operating::transfer_leadership;
+use hamok::stores::{RemoteAction, RemoteAnswer, RemoteCall, RemoteOutcome, RemoteResult};
+use hamok::{Call, Collection, Queue, RemoteMap, Ticks};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 

@@ -11,12 +11,15 @@ mod schedules;
 
 use std::collections::BTreeMap;
 
-use hamok::{
-    BulkResult, Collection, Event, Failure, Index, Map, NodeId, NotExecuted, Refusal, RemoteAction,
-    RemoteAnswer, RemoteCall, RemoteCallId, RemoteFence, RemoteMap, RemoteMapEvent,
-    RemoteOperation, RemoteOutcome, RemoteRefusal, RemoteResult, Role, Sequence, StoreError, Ticks,
-    Unknown, transfer_leadership,
+use hamok::embedding::Sequence;
+use hamok::events::{Event, RemoteMapEvent};
+use hamok::operating::{Index, Role, transfer_leadership};
+use hamok::results::BulkResult;
+use hamok::stores::{
+    RemoteAction, RemoteAnswer, RemoteCall, RemoteCallId, RemoteFence, RemoteOperation,
+    RemoteOutcome, RemoteRefusal, RemoteResult, StoreError,
 };
+use hamok::{Collection, Failure, Map, NodeId, NotExecuted, Refusal, RemoteMap, Ticks, Unknown};
 
 use crate::support::Text;
 use crate::support::group::Group;
@@ -170,7 +173,10 @@ fn a_result_that_does_not_fit_the_call_is_ignored() {
     let call = group.calls.pop_front().expect("a call").1;
     group.answer(leader, &call, ended(RemoteAnswer::Values(vec![None])));
     assert!(group.redeem(&pending).is_none());
-    group.step(leader, [hamok::Input::Remote(RemoteCallId::new(99), RemoteResult::Unanswered)]);
+    group.step(
+        leader,
+        [hamok::embedding::Input::Remote(RemoteCallId::new(99), RemoteResult::Unanswered)],
+    );
     assert_eq!(group.events_of(leader).pop(), Some(text("result of x99 ignored")));
     group.run(100);
     group.execute_next();
@@ -259,7 +265,7 @@ fn a_new_leader_makes_no_call_before_its_first_entry_is_applied() {
     // The followers have the first result in their logs, but have not received its commit index.
     let (_, first) = group.only_call();
     let result = group.store.perform(&first);
-    group.step(old, [hamok::Input::Remote(first.id(), result)]);
+    group.step(old, [hamok::embedding::Input::Remote(first.id(), result)]);
     group.settle_rounds(2);
     let (_, second) = group.only_call();
     assert!(fence(&second).adopt);
@@ -716,13 +722,13 @@ fn an_operation_completes_after_its_session_has_expired() {
         config.sessions.lifetime_entries = 5;
     });
     group.executes_calls = false;
-    let session = group.call(1, hamok::open_session()).expect("a leader exists");
+    let session = group.call(1, hamok::embedding::open_session()).expect("a leader exists");
     let number = Sequence::new(1);
     let queued = group.submit(1, set("a", "1").in_session(session, number, number));
     let own = group.submit(1, set("a", "2"));
     // Both sessions expire because of other commands.
     for _ in 0..20 {
-        let next = group.call(1, hamok::open_session()).expect("a leader exists");
+        let next = group.call(1, hamok::embedding::open_session()).expect("a leader exists");
         let call = set("b", "1").in_session(next, number, number).with_timeout(Ticks::new(1));
         group.submit(1, call);
     }
@@ -770,7 +776,7 @@ fn a_snapshot_contains_the_result_of_a_pending_operation() {
 #[test]
 fn a_retried_operation_waits_for_the_queued_one() {
     let (mut group, leader, follower) = with_pending_calls(3);
-    let session = group.submit(leader, hamok::open_session());
+    let session = group.submit(leader, hamok::embedding::open_session());
     group.run(3);
     let session = group.redeem(&session).expect("a leader exists").expect("a session");
     let number = Sequence::new(1);

@@ -6,11 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
-use hamok::stores::{PlainError, PlainPage, PlainStore};
-use hamok::{
-    Bytes, Cluster, Event, Failure, MemoryStore, RemoteCall, RemoteMap, RemoteResult, Ticks,
-    Unknown,
-};
+use hamok::codecs::Bytes;
+use hamok::events::Event;
+use hamok::stores::{MemoryStore, PlainError, PlainPage, PlainStore, RemoteCall, RemoteResult};
+use hamok::{Cluster, Failure, RemoteMap, Ticks, Unknown};
 
 use super::{USERS, set, text, with_pending_calls};
 

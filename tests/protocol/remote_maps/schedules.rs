@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Failure, Index, NotExecuted, RemoteAction, RemoteCall, RemoteResult, Ticks, Unknown};
+use hamok::operating::Index;
+use hamok::stores::{RemoteAction, RemoteCall, RemoteResult};
+use hamok::{Failure, NotExecuted, Ticks, Unknown};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 

@@ -4,10 +4,10 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 
-use hamok::{Preceding, 
-    Bootstrap, Config, Envelope, Incarnation, Input, Map, Node, NodeId, Outcome, Output, RequestId,
-    Stored, Ticks, WriteId,
+use hamok::embedding::{
+    Bootstrap, Envelope, Incarnation, Input, Outcome, Output, Preceding, RequestId, Stored, WriteId,
 };
+use hamok::{Config, Map, Node, NodeId, Ticks};
 
 /// Three nodes, the messages in flight, and a hash of all outputs so far.
 pub struct Probe {
@@ -72,7 +72,7 @@ impl Probe {
         self.executed
     }
 
-    fn request(&mut self, id: NodeId, request: hamok::Request) {
+    fn request(&mut self, id: NodeId, request: hamok::embedding::Request) {
         self.requests += 1;
         self.feed(id, Input::Request(RequestId::new(self.requests), request));
     }

@@ -24,7 +24,8 @@ mod updates;
 
 use std::sync::Arc;
 
-use hamok::{Call, Emitter, Field, Record, Role};
+use hamok::operating::Role;
+use hamok::{Call, Emitter, Field, Record};
 use hamok_tokio::{Builder, Map, Node, PostgresStore, Queue, RedisStore, RemoteMap};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;

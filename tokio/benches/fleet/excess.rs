@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::{join_all, try_join_all};
 use futures_util::{SinkExt, StreamExt};
-use hamok_tokio::hamok::Denial::{self, Full, TooFast, TooMany};
+use hamok_tokio::hamok::results::Denial::{self, Full, TooFast, TooMany};
 use hamok_tokio::{Call, Client, Collection, Failure, NotExecuted};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use tokio::io::AsyncReadExt;

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use hamok_tokio::{Client, Collection, Map, MapEvent};
+use hamok_tokio::events::MapEvent;
+use hamok_tokio::{Client, Collection, Map};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 

@@ -1,6 +1,6 @@
 //! 10,000 clients own an entry each, while the leader is killed.
 
-use hamok_tokio::hamok::Term;
+use hamok_tokio::hamok::operating::Term;
 use hamok_tokio::{Client, Map, admin};
 
 use crate::{Result, Servers, connect, kill, pause, require};

@@ -3,7 +3,8 @@
 use std::convert::Infallible;
 use std::future::ready;
 
-use hamok_tokio::{Changes, Client, Collection, Jobs, Lock, Map, MapEvent};
+use hamok_tokio::events::MapEvent;
+use hamok_tokio::{Changes, Client, Collection, Jobs, Lock, Map};
 use tokio::sync::Notify;
 
 use crate::Result;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use hamok::{Index, NodeId};
+use hamok::NodeId;
+use hamok::operating::Index;
 use hamok_server::address;
 use rustls::AlertDescription::{DecryptError, UnknownCA};
 use serde::de::DeserializeOwned;

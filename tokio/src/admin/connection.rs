@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
-use hamok::MAX_ENVELOPE_BYTES;
+use hamok::embedding::MAX_ENVELOPE_BYTES;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, split};
 use tokio::time::timeout;
 

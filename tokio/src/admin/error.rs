@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 use hamok::backup::ImageError;
-use hamok::{Failure, GroupId, NodeId, NotExecuted, RestoreError};
+use hamok::embedding::RestoreError;
+use hamok::operating::GroupId;
+use hamok::{Failure, NodeId, NotExecuted};
 use serde::{Deserialize, Serialize};
 
 /// Why a task of an operator has failed.

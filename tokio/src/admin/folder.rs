@@ -6,8 +6,10 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
+use hamok::NodeId;
 use hamok::backup::{FileReader, Image, ImageError, Outline};
-use hamok::{GroupId, Incarnation, NodeId, Peer, Stored};
+use hamok::embedding::{Incarnation, Peer, Stored};
+use hamok::operating::GroupId;
 
 use super::error::{AdminError, FileFault, io_at};
 use super::inspection::{LOG, Scan, open};

@@ -5,7 +5,8 @@ use std::io::{ErrorKind, Read, Seek, Take};
 use std::path::{Path, PathBuf};
 
 use hamok::backup::{FileReader, Image, Outline};
-use hamok::{EntryId, Stored};
+use hamok::embedding::Stored;
+use hamok::operating::EntryId;
 
 use super::archive::{self, BLOCK_BYTES, MAGIC, Taken, read_up_to};
 use super::error::{AdminError, FileFault, io_at};

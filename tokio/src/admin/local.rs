@@ -5,10 +5,10 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
 use hamok::backup::Image;
-use hamok::{
-    Call, CollectionKind, CollectionStatus, Failure, Index, MemberChange, NodeId, change_members,
-    sync, transfer_leadership,
+use hamok::operating::{
+    CollectionKind, CollectionStatus, Index, MemberChange, change_members, transfer_leadership,
 };
+use hamok::{Call, Failure, NodeId, sync};
 use hamok_app::Caller;
 use serde::{Deserialize, Serialize};
 
@@ -63,7 +63,7 @@ impl Admin {
     /// removed items. See [`hamok::operating::clear_collection`].
     pub async fn clear_collection(&self, name: &str) -> Result<u64, Rejection> {
         let kind = self.kind_of(name).await?;
-        let call = hamok::clear_collection(name, kind).ok().flatten();
+        let call = hamok::operating::clear_collection(name, kind).ok().flatten();
         let refusal =
             || Rejection::Refused(format!("this {kind} can only be dropped, not cleared"));
         // A repetition would also remove what was added meanwhile.
@@ -72,12 +72,12 @@ impl Admin {
 
     /// Removes a collection with its contents and its types. See [`hamok::operating::drop_collection`].
     pub async fn drop_collection(&self, name: &str) -> Result<(), Rejection> {
-        let call = hamok::drop_collection(name, self.kind_of(name).await?);
+        let call = hamok::operating::drop_collection(name, self.kind_of(name).await?);
         self.caller.call(call.expect("a collection has this name")).await?;
         Ok(())
     }
 
-    /// Sets the [limit of the state](hamok::set_state_limit), or removes it with `None`.
+    /// Sets the [limit of the state](hamok::operating::set_state_limit), or removes it with `None`.
     ///
     /// It refuses a limit above the [highest one](crate::admin::StateSize::highest_limit).
     pub async fn set_state_limit(&self, bytes: Option<u64>) -> Result<(), Rejection> {
@@ -85,14 +85,14 @@ impl Admin {
         if bytes.is_some_and(|bytes| bytes > highest) {
             return Err(Rejection::LimitTooHigh { highest });
         }
-        self.repeat(|| hamok::set_state_limit(bytes)).await
+        self.repeat(|| hamok::operating::set_state_limit(bytes)).await
     }
 
     /// Makes this node take a snapshot, and returns its index once it is complete. The node then shortens its
     /// log. The other members take their own snapshots.
     pub async fn snapshot(&self) -> Result<Index, Rejection> {
         self.caller.status().group.ok_or(Rejection::NoData)?;
-        let applied = self.caller.call(hamok::take_snapshot()).await?;
+        let applied = self.caller.call(hamok::operating::take_snapshot()).await?;
         loop {
             match self.caller.status().snapshot.index {
                 index if index >= applied => return Ok(index),

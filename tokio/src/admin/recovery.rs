@@ -8,7 +8,8 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use hamok::backup::{FileReader, Image, Outline};
-use hamok::{EntryId, GroupId, RestoreError};
+use hamok::embedding::RestoreError;
+use hamok::operating::{EntryId, GroupId};
 
 use super::error::{AdminError, FileFault, io_at};
 use super::folder::{Locked, NewGroup, found};

@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use hamok::GroupId;
 use hamok::backup::{FileReader, Image, Outline};
+use hamok::operating::GroupId;
 
 use super::archive;
 use super::backup::Saved;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use hamok::{Call, Failure, RunningNode};
 use hamok_app::AppNode;
-use hamok_app::panics::shielded;
+use hamok_app::internal::panics::shielded;
 use tokio::runtime::Handle;
 use tokio::sync::{OnceCell, oneshot};
 use tokio_util::sync::CancellationToken;

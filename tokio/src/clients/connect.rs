@@ -5,8 +5,8 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use futures_util::future::BoxFuture;
-use hamok::StoreError;
 use hamok::clients::{Goodbye, MAX_TOKEN_BYTES};
+use hamok::stores::StoreError;
 use hamok_server::address::shown;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::runtime::Handle;

@@ -7,9 +7,9 @@ use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use hamok::Bytes;
 use hamok::clients::ClientInput;
-use hamok_app::panics::contain;
+use hamok::codecs::Bytes;
+use hamok_app::internal::panics::contain;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 

@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Wake};
 use std::time::Duration;
 
 use hamok::clients::{Client, ClientInput, ClientOutput, Goodbye};
-use hamok_app::panics::contain;
+use hamok_app::internal::panics::contain;
 use hamok_app::{AppNode, ClientRunner};
 use hamok_server::os;
 use tokio::runtime::Handle;

@@ -13,11 +13,11 @@ use std::{io, mem};
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Either, select};
-use hamok::Bytes;
 use hamok::clients::{GatewayInput, ReadLimit};
-use hamok_app::panics::contain;
+use hamok::codecs::Bytes;
+use hamok_app::internal::panics::contain;
 use hamok_server::Input;
-use hamok_server::http::Request;
+use hamok_server::internal::http::Request;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};

@@ -7,7 +7,7 @@ use std::{fmt, io};
 
 use futures_util::{FutureExt, TryFutureExt};
 use hamok::clients::{GatewayOutput, GatewaySettings, Rights};
-use hamok_app::panics::contain;
+use hamok_app::internal::panics::contain;
 use hamok_server::address::shown;
 use socket2::SockRef;
 use subtle::ConstantTimeEq;

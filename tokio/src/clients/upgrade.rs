@@ -3,7 +3,7 @@
 use std::io::{self, Cursor};
 
 use hamok::clients::ReadLimit;
-use hamok_server::http::Request;
+use hamok_server::internal::http::Request;
 use tokio::io::AsyncReadExt;
 use tokio_websockets::{Limits, ServerBuilder};
 

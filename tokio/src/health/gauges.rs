@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use hamok::Config;
 use hamok::clients::GatewayStatus;
-use hamok::{Config, Problem, ProblemKind, Role, Status};
+use hamok::operating::{Problem, ProblemKind, Role, Status};
 use hamok_server::health::{CertificateRole, DiskSpace, Finding};
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge};
 

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use hamok::{GroupId, Index, NodeId, Peer, ProblemKind, Severity, Status, Term};
+use hamok::NodeId;
+use hamok::embedding::Peer;
+use hamok::operating::{GroupId, Index, ProblemKind, Severity, Status, Term};
 use hamok_server::health::{Finding, highest_state_limit, is_changing, spare_voters};
 use hamok_server::{MemberReport, Release, Server};
 use serde::{Deserialize, Serialize};
@@ -52,7 +54,7 @@ pub struct GroupStatus {
 pub struct StateSize {
     /// The bytes that the limit counts.
     pub bytes: u64,
-    /// The [limit](hamok::set_state_limit), if there is one.
+    /// The [limit](hamok::operating::set_state_limit), if there is one.
     pub limit: Option<u64>,
     /// The highest limit with which each member that reports its `max_snapshot_bytes` can receive the state.
     pub highest_limit: u64,

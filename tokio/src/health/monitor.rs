@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use futures_util::FutureExt;
-use hamok_app::panics::contain;
+use hamok_app::internal::panics::contain;
 use hamok_server::Server;
 use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use tokio::task::{JoinHandle, spawn_blocking};

@@ -1,6 +1,7 @@
 //! A call that changes entries, in one form for a single operation and for a batch.
 
-use hamok::{Index, RemoteAction, RemoteFence, RemoteOperation, RemoteOutcome};
+use hamok::operating::Index;
+use hamok::stores::{RemoteAction, RemoteFence, RemoteOperation, RemoteOutcome};
 
 /// The operations to execute in one transaction.
 #[derive(Clone)]
@@ -8,7 +9,7 @@ pub(super) struct Change<'a> {
     pub(super) fence: &'a RemoteFence,
     /// At least one.
     pub(super) operations: Vec<(Index, &'a RemoteOperation)>,
-    /// See [`RemoteBatch::budget`](hamok::RemoteBatch::budget).
+    /// See [`RemoteBatch::budget`](hamok::stores::RemoteBatch::budget).
     pub(super) budget: u64,
 }
 

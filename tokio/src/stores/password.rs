@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use hamok::StoreError;
+use hamok::stores::StoreError;
 use tokio::time::timeout;
 
 /// The function of the program that returns the current password.

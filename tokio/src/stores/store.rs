@@ -5,10 +5,11 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use std::{fmt, io};
 
-use hamok::{
-    GroupId, Index, PlainStore, RemoteAction, RemoteCall, RemoteOperation, RemoteResult, StoreError,
+use hamok::operating::{GroupId, Index};
+use hamok::stores::{
+    PlainStore, RemoteAction, RemoteCall, RemoteOperation, RemoteResult, StoreError,
 };
-use hamok_app::panics::contain;
+use hamok_app::internal::panics::contain;
 use hamok_server::Input;
 use tokio::runtime::{self, Handle, Runtime};
 use tokio::task::AbortHandle;
@@ -33,7 +34,7 @@ pub trait RemoteStore: Send + Sync + 'static {
     /// detect lost connections: the node waits for each result.
     fn perform(&self, call: &RemoteCall) -> impl Future<Output = RemoteResult> + Send;
 
-    /// Returns whether [`perform`](Self::perform) executes [batches](hamok::RemoteBatch), which are many times
+    /// Returns whether [`perform`](Self::perform) executes [batches](hamok::stores::RemoteBatch), which are many times
     /// faster under load. The default is false.
     ///
     /// A group uses batches only while the stores of all its members execute them.
@@ -65,7 +66,7 @@ impl<S> Plain<S> {
 
 impl<S: PlainStore + Send + Sync + 'static> RemoteStore for Plain<S> {
     async fn perform(&self, call: &RemoteCall) -> RemoteResult {
-        self.warning.call_once(|| tracing::warn!("{}", hamok::PLAIN_STORE_WARNING));
+        self.warning.call_once(|| tracing::warn!("{}", hamok::stores::PLAIN_STORE_WARNING));
         let result = call.run_on(&self.store).await;
         if let RemoteResult::Unavailable(error) | RemoteResult::Unreadable(error) = &result {
             let error = error.without_secrets();

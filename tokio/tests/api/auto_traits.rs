@@ -2,6 +2,12 @@
 
 use std::rc::Rc;
 
+use hamok::embedding::JobClaim;
+use hamok::operating::{MemberChange, Status};
+use hamok::results::{JobReceipt, LockRequest};
+use hamok_tokio::lobbies::{
+    Invitation, LobbyError, LobbyKey, LobbyStatus, LobbyTicket, Quit, RecoverError,
+};
 use hamok_tokio::*;
 
 const SCORES: Map<String, u64> = Map::new("scores");
@@ -28,7 +34,7 @@ fn all_types_are_send_and_unpin_and_nearly_all_are_sync() {
         Fence, JobClaim, JobReceipt, Lease, LockRequest, MemberChange, NodeId, Status, Ticks, Transaction,
         LobbyError, LobbyKey, LobbyStatus, LobbyTicket, Quit, hamok_server::Server, hamok_server::Handle,
         lobbies::LobbyChanges, lobbies::KeptMatch, lobbies::MatchId, lobbies::LobbyFrame<u8>,
-        hamok::Node, hamok::Input, hamok::Output, hamok::Config, hamok::Stored,
+        hamok::Node, hamok::embedding::Input, hamok::embedding::Output, hamok::Config, hamok::embedding::Stored,
     }
     #[cfg(feature = "redis")]
     is_send_sync_and_unpin::<RedisStore>();

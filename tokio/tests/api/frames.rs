@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use hamok_tokio::{LobbyLoop, LobbyPhase, Map, Node};
+use hamok_tokio::lobbies::{LobbyLoop, LobbyPhase};
+use hamok_tokio::{Map, Node};
 
 const MOVES: Map<u32, ()> = Map::new("moves");
 

@@ -2,12 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use hamok::operating::ProblemKind;
 use hamok::{Jobs, Service};
 use hamok_tokio::admin::Client;
-use hamok_tokio::{
-    Failure, LobbyError, LobbyLoop, LobbyPhase, Map, Node, ProblemKind, Quit, RecoverError,
-    StartError,
-};
+use hamok_tokio::lobbies::{LobbyError, LobbyLoop, LobbyPhase, Quit, RecoverError};
+use hamok_tokio::{Failure, Map, Node, StartError};
 use tempfile::TempDir;
 use tokio::time::sleep;
 

@@ -5,10 +5,9 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use hamok_tokio::lobbies::{LobbyChanges, LobbyLoop, LobbyStatus};
+use hamok_tokio::lobbies::{LobbyChanges, LobbyLoop, LobbyPhase, LobbyRefusal, LobbyStatus};
 use hamok_tokio::{
-    Emitter, Jobs, LobbyPhase, LobbyRefusal, Lock, Map, Node, Pending, Queue, RequestError,
-    Service, Transaction,
+    Emitter, Jobs, Lock, Map, Node, Pending, Queue, RequestError, Service, Transaction,
 };
 use tokio::time::{sleep, timeout};
 

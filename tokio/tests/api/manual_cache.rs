@@ -5,8 +5,9 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
 use futures_util::FutureExt;
-use hamok_tokio::hamok::{MemoryStore, RemoteAction, RemoteCall, RemoteResult};
-use hamok_tokio::{Changes, Failure, Node, RemoteMap, RemoteMapEvent, RemoteStore};
+use hamok_tokio::events::RemoteMapEvent;
+use hamok_tokio::hamok::stores::{MemoryStore, RemoteAction, RemoteCall, RemoteResult};
+use hamok_tokio::{Changes, Failure, Node, RemoteMap, RemoteStore};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::alone;

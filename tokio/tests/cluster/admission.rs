@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::join_all;
-use hamok_tokio::hamok::Event;
+use hamok_tokio::hamok::events::Event;
 use hamok_tokio::{
     Client, ClientEvent, ClientPort, Failure, Jobs, Lock, Map, Node, NotExecuted, Rights, Tls,
     Unknown,

@@ -3,8 +3,10 @@
 use std::thread;
 use std::time::Instant;
 
-use hamok_tokio::hamok::{Event, JobFailure, JobState};
-use hamok_tokio::{Cbor, Failure, Jobs, Lock, Map, MapEvent, Node, NotExecuted};
+use hamok_tokio::events::MapEvent;
+use hamok_tokio::hamok::events::Event;
+use hamok_tokio::hamok::results::{JobFailure, JobState};
+use hamok_tokio::{Cbor, Failure, Jobs, Lock, Map, Node, NotExecuted};
 use tokio::time::{sleep, timeout};
 
 use crate::support::{Places, SECOND, alone, wait_until, within};

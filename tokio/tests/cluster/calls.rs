@@ -5,13 +5,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::FutureExt;
 use futures_util::future::{Either, join_all, join3, select_all};
-use hamok_tokio::hamok::{
-    MemberChange, NotExecuted, Refusal, RemoteAnswer, RemoteCall, RemoteOutcome, RemoteResult,
-    Ticks, Unknown, change_members, open_session, set_state_limit, transfer_leadership,
+use hamok_tokio::events::MapEvent;
+use hamok_tokio::hamok::embedding::open_session;
+use hamok_tokio::hamok::operating::{
+    MemberChange, change_members, set_state_limit, transfer_leadership,
 };
-use hamok_tokio::{
-    Builder, Failure, Jobs, Lock, Map, MapEvent, Missed, Node, Queue, RemoteMap, RemoteStore,
-};
+use hamok_tokio::hamok::stores::{RemoteAnswer, RemoteCall, RemoteOutcome, RemoteResult};
+use hamok_tokio::hamok::{NotExecuted, Refusal, Ticks, Unknown};
+use hamok_tokio::{Builder, Failure, Jobs, Lock, Map, Missed, Node, Queue, RemoteMap, RemoteStore};
 use tokio::runtime::Runtime;
 use tokio::task::spawn_blocking;
 use tokio::time::{Duration, sleep, timeout};

@@ -5,11 +5,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use hamok_tokio::events::MapEvent;
 use hamok_tokio::hamok::clients::Goodbye;
-use hamok_tokio::hamok::{Denial, sync};
+use hamok_tokio::hamok::results::Denial;
+use hamok_tokio::hamok::sync;
 use hamok_tokio::{
     AppNode, AtMost, Client, ClientPort, Collection, ConnectError, Failure, Jobs, Lock, Map,
-    MapEvent, Missed, Node, NotExecuted, Rights, StartError, Tls, ViewError,
+    Missed, Node, NotExecuted, Rights, StartError, Tls, ViewError,
 };
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use hamok_tokio::hamok::{NotExecuted, Role};
-use hamok_tokio::{Failure, Map, MapEvent, Node, Queue};
+use hamok_tokio::events::MapEvent;
+use hamok_tokio::hamok::NotExecuted;
+use hamok_tokio::hamok::operating::Role;
+use hamok_tokio::{Failure, Map, Node, Queue};
 
 use crate::support::{Places, leader_of, wait_until, within};
 

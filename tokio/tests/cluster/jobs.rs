@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hamok_tokio::hamok::JobFailure;
+use hamok_tokio::hamok::results::JobFailure;
 use hamok_tokio::{Jobs, Node};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -65,7 +65,7 @@ async fn jobs_are_executed_although_workers_end_and_attempts_fail() {
     let reason = JobFailure::Reported("no such address".to_owned());
     assert_eq!(
         (failed.id, failed.state),
-        (impossible, hamok_tokio::hamok::JobState::Failed(reason))
+        (impossible, hamok_tokio::hamok::results::JobState::Failed(reason))
     );
     wait_until("all others are done", || {
         nodes[1].read(|view| view.jobs(&JOBS).iter().count()) == 1

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok_tokio::hamok::Role;
+use hamok_tokio::hamok::operating::Role;
 use hamok_tokio::{Failure, Map, Node};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, tcp};

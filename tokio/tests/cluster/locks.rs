@@ -1,7 +1,8 @@
 //! Locks that are passed from one process to the next.
 
 use hamok_tokio::Lock;
-use hamok_tokio::hamok::{FenceCheck, open_session};
+use hamok_tokio::hamok::FenceCheck;
+use hamok_tokio::hamok::embedding::open_session;
 use tokio::time::{Duration, timeout};
 
 use crate::support::{Places, SECOND, alone, within};

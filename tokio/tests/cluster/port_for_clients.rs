@@ -6,7 +6,8 @@ use std::time::Instant;
 use std::{env, io};
 
 use hamok_tokio::hamok::clients::{Gateway, GatewayInput, GatewayOutput, GatewaySettings};
-use hamok_tokio::hamok::{Bootstrap, Config, Incarnation, NodeId, sync};
+use hamok_tokio::hamok::embedding::{Bootstrap, Incarnation};
+use hamok_tokio::hamok::{Config, NodeId, sync};
 use hamok_tokio::{Client, ClientPort, Node, PortCertificate, Tls};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,

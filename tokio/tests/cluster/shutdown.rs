@@ -1,6 +1,7 @@
 //! Tests how a node that stops ends its jobs, locks and owned entries.
 
-use hamok_tokio::hamok::{JobState, sync};
+use hamok_tokio::hamok::results::JobState;
+use hamok_tokio::hamok::sync;
 use hamok_tokio::{Job, Jobs, Leases, Lock, Map, Node};
 use tokio::sync::mpsc;
 use tokio::time::{Duration, Instant, sleep};
@@ -119,7 +120,7 @@ async fn a_task_that_waits_for_a_lock_fails_only_when_the_shutdown_is_complete()
 async fn a_process_that_is_being_ended_waits_for_a_lock_instead_of_failing() {
     let node = alone(|it| it).await;
     node.call(ONLINE.set_all((0..20_000).map(|key| (key, ())))).await.expect("it runs");
-    node.retry(hamok::end_process()).await.expect("it runs");
+    node.retry(hamok::embedding::end_process()).await.expect("it runs");
     assert!(node.read(|view| view.map(&ONLINE).len()) > 10_000);
     node.lock(&MATCH, ()).await.expect("the removal ends");
 }

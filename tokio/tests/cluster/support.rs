@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok_tokio::hamok::Role;
+use hamok_tokio::hamok::operating::Role;
 use hamok_tokio::{Builder, Node};
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};

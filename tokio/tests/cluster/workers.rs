@@ -6,8 +6,10 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 
 use futures_util::future::join_all;
-use hamok_tokio::hamok::{JobFailure, JobState, open_session};
-use hamok_tokio::{Job, Jobs, JobsEvent, Node};
+use hamok_tokio::events::JobsEvent;
+use hamok_tokio::hamok::embedding::open_session;
+use hamok_tokio::hamok::results::{JobFailure, JobState};
+use hamok_tokio::{Job, Jobs, Node};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 

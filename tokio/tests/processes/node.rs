@@ -19,7 +19,8 @@ use std::error::Error;
 use std::process::Command;
 use std::time::Duration;
 
-use hamok_tokio::hamok::{Index, Sequence, SessionId, open_session};
+use hamok_tokio::hamok::embedding::{Sequence, SessionId, open_session};
+use hamok_tokio::hamok::operating::Index;
 use hamok_tokio::{Call, Map, Node, RemoteMap};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};

@@ -3,7 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use hamok::{Config, JobResult, Sequence, Ticks};
+use hamok::embedding::Sequence;
+use hamok::results::JobResult;
+use hamok::{Config, Ticks};
 use hamok_tokio::{Client, Node};
 use tempfile::TempDir;
 

@@ -2,9 +2,10 @@
 
 use std::error::Error;
 
+use hamok::embedding::{Sequence, SessionId, open_session};
 use hamok::{
-    Cbor, Emitter, Jobs, Lease, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule, Sequence,
-    SessionId, Ticks, Transaction, open_session,
+    Cbor, Emitter, Jobs, Lease, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule, Ticks,
+    Transaction,
 };
 use hamok_tokio::Node;
 use serde::{Deserialize, Serialize};
@@ -147,7 +148,7 @@ pub(crate) async fn execute(node: &Node, order: &str) -> Result<String> {
         "lead" => {
             let me = Some(node.status().identity.peer.id);
             while node.status().leader != me {
-                drop(node.call(hamok::transfer_leadership(me)).await);
+                drop(node.call(hamok::operating::transfer_leadership(me)).await);
             }
         }
         "count" => {}

@@ -3,7 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use hamok::{Cluster, Config, Export, JobFailure, JobState, Sequence, Stored};
+use hamok::embedding::{Sequence, Stored};
+use hamok::operating::Export;
+use hamok::results::{JobFailure, JobState};
+use hamok::{Cluster, Config};
 use hamok_tokio::Node;
 use hamok_tokio::admin::{Origin, Restoration};
 use tempfile::TempDir;

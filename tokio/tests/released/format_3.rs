@@ -2,10 +2,8 @@
 
 use std::path::Path;
 
-use hamok::{
-    Cbor, Collection, Condition, Leases, Map, Queue, Schedule, Transaction, end_process,
-    remove_owned_entries,
-};
+use hamok::embedding::{end_process, remove_owned_entries};
+use hamok::{Cbor, Collection, Condition, Leases, Map, Queue, Schedule, Transaction};
 use hamok_tokio::Node;
 use serde::{Deserialize, Serialize};
 

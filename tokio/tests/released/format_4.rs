@@ -7,10 +7,9 @@
 use std::time::Duration;
 use std::{io, process};
 
-use hamok::{
-    Cbor, Collection, CollectionKind, Failure, Jobs, Lock, Map, NotExecuted, Queue, SessionId,
-    Transaction, clear_collection, set_state_limit,
-};
+use hamok::embedding::SessionId;
+use hamok::operating::{CollectionKind, clear_collection, set_state_limit};
+use hamok::{Cbor, Collection, Failure, Jobs, Lock, Map, NotExecuted, Queue, Transaction};
 use hamok_tokio::{AtMost, Client, ClientPort, Node, Rights};
 use tokio::sync::Notify;
 

@@ -6,7 +6,8 @@
 use std::path::Path;
 use std::{fs, io, process};
 
-use hamok::{Cbor, JobTicket, Map, Pusher, Service};
+use hamok::results::{JobTicket, Pusher};
+use hamok::{Cbor, Map, Service};
 use hamok_tokio::{Client, Node};
 use tokio::sync::Notify;
 

@@ -7,7 +7,8 @@
 use std::time::Duration;
 use std::{io, process};
 
-use hamok::{JobReceipt, JobTicket, Jobs, Map, Service, Ticks};
+use hamok::results::{JobReceipt, JobTicket};
+use hamok::{Jobs, Map, Service, Ticks};
 use hamok_tokio::{Client, Node};
 
 use crate::contents::{LONG, PLACES, Result};

@@ -3,7 +3,8 @@
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
 
-use hamok::{Config, Map, Role, Status, transfer_leadership};
+use hamok::operating::{Role, Status, transfer_leadership};
+use hamok::{Config, Map};
 use hamok_tokio::Node;
 use tempfile::TempDir;
 use tokio::sync::{Mutex, mpsc};

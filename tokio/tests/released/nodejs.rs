@@ -2,7 +2,9 @@
 
 use std::fs;
 
-use hamok::{Cbor, Field, JobState, Jobs, Leases, Map, Queue, Record, Schedule, Stored};
+use hamok::embedding::Stored;
+use hamok::results::JobState;
+use hamok::{Cbor, Field, Jobs, Leases, Map, Queue, Record, Schedule};
 use hamok_tokio::{Node, admin};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;

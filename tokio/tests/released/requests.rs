@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use hamok::RequestState::{Answered, Expired, Failed, Pending, Unknown};
-use hamok::{Collection, Config, Failure, Jobs, Refusal, Ticks, set_state_limit};
+use hamok::operating::set_state_limit;
+use hamok::results::RequestState::{Answered, Expired, Failed, Pending, Unknown};
+use hamok::{Collection, Config, Failure, Jobs, Refusal, Ticks};
 use hamok_tokio::{Client, Node};
 use tempfile::TempDir;
 

@@ -27,7 +27,8 @@ use std::path::Path;
 use std::time::Duration;
 use std::{env, fs, io};
 
-use hamok::{Collection, Map, MemberChange, Ticks, change_members};
+use hamok::operating::{MemberChange, change_members};
+use hamok::{Collection, Map, Ticks};
 use hamok_tokio::Node;
 
 use self::contents::{Collections, LONG, PLACES, Result, execute, fill, start, start_up_to};

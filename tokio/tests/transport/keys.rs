@@ -5,7 +5,9 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use hamok_tokio::{Builder, Invitation, Map, Node, ProblemKind, StartError, Tls};
+use hamok_tokio::hamok::operating::ProblemKind;
+use hamok_tokio::lobbies::Invitation;
+use hamok_tokio::{Builder, Map, Node, StartError, Tls};
 use tracing::Level;
 
 use crate::log::Log;

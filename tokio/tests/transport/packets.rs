@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use hamok_tokio::Node;
-use hamok_tokio::hamok::Role;
+use hamok_tokio::hamok::operating::Role;
 use tokio::time::sleep;
 
 use crate::namespaces::{self, Network};

@@ -10,7 +10,7 @@
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-use hamok_tokio::hamok::Event;
+use hamok_tokio::hamok::events::Event;
 use hamok_tokio::{Client, ClientPort, Collection, Jobs, Lock, Map, Node};
 use tokio::sync::Notify;
 

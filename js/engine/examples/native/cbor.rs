@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Ascending, Bytes, Cbor, Codec, Descending};
+use hamok::codecs::{Bytes, Codec};
+use hamok::{Ascending, Cbor, Descending};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize, Serializer};
 

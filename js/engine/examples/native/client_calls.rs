@@ -1,8 +1,11 @@
 //! The calls of the clients in `clients.rs`, and what their views show.
 
+use hamok::codecs::Codec;
+use hamok::embedding::{Request, end_process, remove_owned_entries};
+use hamok::views::NodeView;
 use hamok::{
-    Ascending, Call, Cbor, Codec, Collection, Emitter, Jobs, Leases, Lock, Map, MapRange, NodeView,
-    Queue, Record, Request, Schedule, Ticks, end_process, remove_owned_entries,
+    Ascending, Call, Cbor, Collection, Emitter, Jobs, Leases, Lock, Map, MapRange, Queue, Record,
+    Schedule, Ticks,
 };
 use hamok_js::{Value, list, request_of};
 

@@ -12,10 +12,9 @@ use hamok::clients::{
     AtMost, Client, ClientEvent, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput,
     GatewaySettings, MAX_TOKEN_BYTES, Rights,
 };
-use hamok::{
-    Bootstrap, Config, Event, Incarnation, Input, Node, NodeId, Outcome, Output, RequestId, Stored,
-    Ticks,
-};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Outcome, Output, RequestId, Stored};
+use hamok::events::Event;
+use hamok::{Config, Node, NodeId, Ticks};
 use hamok_js::{Value, list};
 
 use crate::client_calls::{self, EMITTER, JOBS, MAP, QUEUE};

@@ -8,12 +8,13 @@ use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::rc::Rc;
 
-use hamok::{Input, Life, NodeId, Output, Preceding, Role, Stored, Write, WriteId};
+use hamok::NodeId;
+use hamok::embedding::{Input, Life, Output, Preceding, Stored, Write, WriteId};
+use hamok::operating::Role;
 use hamok_js::{Value, describe_config, describe_outputs, list};
-use hamok_sim::{
-    Checker, Cluster, Invariant, Profile, Settings, SimTime, Simulation, Step, Violation,
-    replaceable,
-};
+use hamok_sim::internal::replaceable;
+use hamok_sim::workloads::{Checker, Cluster, Invariant, Step};
+use hamok_sim::{Profile, Settings, SimTime, Simulation, Violation};
 
 use crate::workload::Calls;
 

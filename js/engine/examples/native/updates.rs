@@ -4,7 +4,9 @@
 
 use std::io::Write as _;
 
-use hamok::update_parts::line::{Facts, Guard, Input, Line, Output, Settings, Span, Standing};
+use hamok::internal::update_parts::line::{
+    Facts, Guard, Input, Line, Output, Settings, Span, Standing,
+};
 use hamok_js::{Value, list};
 
 /// What a driver would know.

@@ -1,8 +1,11 @@
 //! Clients that make the calls of the package.
 
-use hamok::{AdminRequest, MemberChange, NodeId, Reply, Request};
+use hamok::NodeId;
+use hamok::embedding::{Reply, Request};
+use hamok::internal::AdminRequest;
+use hamok::operating::MemberChange;
 use hamok_js::{Value, list, request_of};
-use hamok_sim::{Context, Workload};
+use hamok_sim::workloads::{Context, Workload};
 
 /// Each call, as the engine takes it and as a request.
 #[derive(Clone)]

@@ -4,10 +4,8 @@
 
 use std::time::Instant;
 
-use hamok::{
-    Bootstrap, Cbor, Config, Envelope, Incarnation, Input, Map, Node, NodeId, Output, RequestId,
-    Ticket, Ticks,
-};
+use hamok::embedding::{Bootstrap, Envelope, Incarnation, Input, Output, RequestId, Ticket};
+use hamok::{Cbor, Config, Map, Node, NodeId, Ticks};
 
 const SCORES: Map<String, String, Cbor> = Map::new("scores");
 

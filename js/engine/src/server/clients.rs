@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hamok::Cbor;
 use hamok::clients::{
     AtMost, GatewayInput, GatewayOutput, GatewaySettings, GatewayStatus, ReadLimit, Rights,
 };
-use hamok::{Cbor, Codec};
-use hamok_server::http::Request;
+use hamok::codecs::Codec;
+use hamok_server::internal::http::Request;
 
 use crate::calls::{with_expiry, with_job_options};
 use crate::error::Error;

@@ -12,11 +12,12 @@ use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
 
-use hamok::{Bundle, GroupId, Incarnation, Peer};
+use hamok::embedding::{Bundle, Incarnation, Peer};
+use hamok::operating::GroupId;
 use hamok_app::{AppNode, Runner};
 use hamok_server::disk::Folder;
-use hamok_server::guest::{GuestOutput, Relay};
 use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
+use hamok_server::internal::guest::{GuestOutput, Relay};
 use hamok_server::{Command, Input, Level, Output, Server, Settings};
 
 pub(crate) use self::clients::{describe_limit, parse_request};
@@ -136,12 +137,12 @@ impl Served {
     /// until the next step.
     pub(crate) fn step(
         &mut self,
-        for_node: &mut Vec<hamok::Input>,
-        of_node: &mut Vec<hamok::Output>,
+        for_node: &mut Vec<hamok::embedding::Input>,
+        of_node: &mut Vec<hamok::embedding::Output>,
     ) -> Duration {
         for input in for_node.drain(..) {
             // A sleep also ends the rights of clients that expire.
-            if matches!(input, hamok::Input::Resumed) {
+            if matches!(input, hamok::embedding::Input::Resumed) {
                 self.inputs.insert(0, Input::Slept);
             }
             self.relay.push_to_node(input);
@@ -151,8 +152,8 @@ impl Served {
         let wait = self.relay.step(&mut self.inputs, &mut outputs, &mut self.for_pages);
         for output in outputs.drain(..) {
             match network::carry_out(OWN, output, &self.mail) {
-                Some(Output::Event(event)) => of_node.push(hamok::Output::Event(event)),
-                Some(Output::Remote(call)) => of_node.push(hamok::Output::Remote(call)),
+                Some(Output::Event(event)) => of_node.push(hamok::embedding::Output::Event(event)),
+                Some(Output::Remote(call)) => of_node.push(hamok::embedding::Output::Remote(call)),
                 Some(other) => self.carry_out(other),
                 None => {}
             }
@@ -164,7 +165,9 @@ impl Served {
                 GuestOutput::Deliver(page, it) => {
                     self.send(list![page, "deliver", Data(it.encode())])
                 }
-                GuestOutput::Copy(envelope) => of_node.push(hamok::Output::Send(envelope)),
+                GuestOutput::Copy(envelope) => {
+                    of_node.push(hamok::embedding::Output::Send(envelope))
+                }
             }
         }
         // After all jobs of the step, so that they share a sync.

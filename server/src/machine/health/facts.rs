@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hamok::{Config, Node, Problem, ProblemKind, Status};
+use hamok::operating::{Problem, ProblemKind, Status};
+use hamok::{Config, Node};
 
 use crate::machine::network::Network;
 use crate::settings::Settings;
@@ -93,7 +94,8 @@ impl Case {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Cluster, Queue, Ticks, take_snapshot};
+    use hamok::operating::take_snapshot;
+    use hamok::{Cluster, Queue, Ticks};
 
     use super::*;
     use crate::machine::health::state;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hamok::{ProblemKind, Severity};
+use hamok::operating::{ProblemKind, Severity};
 
 use super::facts::Case;
 use crate::machine::io::{Level, Output};

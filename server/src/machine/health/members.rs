@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hamok::{Configuration, MemberRole, Membership, Peer, ProblemKind};
+use hamok::embedding::Peer;
+use hamok::operating::{Configuration, MemberRole, Membership, ProblemKind};
 
 use super::facts::{Case, Facts};
 use crate::machine::members::MemberReport;

@@ -18,7 +18,7 @@ mod tokens;
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use hamok::ProblemKind;
+use hamok::operating::ProblemKind;
 
 use self::facts::Case;
 pub(crate) use self::facts::{Facts, Queues};

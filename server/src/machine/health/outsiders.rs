@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{Membership, ProblemKind};
+use hamok::operating::{Membership, ProblemKind};
 
 use super::facts::{Case, Facts};
 use crate::machine::identity::card::Card;

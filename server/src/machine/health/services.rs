@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::ProblemKind;
+use hamok::operating::ProblemKind;
 
 use super::facts::{Case, Facts};
 

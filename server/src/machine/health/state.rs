@@ -1,6 +1,6 @@
 //! The problems of the size of the state.
 
-use hamok::{Load, ProblemKind};
+use hamok::operating::{Load, ProblemKind};
 
 use super::facts::{Case, Facts};
 use crate::machine::members::MemberReport;

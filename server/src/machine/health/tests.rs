@@ -1,6 +1,8 @@
 //! The rules for problems, with their limits and the figures in their texts.
 
-use hamok::{Bootstrap, Config, Membership, Status};
+use hamok::Config;
+use hamok::embedding::Bootstrap;
+use hamok::operating::{Membership, Status};
 
 use super::*;
 use crate::machine::members::reports;
@@ -99,7 +101,7 @@ fn without_a_leader_the_voters_that_answer_are_counted() {
         assert_cases(Scene::new(status(None), results).of_members(), expected, results);
     }
 
-    let problem = hamok::Problem::new(ProblemKind::Waiting, "");
+    let problem = hamok::operating::Problem::new(ProblemKind::Waiting, "");
     for (membership, problem, expected) in [
         (Membership::Voter, Some(problem.clone()), "NoLeader"),
         (Membership::NoGroup, None, "NoLeader"),
@@ -255,7 +257,7 @@ fn advice_names_the_command_only_if_it_can_administer_the_server() {
 fn findings_include_those_of_the_other_members_and_lines_are_due_each_second() {
     let Scene { facts, mut members, network } = Scene::healthy();
     for member in &mut members {
-        let problem = hamok::Problem::new(ProblemKind::DiskSlow, "");
+        let problem = hamok::operating::Problem::new(ProblemKind::DiskSlow, "");
         member.findings = vec![Finding::new(&problem, member.address.as_deref())];
     }
 

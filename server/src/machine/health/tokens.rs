@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hamok::ProblemKind;
+use hamok::operating::ProblemKind;
 
 use super::facts::Case;
 use crate::machine::members::MemberReport;

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use hamok::{Config, GroupId, Incarnation, NodeId, Peer};
+use hamok::embedding::{Incarnation, Peer};
+use hamok::operating::GroupId;
+use hamok::{Config, NodeId};
 use serde::{Deserialize, Serialize};
 
 use super::history::{History, LastEntry};

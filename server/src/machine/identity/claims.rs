@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use hamok::{Problem, ProblemKind};
+use hamok::operating::{Problem, ProblemKind};
 
 use super::card::Card;
 use super::survey::Survey;

@@ -1,6 +1,7 @@
 //! Why a group does not work for a server, and what to do about it.
 
-use hamok::{Configuration, Peer, Problem, ProblemKind, Status};
+use hamok::embedding::Peer;
+use hamok::operating::{Configuration, Problem, ProblemKind, Status};
 
 use super::card::Card;
 use super::claims::same_address;
@@ -294,7 +295,7 @@ mod tests {
     fn a_group_that_is_not_stored_has_lost_no_majority() {
         let mut status = status(None);
         for (durable, expected) in [(0, "Waiting: waiting for the disk"), (1, "MajorityLost")] {
-            status.durable = hamok::Index::new(durable);
+            status.durable = hamok::operating::Index::new(durable);
             for claimants in [vec![], vec![card("a"), card("a")]] {
                 let survey = survey("abc", "b data=99, c data=99");
                 let found = of_member(&card(MEMBER), &status, &survey, &claimants);

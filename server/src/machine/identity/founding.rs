@@ -6,7 +6,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{NodeId, Peer, Problem, ProblemKind, Status};
+use hamok::NodeId;
+use hamok::embedding::Peer;
+use hamok::operating::{Problem, ProblemKind, Status};
 
 use super::card::Card;
 use super::joining::is_established;
@@ -197,8 +199,8 @@ mod tests {
             (1, 0, "b group=2 led members=bc data=99", false),
         ] {
             let mut status = status(None);
-            status.last.index = hamok::Index::new(last);
-            status.snapshot.index = hamok::Index::new(snapshot);
+            status.last.index = hamok::operating::Index::new(last);
+            status.snapshot.index = hamok::operating::Index::new(snapshot);
             let found = is_abandoned(&card("a group=1"), &status, &survey("", results));
             assert_eq!(found, expected, "{last}, {snapshot}, {results}");
         }

@@ -10,7 +10,7 @@
 //! group 2                 +--
 //! ```
 
-use hamok::{EntryId, GroupId};
+use hamok::operating::{EntryId, GroupId};
 use serde::{Deserialize, Serialize};
 
 use crate::lobby::LobbyChanges;

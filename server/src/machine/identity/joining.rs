@@ -1,6 +1,6 @@
 //! Which group a server without one joins.
 
-use hamok::{Problem, ProblemKind};
+use hamok::operating::{Problem, ProblemKind};
 
 use super::card::{Card, Profile, fingerprint};
 use super::survey::Survey;

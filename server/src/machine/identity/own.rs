@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use hamok::{Configuration, NodeId, Peer};
+use hamok::NodeId;
+use hamok::embedding::Peer;
+use hamok::operating::Configuration;
 
 use super::card::{Card, Condition, Profile};
 use super::history::History;

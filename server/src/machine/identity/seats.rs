@@ -4,7 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Admission, Config, Configuration, NodeId, Peer, Ticks};
+use hamok::embedding::{Admission, Peer};
+use hamok::operating::Configuration;
+use hamok::{Config, NodeId, Ticks};
 
 use super::card::{Card, fingerprint};
 use super::joining::group_to_join;

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use hamok::{NodeId, Problem, ProblemKind};
+use hamok::NodeId;
+use hamok::operating::{Problem, ProblemKind};
 
 use super::card::Card;
 

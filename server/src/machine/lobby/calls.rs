@@ -9,7 +9,9 @@
 //!
 //! A player that cannot leave and must stop soon continues with `Writing`, to end the lobby.
 
-use hamok::{AdminRefusal, ChangeRefusal, Membership, NotExecuted, RequestId, Ticks};
+use hamok::embedding::RequestId;
+use hamok::operating::{AdminRefusal, ChangeRefusal, Membership};
+use hamok::{NotExecuted, Ticks};
 
 use super::io::{CallFailure, Request, RequestNumber};
 use super::leaving;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::Membership;
+use hamok::operating::Membership;
 
 use super::view::{Role, View};
 

@@ -1,6 +1,7 @@
 //! What a press would cost: how the match of a player differs from the one that it would get.
 
-use hamok::{GroupId, NodeId};
+use hamok::NodeId;
+use hamok::operating::GroupId;
 
 use super::sides::history_of_group;
 use crate::lobby::LobbyChanges;

@@ -1,6 +1,8 @@
 //! Counts the changes in the log of a player, for its [`History`].
 
-use hamok::{EntryId, EntryWrite, Node, Status};
+use hamok::Node;
+use hamok::internal::EntryWrite;
+use hamok::operating::{EntryId, Status};
 
 use super::rules::{RULES_NAME, Rules, parse_logged_fork};
 use crate::machine::identity::history::LastEntry;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use hamok::{
-    Failure, GroupId, JoinRefusal, LobbyPolicy, NodeId, NotExecuted, Problem, Refusal, RequestId,
-    Ticks, Unknown,
-};
+use hamok::embedding::RequestId;
+use hamok::internal::LobbyPolicy;
+use hamok::operating::{GroupId, JoinRefusal, Problem};
+use hamok::{Failure, NodeId, NotExecuted, Refusal, Ticks, Unknown};
 
 use super::connectivity::Reach;
 use super::phase::refusal_problem;
@@ -127,12 +127,12 @@ pub(crate) enum CallFailure {
 }
 
 impl Request {
-    pub(crate) fn encode(self, timeout: Option<Ticks>) -> hamok::Request {
+    pub(crate) fn encode(self, timeout: Option<Ticks>) -> hamok::embedding::Request {
         let write = |call| request_of(call).while_busy();
         let request = match self {
             Self::Sync => request_of(hamok::sync()),
-            Self::Settle => request_of(hamok::change_members([])),
-            Self::Leave => request_of(hamok::leave()),
+            Self::Settle => request_of(hamok::operating::change_members([])),
+            Self::Leave => request_of(hamok::operating::leave()),
             Self::End => write(rules::end()),
             Self::SetMaxPlayers(limit) => write(rules::set_max_players(limit)),
             Self::SetClosed(is_closed) => write(rules::set_closed(is_closed)),

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{GroupId, NodeId, Problem, ProblemKind};
+use hamok::NodeId;
+use hamok::operating::{GroupId, Problem, ProblemKind};
 
 use super::sides::{Side, has_leader, sides};
 use crate::address::NO_ADDRESS;

@@ -11,7 +11,7 @@
 //! So of all voters, only the one that announces last can remain with learners, and it has released nothing then. If it
 //! sees no learner, none follows. `tests/search.rs` checks that for all orders.
 
-use hamok::{AdminRefusal, ChangeRefusal, Membership};
+use hamok::operating::{AdminRefusal, ChangeRefusal, Membership};
 
 use super::phase::{Exit, Phase};
 use super::policy;

@@ -11,7 +11,8 @@
 
 use std::time::Duration;
 
-use hamok::{JoinRefusal, Problem, ProblemKind, Status, Ticks};
+use hamok::Ticks;
+use hamok::operating::{JoinRefusal, Problem, ProblemKind, Status};
 
 use super::refusals::{CLOSED, ENDED, FULL, SUPERSEDED};
 use super::view::View;

@@ -3,7 +3,9 @@
 use std::mem;
 use std::time::Duration;
 
-use hamok::{GroupId, JoinRefusal, Membership, NodeId, Problem, RequestId, Status, Ticks};
+use hamok::embedding::RequestId;
+use hamok::operating::{GroupId, JoinRefusal, Membership, Problem, Status};
+use hamok::{NodeId, Ticks};
 
 use super::calls::{Call, Check, Progress, Situation, Wait};
 use super::connectivity::Connectivity;

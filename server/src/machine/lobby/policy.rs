@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{ChangeRefusal, Index, LobbyPolicy, NodeId};
+use hamok::NodeId;
+use hamok::internal::LobbyPolicy;
+use hamok::operating::{ChangeRefusal, Index};
 
 use super::connectivity::Reach;
 use super::phase::Phase;

@@ -1,6 +1,6 @@
 //! The order in which players found a recovered lobby.
 
-use hamok::{Membership, Status};
+use hamok::operating::{Membership, Status};
 
 use super::connectivity::Reach;
 use crate::machine::identity::history::LastEntry;

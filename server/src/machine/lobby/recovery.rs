@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::{GroupId, Membership, NodeId, Problem, ProblemKind, Status};
+use hamok::NodeId;
+use hamok::operating::{GroupId, Membership, Problem, ProblemKind, Status};
 
 use super::connectivity::Reach;
 use super::io::{Action, Press, Recovery};
@@ -556,8 +557,8 @@ mod tests {
     #[test]
     fn a_cut_ends_with_the_most_recent_log_of_a_survivor_and_not_with_the_longest() {
         let mut status = status(None);
-        status.last.term = hamok::Term::new(3);
-        status.last.index = hamok::Index::new(40);
+        status.last.term = hamok::operating::Term::new(3);
+        status.last.index = hamok::operating::Index::new(40);
 
         for (results, term, index) in [
             ("d group=1 lobby=600 last_term=2", 3, 40),
@@ -607,7 +608,7 @@ mod tests {
     #[test]
     fn a_player_adopts_the_lasting_report_of_a_needed_voter_with_a_longer_log() {
         let mut status = status(None);
-        status.last.index = hamok::Index::new(5);
+        status.last.index = hamok::operating::Index::new(5);
         for (results, expected) in [
             ("b group=1 lost lobby=6", "MajorityLost … that the other players need"),
             ("b group=1 lost lobby=5", "a majority of the voters replies"),
@@ -629,9 +630,12 @@ mod tests {
     #[test]
     fn a_group_of_an_earlier_release_is_not_followed_just_because_its_log_grows() {
         let mut status = status(None);
-        status.last.index = hamok::Index::new(110);
+        status.last.index = hamok::operating::Index::new(110);
         let follows = |observer: &mut Observer, length| {
-            let rival = format!("c group=2 led lobby={}", hamok::Stored::SKIPPED_ENTRIES + length);
+            let rival = format!(
+                "c group=2 led lobby={}",
+                hamok::embedding::Stored::SKIPPED_ENTRIES + length
+            );
             observer.see(&card(ME), &status, &survey("", &rival), ms(1_000)).continued_by.is_some()
         };
         assert!(follows(&mut observer(), 110));
@@ -655,7 +659,8 @@ mod tests {
 
     #[test]
     fn a_muted_player_that_chooses_its_match_votes_again_if_the_first_survivor_counts_on_it() {
-        let rival = format!("c group=2 led lobby={}", hamok::Stored::SKIPPED_ENTRIES + 9);
+        let rival =
+            format!("c group=2 led lobby={}", hamok::embedding::Stored::SKIPPED_ENTRIES + 9);
         for (first, stays) in [("b group=1 lobby=7", true), ("b group=1 lost lobby=5", false)] {
             let mut observer = observer();
             let survey = survey("", &format!("{first}, {rival}"));
@@ -677,7 +682,7 @@ mod tests {
         let mut status = status(None);
         assert_eq!(check_press(Press::Recover, &status, &LobbyStatus::default()), Ok(()));
 
-        status.last.index = hamok::Index::ZERO;
+        status.last.index = hamok::operating::Index::ZERO;
         let found = observer().see(&card(ME), &status, &survey("", ""), ms(1_000));
         assert_eq!(found.of_recover, Some(Err(RecoverError::NoData)));
 
@@ -691,7 +696,7 @@ mod tests {
     #[test]
     fn a_recovery_is_only_advised_if_a_survivor_has_data() {
         let mut status = status(None);
-        status.last.index = hamok::Index::ZERO;
+        status.last.index = hamok::operating::Index::ZERO;
         for (results, expected) in [
             ("", "no remaining player has received the data"),
             ("d group=1 lobby=0", "no remaining player has received the data"),
@@ -706,7 +711,7 @@ mod tests {
     #[test]
     fn nobody_is_told_to_wait_for_voters_that_have_returned_without_their_data() {
         let mut status = status(None);
-        status.last.index = hamok::Index::new(5);
+        status.last.index = hamok::operating::Index::new(5);
         for (results, expected) in [
             ("b data=99, x address=c", "without their data; call `recover` … data of a"),
             ("b data=99", "no reply from c; … wait for them"),

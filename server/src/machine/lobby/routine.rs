@@ -1,6 +1,6 @@
 //! What the regular survey of a player may omit.
 
-use hamok::{Membership, Severity, Status};
+use hamok::operating::{Membership, Severity, Status};
 
 use crate::machine::identity::card::Card;
 use crate::machine::identity::survey::Survey;

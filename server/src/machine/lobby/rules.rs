@@ -1,6 +1,7 @@
 //! What a lobby stores about itself. It is replicated, so it survives other leaders, restarts and recoveries.
 
-use hamok::{Call, GroupId, Map, Node, NodeId, Ticks};
+use hamok::operating::GroupId;
+use hamok::{Call, Map, Node, NodeId, Ticks};
 
 use crate::machine::identity::card::Cut;
 use crate::machine::identity::history::{Fork, LastEntry};
@@ -56,7 +57,7 @@ impl Rules {
     }
 
     /// Returns the requests that store the rules [of a host](Self::of_host), or the recovery of a founder.
-    pub(crate) fn requests(&self) -> Vec<hamok::Request> {
+    pub(crate) fn requests(&self) -> Vec<hamok::embedding::Request> {
         let mut writes = Vec::new();
         if self.max_players.is_some() {
             writes.push(set_max_players(self.max_players));
@@ -143,7 +144,7 @@ pub(super) fn withdraw_leaving(id: NodeId) -> Write {
     RULES.remove(format!("{LEAVING}{}", id.get()))
 }
 
-pub(super) fn request_of<R>(call: Call<R>) -> hamok::Request {
+pub(super) fn request_of<R>(call: Call<R>) -> hamok::embedding::Request {
     let (request, _) = call.into_parts().expect("texts and numbers can be encoded");
     request
 }

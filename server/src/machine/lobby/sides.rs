@@ -18,7 +18,8 @@
 
 use std::cmp::Reverse;
 
-use hamok::{GroupId, Stored};
+use hamok::embedding::Stored;
+use hamok::operating::GroupId;
 
 use super::ranking;
 use crate::machine::identity::card::{Card, Cut};

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::{NodeId, Peer, Problem, ProblemKind, Status};
+use hamok::NodeId;
+use hamok::embedding::Peer;
+use hamok::operating::{Problem, ProblemKind, Status};
 
 use super::joining::incompatible_seed;
 use super::ranking;

@@ -1,6 +1,8 @@
 //! Views for the tables of unit tests. As in [`machine::testing`](crate::machine::testing), `a` has the id 1.
 
-use hamok::{GroupId, Index, Membership, NodeId, Peer, Ticks};
+use hamok::embedding::Peer;
+use hamok::operating::{GroupId, Index, Membership};
+use hamok::{NodeId, Ticks};
 
 use super::player::{Player, Timeouts};
 use super::view::{Member, Role, View};

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Index, Membership, NodeId, Peer, Ticks};
+use hamok::embedding::Peer;
+use hamok::operating::{Index, Membership};
+use hamok::{NodeId, Ticks};
 
 use super::rules::Rules;
 use crate::lobby::LobbyPlayer;

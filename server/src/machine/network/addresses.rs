@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use hamok::{Configuration, NodeId};
+use hamok::NodeId;
+use hamok::operating::Configuration;
 
 use crate::address::{MAX_ADDRESS_BYTES, NO_ADDRESS};
 use crate::machine::identity::card::Card;
@@ -169,7 +170,8 @@ fn address(metadata: &[u8]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Bootstrap, Config, Incarnation, Input, Node, Ticks};
+    use hamok::embedding::{Bootstrap, Incarnation, Input};
+    use hamok::{Config, Node, Ticks};
 
     use super::*;
     use crate::machine::testing::{card, id};

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hamok::{Envelope, NodeId, Ticks};
+use hamok::embedding::Envelope;
+use hamok::{NodeId, Ticks};
 
 use super::incoming::Incoming;
 use super::outgoing::Link;

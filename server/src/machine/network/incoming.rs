@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use hamok::{Bundle, Envelope, NodeId};
+use hamok::NodeId;
+use hamok::embedding::{Bundle, Envelope};
 
 use super::link::receiver::{Receiver, Stream};
 use super::old_players::OldPlayers;

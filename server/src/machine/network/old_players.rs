@@ -11,7 +11,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hamok::{Bundle, Envelope, Ticks};
+use hamok::Ticks;
+use hamok::embedding::{Bundle, Envelope};
 
 use super::dialing::Attempt;
 use super::handshake::{HandshakeError, Purpose};

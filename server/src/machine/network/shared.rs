@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::{Configuration, Envelope, NodeId};
+use hamok::NodeId;
+use hamok::embedding::Envelope;
+use hamok::operating::Configuration;
 
 use super::addresses::Addresses;
 use super::handshake::PLAYER_FEATURES;

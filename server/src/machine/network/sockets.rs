@@ -11,7 +11,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, BytesMut};
-use hamok::MAX_ENVELOPE_BYTES;
+use hamok::embedding::MAX_ENVELOPE_BYTES;
 
 use crate::address::NO_ADDRESS;
 use crate::machine::context::Context;

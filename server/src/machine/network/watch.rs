@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use hamok::{NodeId, Problem, ProblemKind, Status};
+use hamok::NodeId;
+use hamok::operating::{Problem, ProblemKind, Status};
 
 use super::backoff::Backoff;
 use super::seeds::{Round, Seeds};
@@ -235,7 +236,7 @@ impl Watch {
         // A founder enters the group with its first message from another one.
         let is_invited = |card: &Card| {
             let is_listed = |incarnation| {
-                status.configuration.contains(hamok::Peer { id: card.id, incarnation })
+                status.configuration.contains(hamok::embedding::Peer { id: card.id, incarnation })
             };
             !card.has_group && card.profile.data.is_some_and(is_listed)
         };

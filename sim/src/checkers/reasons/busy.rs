@@ -1,6 +1,6 @@
 //! Which queue was full when a call has failed as *busy*.
 
-use hamok::WaitsFor;
+use hamok::embedding::WaitsFor;
 
 use super::calls::Replied;
 use super::queues::{ENTRY_BYTES, is_busy};

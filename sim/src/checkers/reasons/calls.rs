@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{
-    Config, Demand, Event, Index, Input, Membership, NotExecuted, Outcome, Refusal, Request,
-    RequestId, Role, Unknown, WaitsFor,
-};
+use hamok::embedding::{Demand, Input, Outcome, Request, RequestId, WaitsFor};
+use hamok::events::Event;
+use hamok::operating::{Index, Membership, Role};
+use hamok::{Config, NotExecuted, Refusal, Unknown};
 
 use super::queues::Queues;
 use super::remote_queues::RemoteQueues;

@@ -4,11 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::events::Diagnostic;
-use hamok::{
-    AdminRequest, Admission, ChangeRefusal, DropReason, Event, GroupVersion, Identity, Index,
-    Input, JoinRefusal, Membership, NodeId, Peer, RemoteRefusal, RemoteResult, Role, VoteRefusal,
-};
+use hamok::NodeId;
+use hamok::embedding::{Admission, Identity, Input, Peer};
+use hamok::events::{Diagnostic, DropReason, Event, VoteRefusal};
+use hamok::internal::AdminRequest;
+use hamok::operating::{ChangeRefusal, GroupVersion, Index, JoinRefusal, Membership, Role};
+use hamok::stores::{RemoteRefusal, RemoteResult};
 
 use crate::checkers::committed_members::CommittedMembers;
 use crate::checkers::rule::Rule;

@@ -1,7 +1,8 @@
 //! What explains that a leader does not answer a request of another node.
 
-use hamok::events::Diagnostic;
-use hamok::{DropReason, Envelope, Event, Identity, NodeId, Peer};
+use hamok::NodeId;
+use hamok::embedding::{Envelope, Identity, Peer};
+use hamok::events::{Diagnostic, DropReason, Event};
 
 use super::sessions::{Sessions, id_in};
 use crate::checkers::admin_queue::numbered;

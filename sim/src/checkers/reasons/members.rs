@@ -2,8 +2,9 @@
 //!
 //! Checker SI judges the members that lose their role for silence, and MP those that ask to join.
 
-use hamok::MemberRole::{Incoming, Learner, Outgoing, Voter};
-use hamok::{Configuration, MemberRole, NextRole, Peer};
+use hamok::embedding::Peer;
+use hamok::operating::MemberRole::{Incoming, Learner, Outgoing, Voter};
+use hamok::operating::{Configuration, MemberRole, NextRole};
 
 use crate::observation::Step;
 

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Entry, Envelope, Input, Role, Stored};
+use hamok::embedding::{Envelope, Input, Stored};
+use hamok::internal::Entry;
+use hamok::operating::Role;
 
 use crate::checkers::steps::{envelopes, replies, stays_leader};
 use crate::observation::{NodeState, Step};

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Entry, Event, Index, RemoteQueueLimits};
+use hamok::embedding::RemoteQueueLimits;
+use hamok::events::Event;
+use hamok::internal::Entry;
+use hamok::operating::Index;
 
 use crate::checkers::remote_log::{self, RemoteEntry};
 use crate::checkers::steps::events;

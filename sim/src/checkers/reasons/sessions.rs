@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use hamok::events::Diagnostic;
-use hamok::{Entry, EntryContent, Event, Identity, Index, Request, SessionId, SessionLimits};
+use hamok::embedding::{Identity, Request, SessionId, SessionLimits};
+use hamok::events::{Diagnostic, Event};
+use hamok::internal::{Entry, EntryContent};
+use hamok::operating::Index;
 
 use crate::checkers::steps::events;
 use crate::observation::{Cluster, Step, newly_committed};
@@ -206,7 +208,7 @@ pub(super) fn id_of(request: &Request) -> Option<CommandId> {
 
 /// Returns whether a request has this session and this sequence number.
 pub(super) fn has_id(request: &Request, [session, number, below]: CommandId) -> bool {
-    let (id, number_of) = (SessionId::new(Index::new(session)), hamok::Sequence::new);
+    let (id, number_of) = (SessionId::new(Index::new(session)), hamok::embedding::Sequence::new);
     request.clone().in_session(id, number_of(number), number_of(below)) == *request
         || id_of(request).is_some_and(|id| id[..2] == [session, number])
 }

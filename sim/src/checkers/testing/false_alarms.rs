@@ -1,10 +1,10 @@
 //! Correct runs that a checker has rejected. Each test asserts that its group reaches the situation.
 
-use hamok::events::Diagnostic;
-use hamok::{
-    Bytes, Call, Config, DropReason, Event, Incarnation, Input, MemberChange, NodeId, Outcome,
-    Output, Peer, RequestId, Role, Ticks, Unknown, change_members, transfer_leadership,
-};
+use hamok::codecs::Bytes;
+use hamok::embedding::{Incarnation, Input, Outcome, Output, Peer, RequestId};
+use hamok::events::{Diagnostic, DropReason, Event};
+use hamok::operating::{MemberChange, Role, change_members, transfer_leadership};
+use hamok::{Call, Config, NodeId, Ticks, Unknown};
 
 use super::group::Group;
 use super::recording::{RecordedEvent, RecordedStep, Recording};
@@ -31,7 +31,7 @@ impl Group {
     }
 
     fn outcome(&self, id: RequestId) -> Option<&Outcome> {
-        self.replies.get(&id).map(hamok::Reply::outcome)
+        self.replies.get(&id).map(hamok::embedding::Reply::outcome)
     }
 
     #[track_caller]
@@ -182,7 +182,7 @@ fn a_deposed_leader_may_choose_a_successor_that_leads_with_a_low_priority() {
 
         let step = group.recording.find_step(|step| step.after.transferring_to.is_some());
         let successor = step.nodes.get_mut(&step.after.transferring_to.unwrap()).unwrap();
-        successor.config.priority = hamok::Priority::Low;
+        successor.config.priority = hamok::embedding::Priority::Low;
         successor.status.as_mut().unwrap().role = role;
 
         let result = group.recording.replay(&mut SilentMembers::default());

@@ -2,10 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hamok::{
-    Bootstrap, Call, Collection, Config, Envelope, Incarnation, Input, Map, Node, NodeId, Outcome,
-    Output, RemoteResult, Reply, RequestId, Role, Status, Stored, Ticket, Ticks, Write,
+use hamok::embedding::{
+    Bootstrap, Envelope, Incarnation, Input, Outcome, Output, Reply, RequestId, Stored, Ticket,
+    Write,
 };
+use hamok::operating::{Role, Status};
+use hamok::stores::RemoteResult;
+use hamok::{Call, Collection, Config, Map, Node, NodeId, Ticks};
 
 use super::recording::{Nodes, RecordedEvent, RecordedStep, Recording};
 use crate::collections::{CallResult, MapOperation, Operation};

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use hamok::{Configuration, Envelope, Input, NodeId, Output, Role, Status, Stored};
+use hamok::NodeId;
+use hamok::embedding::{Envelope, Input, Output, Stored};
+use hamok::operating::{Configuration, Role, Status};
 
 use crate::checkers::steps;
 use crate::history::History;
@@ -67,7 +69,7 @@ impl Recording {
         })
     }
 
-    pub(crate) fn remote_calls(&self) -> impl Iterator<Item = &hamok::RemoteCall> {
+    pub(crate) fn remote_calls(&self) -> impl Iterator<Item = &hamok::stores::RemoteCall> {
         let outputs = self.steps().flat_map(|step| &step.outputs);
         outputs
             .filter_map(|output| if let Output::Remote(call) = output { Some(call) } else { None })

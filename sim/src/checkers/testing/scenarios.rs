@@ -1,9 +1,8 @@
 //! What happens in the recorded groups.
 
-use hamok::{
-    Config, Map, MemberChange, NodeId, RemoteAnswer, RemoteMap, RemoteOutcome, RemoteResult,
-    StoreError, Ticks, change_members, join, leave, transfer_leadership,
-};
+use hamok::operating::{MemberChange, change_members, join, leave, transfer_leadership};
+use hamok::stores::{RemoteAnswer, RemoteOutcome, RemoteResult, StoreError};
+use hamok::{Config, Map, NodeId, RemoteMap, Ticks};
 
 use super::group::Group;
 use super::recording::Recording;

@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use crate::setup::FastMap;
-use hamok::{Identity, NodeId};
+use hamok::NodeId;
+use hamok::embedding::Identity;
 
 /// All events that were sent, and who received them.
 #[derive(Debug, Default)]
@@ -103,7 +104,7 @@ impl Deliveries {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Incarnation, Life, Peer};
+    use hamok::embedding::{Incarnation, Life, Peer};
 
     use super::*;
 

@@ -1,6 +1,8 @@
 //! The requests that the emitter tasks send.
 
-use hamok::{Call, Delivered, Emitter, Request, Ticket};
+use hamok::embedding::{Request, Ticket};
+use hamok::results::Delivered;
+use hamok::{Call, Emitter};
 
 use crate::setup::Rng;
 use crate::setup::parts_of;

@@ -5,7 +5,7 @@ use std::io::{self, Seek};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use hamok_sim::Stopwatch;
+use hamok_sim::searches::Stopwatch;
 
 use crate::command::output::{Error, RealTime};
 use crate::command::signals::{catch, is_interrupted};

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use hamok_sim::Exploration;
+use hamok_sim::searches::Exploration;
 use serde_json::Value;
 
 use super::measurement::Time;

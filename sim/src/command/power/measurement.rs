@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use hamok_sim::RunSize;
+use hamok_sim::searches::RunSize;
 use serde::{Deserialize, Serialize};
 
 /// How easily the simulator detects a planted bug.

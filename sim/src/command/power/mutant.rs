@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use hamok_sim::deployments::ServerProfile;
+use hamok_sim::internal::deployments::ServerProfile;
 
 use crate::command::output::Error;
 

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use hamok_sim::deployments::ServerProfile;
+use hamok_sim::internal::deployments::ServerProfile;
 
 use super::child;
 use super::measurement::{Detection, Measurement, Smallest};

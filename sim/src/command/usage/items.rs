@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use hamok_sim::Usage;
+use hamok_sim::searches::Usage;
 
 use crate::command::output::Error;
 

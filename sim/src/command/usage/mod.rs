@@ -7,7 +7,7 @@ mod items;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use hamok_sim::Usage;
+use hamok_sim::searches::Usage;
 
 use self::items::Items;
 use super::output::{Error, Exit, note};

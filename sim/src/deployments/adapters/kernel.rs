@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{Config, Input, Node, Request, RequestId};
+use hamok::embedding::{Input, Request, RequestId};
+use hamok::{Config, Node};
 use hamok_server::machine::{NodeStart, NodeStep, Trace};
 
 use super::judge::ledger::Ledger;

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{Membership, Role, Status};
+use hamok::operating::{Membership, Role, Status};
 use hamok_server::machine::Trace;
 
 use super::adapter::{Adapter, FOLDER, Launch, address_of};

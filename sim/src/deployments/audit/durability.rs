@@ -3,7 +3,8 @@
 //! A node may remove confirmed entries that conflict with those of its leader. If it ends before that write is
 //! confirmed, its folder has any part of the write. So only the entries that all unconfirmed writes keep are required.
 
-use hamok::{EntryId, Index, Stored, Write};
+use hamok::embedding::{Stored, Write};
+use hamok::operating::{EntryId, Index};
 
 /// Returns the last entry of `durable` that the folder still has, whichever part of the writes has reached it.
 ///
@@ -31,14 +32,14 @@ pub(super) fn contains(log: &Stored, id: EntryId) -> bool {
 fn last_kept(durable: &Stored, mut last: EntryId, log: &Stored) -> EntryId {
     while last != durable.start() && !contains(log, last) {
         let previous = durable.entry(Index::new(last.index.get() - 1));
-        last = previous.map_or(durable.start(), hamok::Entry::id);
+        last = previous.map_or(durable.start(), hamok::internal::Entry::id);
     }
     last
 }
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Input, Output};
+    use hamok::embedding::{Input, Output};
 
     use super::*;
     use crate::checkers::testing::Recording;

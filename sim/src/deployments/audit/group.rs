@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{
-    EntryId, Identity, Input, NodeId, Output, Peer, RemoteCall, RemoteResult, Stored, Ticks, Write,
-};
+use hamok::embedding::{Identity, Input, Output, Peer, Stored, Write};
+use hamok::operating::EntryId;
+use hamok::stores::{RemoteCall, RemoteResult};
+use hamok::{NodeId, Ticks};
 use hamok_server::machine::{NodeStart, NodeStep};
 
 use super::durability::{contains, last_required};
@@ -37,14 +38,9 @@ pub(super) struct Group {
 }
 
 impl Group {
-    /// Returns the group of its first node. Returns `None` for a group that was recovered before format version 4.
-    /// Its log then continues that of another group, and changes the voters without a joint configuration.
-    pub(super) fn new(first: &NodeStart, unchecked: &BTreeSet<String>) -> Option<Self> {
+    /// Returns the group of its first node.
+    pub(super) fn new(first: &NodeStart, unchecked: &BTreeSet<String>) -> Self {
         let is_recovered = first.stored.group().is_some();
-        if is_recovered && !first.stored.entries().is_empty() {
-            return None;
-        }
-
         let mut checkers =
             for_servers(ServerGroup { is_recovered, has_clients: first.serves_clients });
         checkers.retain(|checker| !unchecked.contains(checker.invariant().code));
@@ -54,7 +50,7 @@ impl Group {
             }
         }
 
-        Some(Self {
+        Self {
             nodes: BTreeMap::new(),
             unconfirmed: BTreeMap::new(),
             certain: BTreeMap::new(),
@@ -64,7 +60,7 @@ impl Group {
             checkers,
             searches_linearization: !unchecked.contains(LINEARIZABLE.code),
             origin: is_recovered.then(|| first.stored.clone()),
-        })
+        }
     }
 
     pub(super) fn is_up(&self, id: NodeId) -> bool {

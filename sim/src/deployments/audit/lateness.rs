@@ -1,6 +1,8 @@
 //! A leader whose steps were late a moment ago may hand over, so the checkers see it with a low priority.
 
-use hamok::{Config, Input, Priority, Role};
+use hamok::Config;
+use hamok::embedding::{Input, Priority};
+use hamok::operating::Role;
 
 pub(super) struct Lateness {
     configured: Priority,

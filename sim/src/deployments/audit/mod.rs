@@ -17,10 +17,11 @@ mod lateness;
 #[cfg(test)]
 mod tests;
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Envelope, GroupId, Identity, Input, RemoteCall, RemoteResult};
+use hamok::embedding::{Envelope, Identity, Input};
+use hamok::operating::GroupId;
+use hamok::stores::{RemoteCall, RemoteResult};
 use hamok_server::machine::{NodeStart, NodeStep, Trace};
 
 use self::group::Group;
@@ -210,12 +211,7 @@ impl Audit {
         let Past { start, traces } = node.past.clone().expect("it has no group yet");
 
         self.founders.entry(id).or_insert(pid);
-        if let Entry::Vacant(entry) = self.groups.entry(id)
-            && entry.insert(Group::new(&start, &self.unchecked)).is_none()
-        {
-            self.notes
-                .push(format!("group {id} was recovered with an old format, and is not checked"));
-        }
+        self.groups.entry(id).or_insert_with(|| Some(Group::new(&start, &self.unchecked)));
 
         let is_player = self.players.contains(&pid);
         let Some(group) = self.group(id) else { return Ok(()) };

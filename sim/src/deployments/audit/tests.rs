@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hamok::{GroupId, Map, Queue, Record};
+use hamok::operating::GroupId;
+use hamok::{Map, Queue, Record};
 
 use crate::collections::{CallResult, MapOperation, Operation, QueueOperation, RecordOperation};
 use crate::deployments::spec::Spec;

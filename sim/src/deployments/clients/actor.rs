@@ -6,7 +6,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use hamok::{JobReceipt, JobTicket, Jobs, Lock, Queue};
+use hamok::results::{JobReceipt, JobTicket};
+use hamok::{Jobs, Lock, Queue};
 use hamok_app::{AppNode, LockGuard};
 
 use super::permits::Users;

@@ -6,9 +6,12 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, join_all};
+use hamok::codecs::Codec;
+use hamok::embedding::{Sequence, SessionId};
+use hamok::operating::Index;
 use hamok::{
-    Call, Codec, Collection, EncodeError, Failure, Index, Leases, Map, NotExecuted, Queue,
-    Schedule, Sequence, SessionId, Ticks, Transaction, ValueError,
+    Call, Collection, EncodeError, Failure, Leases, Map, NotExecuted, Queue, Schedule, Ticks,
+    Transaction, ValueError,
 };
 
 use super::actor::{Actor, CALLS, Owner, Task};
@@ -183,7 +186,7 @@ impl Attempts {
             14 => self.plain(VAULT.read(0)),
             15 => self.plain(Leases::<()>::new("other").open((), TIME)),
             16 => self.plain(Schedule::<u8>::new("other").after(0, TIME, Transaction::new())),
-            _ => self.plain(hamok::submit(Vec::new())),
+            _ => self.plain(hamok::embedding::submit(Vec::new())),
         }
     }
 

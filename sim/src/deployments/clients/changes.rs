@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hamok::events::MapEvent;
 use hamok::{
-    Call, Collection, Emitter, Field, Leases, Map, MapEvent, Node, Queue, Record, Ticks,
-    Transaction,
+    Call, Collection, Emitter, Field, Leases, Map, Node, Queue, Record, Ticks, Transaction,
 };
 use hamok_app::Missed;
 

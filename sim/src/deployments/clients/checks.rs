@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 
 use hamok::clients::Goodbye;
-use hamok::{Collection, JobState, Leases, Node, ViewError};
+use hamok::results::JobState;
+use hamok::{Collection, Leases, Node, ViewError};
 
 use super::actor::{JobAttempt, Owner, SEAT, WORK};
 use super::changes::{COUNTS, FILES, LINE, PASSES, PROFILE, ROOM_COUNT, ROOMS};

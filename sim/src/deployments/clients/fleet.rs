@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Bytes, Index, NodeView};
+use hamok::codecs::Bytes;
+use hamok::operating::Index;
+use hamok::views::NodeView;
 
 use super::actor::Book;
 use super::gateways::GatewayModel;

@@ -1,6 +1,6 @@
 //! Alters the frames of the client whose user is the [`FORGER`].
 
-use hamok::Bytes;
+use hamok::codecs::Bytes;
 
 use super::fleet::Fleet;
 use super::permits::FORGER;

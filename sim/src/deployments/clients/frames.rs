@@ -3,8 +3,8 @@
 use std::hash::Hasher;
 use std::time::Duration;
 
-use hamok::Bytes;
 use hamok::clients::{ClientInput, ClientOutput, GatewayInput, GatewayOutput};
+use hamok::codecs::Bytes;
 use hamok_server::Input;
 
 use super::actor::Owner;

@@ -5,7 +5,8 @@ use std::mem::take;
 use std::time::Duration;
 
 use hamok::clients::{GatewayInput, GatewayStatus, Goodbye};
-use hamok::{Denial, Index, Membership, Status};
+use hamok::operating::{Index, Membership, Status};
+use hamok::results::Denial;
 
 use super::costs;
 use super::links::Link;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hamok::Bytes;
 use hamok::clients::{ClientInput, GatewayInput};
+use hamok::codecs::Bytes;
 
 use super::permits::Permit;
 use super::protocol::Pieces;

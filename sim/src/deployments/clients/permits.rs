@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hamok::clients::{AtMost, Rights};
-use hamok::{
-    Bytes, Denial, Emitter, Index, JobReceipt, Jobs, Lock, LockRequest, Map, MapPrefix, Queue,
-};
+use hamok::codecs::Bytes;
+use hamok::operating::Index;
+use hamok::results::{Denial, JobReceipt, LockRequest};
+use hamok::{Emitter, Jobs, Lock, Map, MapPrefix, Queue};
 
 use crate::deployments::pid::Pid;
 use crate::setup::Rng;

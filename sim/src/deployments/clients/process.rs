@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hamok::clients::{Client, ClientInput, ClientOutput};
-use hamok::{Event, Index};
+use hamok::events::Event;
+use hamok::operating::Index;
 use hamok_app::{AppNode, ClientRunner, Events, Platform};
 
 use super::permits::POLITE;

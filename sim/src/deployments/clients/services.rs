@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::try_join;
-use hamok::{Collection, Failure, JobFailure, JobResult, Jobs, Pusher, Service, Ticks, Unknown};
+use hamok::results::{JobFailure, JobResult, Pusher};
+use hamok::{Collection, Failure, Jobs, Service, Ticks, Unknown};
 use hamok_app::{AskError, Job, RequestError};
 
 use super::actor::{Actor, Owner};

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use hamok::clients::{GatewayInput, Rights};
-use hamok::{Collection, Index, JobState, Map, Node, Queue};
+use hamok::operating::Index;
+use hamok::results::JobState;
+use hamok::{Collection, Map, Node, Queue};
 use hamok_app::Platform;
 use hamok_server::Input;
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use hamok::{Failure, Fence, Map, NotExecuted, Pusher, Ticks, Unknown};
+use hamok::results::Pusher;
+use hamok::{Failure, Fence, Map, NotExecuted, Ticks, Unknown};
 use hamok_app::{AppNode, Job};
 
 use super::actor::{Actor, Book, CALLS, JobAttempt, Owner, SEAT, Task, WORK};

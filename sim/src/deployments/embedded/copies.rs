@@ -1,6 +1,7 @@
 //! An export is imported whole, or not at all. A backup lists what the group has. An operator empties collections without their types.
 
-use hamok::{CollectionKind, Export, ImportError, Map, Queue, Record, clear_collection};
+use hamok::operating::{CollectionKind, Export, ImportError, clear_collection};
+use hamok::{Map, Queue, Record};
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};

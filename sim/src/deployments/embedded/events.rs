@@ -4,10 +4,9 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-use hamok::{
-    Change, Collection, Emitter, EmitterEvent, Field, Map, MapEvent, Record, RecordEvent,
-    RemoteMap, RemoteMapEvent, Request, Ticks,
-};
+use hamok::embedding::Request;
+use hamok::events::{Change, EmitterEvent, MapEvent, RecordEvent, RemoteMapEvent};
+use hamok::{Collection, Emitter, Field, Map, Record, RemoteMap, Ticks};
 use serde::{Deserialize, Serialize};
 
 use super::stage::Stage;

@@ -5,12 +5,13 @@ use std::io::ErrorKind;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use hamok::{
-    Bootstrap, Config, Incarnation, Input, Map, Node, NodeId, Outcome, Output, Request, RequestId,
-    Ticker, Ticks,
+use hamok::embedding::{
+    Bootstrap, Incarnation, Input, Outcome, Output, Request, RequestId, Ticker,
 };
+use hamok::{Config, Map, Node, NodeId, Ticks};
+use hamok_server::Error;
 use hamok_server::disk::Operation;
-use hamok_server::{Error, LogFile};
+use hamok_server::internal::LogFile;
 
 use crate::deployments::expectation::{Checked, require, same};
 use crate::deployments::folder::{Folder, Timing};

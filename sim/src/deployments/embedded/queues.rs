@@ -2,7 +2,8 @@
 
 use std::collections::VecDeque;
 
-use hamok::{Collection, NodeId, Queue, QueueEvent};
+use hamok::events::QueueEvent;
+use hamok::{Collection, NodeId, Queue};
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, same};

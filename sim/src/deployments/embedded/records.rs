@@ -2,10 +2,9 @@
 
 use std::convert::Infallible;
 
-use hamok::{
-    Cbor, Collection, EncodeError, Failure, Field, InstanceError, Record, UncheckedRecord,
-    ViewError,
-};
+use hamok::internal::UncheckedRecord;
+use hamok::results::InstanceError;
+use hamok::{Cbor, Collection, EncodeError, Failure, Field, Record, ViewError};
 use serde::{Deserialize, Serialize};
 
 use super::stage::Stage;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{
-    Failure, JobClaim, JobReceipt, Jobs, NodeId, Refusal, RequestState, Service, Ticks,
-    set_state_limit,
-};
+use hamok::embedding::JobClaim;
+use hamok::operating::set_state_limit;
+use hamok::results::{JobReceipt, RequestState};
+use hamok::{Failure, Jobs, NodeId, Refusal, Service, Ticks};
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};

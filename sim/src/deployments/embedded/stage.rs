@@ -1,6 +1,8 @@
 //! A cluster in memory, whose calls go to random nodes.
 
-use hamok::{Call, Change, Cluster, Config, Event, Failure, MemoryStore, Node, NodeId, Ticks};
+use hamok::events::{Change, Event};
+use hamok::stores::MemoryStore;
+use hamok::{Call, Cluster, Config, Failure, Node, NodeId, Ticks};
 
 use crate::deployments::expectation::Checked;
 use crate::setup::Rng;
@@ -63,7 +65,7 @@ impl Stage {
         match self.rng.below(6) {
             0 => self.cluster.restart(id),
             1 => {
-                self.cluster.call_on(id, hamok::take_snapshot())?;
+                self.cluster.call_on(id, hamok::operating::take_snapshot())?;
                 self.cluster.advance(Ticks::new(2));
                 self.cluster.restart(id);
             }

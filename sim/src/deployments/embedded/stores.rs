@@ -3,10 +3,12 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use futures_util::FutureExt;
-use hamok::{
-    Bytes, Failure, MemoryStore, PlainError, PlainPage, PlainStore, RemoteAnswer, RemoteMap,
-    RemoteOutcome, RemoteResult, StoreError, Ticks, Unknown,
+use hamok::codecs::Bytes;
+use hamok::stores::{
+    MemoryStore, PlainError, PlainPage, PlainStore, RemoteAnswer, RemoteOutcome, RemoteResult,
+    StoreError,
 };
+use hamok::{Failure, RemoteMap, Ticks, Unknown};
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};

@@ -2,9 +2,8 @@
 
 use std::fmt::Debug;
 
-use hamok::{
-    Cbor, Codec, EncodeError, Failure, Map, Postcard, Queue, Unreadable, ValueError, ViewError,
-};
+use hamok::codecs::{Codec, Postcard, Unreadable};
+use hamok::{Cbor, EncodeError, Failure, Map, Queue, ValueError, ViewError};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use hamok::events::MapEvent;
+use hamok::operating::{CollectionKind, GroupId};
 use hamok::{
-    Ascending, Cbor, Collection, CollectionKind, Descending, EncodeError, Failure, Fence,
-    FenceCheck, GroupId, Leases, Lock, Map, MapEvent, Queue, Record, RemoteMap, Schedule, Ticks,
-    Transaction, ViewError,
+    Ascending, Cbor, Collection, Descending, EncodeError, Failure, Fence, FenceCheck, Leases, Lock,
+    Map, Queue, Record, RemoteMap, Schedule, Ticks, Transaction, ViewError,
 };
 
 use super::stage::Stage;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::transfer_leadership;
+use hamok::operating::transfer_leadership;
 
 use super::evening::{Call, Evening};
 use super::watch::LOOK;

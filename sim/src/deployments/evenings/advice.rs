@@ -2,7 +2,7 @@
 //!
 //! A player with false or useless advice therefore waits until the lobby fails to settle.
 
-use hamok::ProblemKind;
+use hamok::operating::ProblemKind;
 use hamok_server::{LobbyPhase, LobbyRefusal};
 
 use super::evening::{Call, Evening, Present};

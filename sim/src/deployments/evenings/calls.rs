@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::rc::Rc;
 
-use hamok::{MemberChange, change_members};
+use hamok::operating::{MemberChange, change_members};
 use hamok_server::{Handle, Quit, RecoverError};
 
 use super::evening::{Call, Contents, Evening, PendingCall, Present, Rules};

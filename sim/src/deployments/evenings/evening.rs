@@ -6,7 +6,9 @@ use std::fmt::Display;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{GroupId, Identity, Index, Lock, Map, NodeId, Peer, Role, Status, Term};
+use hamok::embedding::{Identity, Peer};
+use hamok::operating::{GroupId, Index, Role, Status, Term};
+use hamok::{Lock, Map, NodeId};
 use hamok_server::{Handle, Invitation, LobbyStatus, MatchId, Ticket};
 
 use super::saves::Saves;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::GroupId;
+use hamok::operating::GroupId;
 
 use super::actions::Action;
 use super::evening::{Evening, Present};

@@ -7,7 +7,8 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{GroupId, Peer};
+use hamok::embedding::Peer;
+use hamok::operating::GroupId;
 use hamok_server::{KeptMatch, MatchId};
 
 use crate::deployments::workload::KEYS;
@@ -184,7 +185,8 @@ pub(super) fn keys_of(node: &hamok::Node) -> Keys {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Incarnation, NodeId};
+    use hamok::NodeId;
+    use hamok::embedding::Incarnation;
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::GroupId;
+use hamok::operating::GroupId;
 use hamok_server::{KeptMatch, LobbyPhase, MatchId, RecoverError};
 
 use super::actions::{ALL, Action};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::ProblemKind;
+use hamok::operating::ProblemKind;
 
 use super::evening::{CHAIRS, Evening, ONLINE, Present, Rules};
 use super::reach::Bound;

@@ -14,8 +14,8 @@ mod usage;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
-use hamok_server::Limits;
 use hamok_server::disk::{self, DiskJob, Done, File, Operation, Reply};
+use hamok_server::internal::Limits;
 
 use self::contents::Contents;
 use self::file_system::FileSystem;
@@ -249,8 +249,10 @@ impl Folder {
 
     /// Returns what a start would read, or `None` if there is no log.
     #[cfg(test)]
-    pub(crate) fn stored(&self) -> Option<Result<hamok::Stored, hamok::RestoreError>> {
-        self.files.bytes(File::Log).map(hamok::Stored::decode)
+    pub(crate) fn stored(
+        &self,
+    ) -> Option<Result<hamok::embedding::Stored, hamok::embedding::RestoreError>> {
+        self.files.bytes(File::Log).map(hamok::embedding::Stored::decode)
     }
 
     /// Performs an operation at once.

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::Waker;
 
-use hamok::{GroupId, Map};
+use hamok::Map;
+use hamok::operating::GroupId;
 use hamok_server::disk::DiskError;
 use hamok_server::{Error, Handle, Input, Output, Pending, Server, Settings};
 
@@ -165,7 +166,7 @@ impl Machine {
         true
     }
 
-    fn stored(&self) -> hamok::Stored {
+    fn stored(&self) -> hamok::embedding::Stored {
         self.folder.stored().expect("it has a log").expect("the log is valid")
     }
 

@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use hamok::clients::{AtMost, GatewayInput, GatewayOutput, Rights};
-use hamok::{Emitter, Failure, Map, Refusal, set_state_limit};
+use hamok::operating::set_state_limit;
+use hamok::{Emitter, Failure, Map, Refusal};
 
 use super::errands::Errand;
 use super::group::{Group, Process, Tuning};

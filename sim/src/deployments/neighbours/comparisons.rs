@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join};
 use hamok::clients::{AtMost, Rights};
-use hamok::{Cbor, Collection, Field, Map, Record, Transaction, UncheckedRecord};
+use hamok::internal::UncheckedRecord;
+use hamok::{Cbor, Collection, Field, Map, Record, Transaction};
 use hamok_app::AppNode;
 use serde::{Deserialize, Serialize};
 

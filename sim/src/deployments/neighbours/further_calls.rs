@@ -5,9 +5,11 @@ use std::ops::ControlFlow;
 
 use futures_util::future::join_all;
 use hamok::clients::Rights;
+use hamok::embedding::{Bootstrap, Incarnation, Reply, Update};
+use hamok::results::JobReceipt;
 use hamok::{
-    Bootstrap, Collection, Config, EncodeError, Failure, Field, Incarnation, JobReceipt, Jobs, Map,
-    NodeId, Queue, Record, Reply, Ticks, Transaction, Update,
+    Collection, Config, EncodeError, Failure, Field, Jobs, Map, NodeId, Queue, Record, Ticks,
+    Transaction,
 };
 use hamok_app::AppNode;
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use hamok::clients::Rights;
-use hamok::{Collection, Failure, Map, Membership, RunningNode};
+use hamok::operating::Membership;
+use hamok::{Collection, Failure, Map, RunningNode};
 use hamok_app::{AppNode, Caller, Pending};
 
 use super::errands::Errand;
@@ -76,14 +77,16 @@ fn check_game_loop(group: &mut Group, user: Process, moves: i64) -> Checked {
 
 /// Two parts of a program ask a removed node to join again. Both get their reply.
 async fn rejoin(node: &AppNode) -> Checked {
-    node.call(hamok::leave()).await?;
-    let joined = join(node.call(hamok::join(false)), node.call(hamok::join(true))).await;
+    node.call(hamok::operating::leave()).await?;
+    let joined =
+        join(node.call(hamok::operating::join(false)), node.call(hamok::operating::join(true)))
+            .await;
     same("the results of two calls to join", joined, (Ok(()), Ok(())))?;
 
     node.ready().await?;
     same("the role after `join(true)`", node.status().membership, Membership::Voter)?;
 
-    node.call(hamok::join(false)).await?;
+    node.call(hamok::operating::join(false)).await?;
     node.call(hamok::sync()).await?;
     same("the role of a voter after `join(false)`", node.status().membership, Membership::Voter)
 }

@@ -8,7 +8,8 @@ use futures_util::StreamExt;
 use futures_util::future::{join, join_all};
 use futures_util::stream::FuturesOrdered;
 use hamok::clients::Rights;
-use hamok::{Failure, Map, ProblemKind, RemoteMap, Ticks};
+use hamok::operating::ProblemKind;
+use hamok::{Failure, Map, RemoteMap, Ticks};
 use hamok_app::AppNode;
 
 use super::group::{Group, Process};

@@ -6,7 +6,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use hamok::{Failure, Map, MapEvent, Record};
+use hamok::events::MapEvent;
+use hamok::{Failure, Map, Record};
 use hamok_app::AppNode;
 use serde::{Deserialize, Serialize};
 

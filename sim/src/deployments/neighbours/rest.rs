@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::Problem;
+use hamok::operating::Problem;
 
 use super::group::{Cost, Group, Process};
 use super::rules::{CHEAP, EXPLAINED};

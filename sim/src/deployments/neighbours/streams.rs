@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
 use hamok::clients::Rights;
-use hamok::{
-    Ascending, Collection, Emitter, Field, Index, Map, MapEvent, Record, RecordEvent, RemoteMap,
-    RemoteMapEvent,
-};
+use hamok::events::{MapEvent, RecordEvent, RemoteMapEvent};
+use hamok::operating::Index;
+use hamok::{Ascending, Collection, Emitter, Field, Map, Record, RemoteMap};
 use hamok_app::{AppNode, Changes, Missed, Observe};
 
 use super::errands::Errand;

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use futures_util::future::try_join;
 use hamok::clients::{AtMost, Rights};
-use hamok::{Codec, Jobs, Lock, Map, Postcard, Queue, Service, Transaction};
+use hamok::codecs::{Codec, Postcard};
+use hamok::{Jobs, Lock, Map, Queue, Service, Transaction};
 use hamok_app::{AppNode, Job};
 
 use super::rules::FAIR;

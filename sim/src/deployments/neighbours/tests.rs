@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hamok::{Problem, ProblemKind};
+use hamok::operating::{Problem, ProblemKind};
 
 use super::group::Cost;
 use super::scene::Worker;

@@ -2,7 +2,9 @@
 //! and only with the expiry of the right.
 
 use hamok::clients::{AtMost, Rights};
-use hamok::{Cbor, Codec, Denial, Failure, Map, Ticks};
+use hamok::codecs::Codec;
+use hamok::results::Denial;
+use hamok::{Cbor, Failure, Map, Ticks};
 use serde::{Deserialize, Serialize};
 
 use super::errands::Errand;

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use hamok::ProblemKind::{
+use hamok::embedding::Admission;
+use hamok::operating::ProblemKind::{
     self, NoStateLimit, RemovedServer, ResultsFull, ServerNotJoined, StateFull, StateLimitTooHigh,
     StateNearLimit, StateTooLarge, TokensDiffer,
 };
-use hamok::{
-    Admission, Failure, Jobs, MemberChange, Refusal, Service, change_members, set_state_limit,
-};
+use hamok::operating::{MemberChange, change_members, set_state_limit};
+use hamok::{Failure, Jobs, Refusal, Service};
 use hamok_server::Input;
 
 use super::stage::Stage;

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use hamok::ProblemKind;
+use hamok::operating::ProblemKind;
 use hamok_server::{Bytes, Input, Invitation, LobbyKey, Output, Settings, Ticket};
 
 use super::stage::Stage;

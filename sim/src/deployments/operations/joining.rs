@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hamok::{Collection, Failure, NotExecuted, ProblemKind, Queue};
+use hamok::operating::ProblemKind;
+use hamok::{Collection, Failure, NotExecuted, Queue};
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};

@@ -6,7 +6,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::clients::GatewaySettings;
-use hamok::{Call, Lock, RequestId, Ticks};
+use hamok::embedding::RequestId;
+use hamok::{Call, Lock, Ticks};
 use hamok_server::health::{Certificate, CertificateRole};
 use hamok_server::machine::{Input, Machine, Output};
 use hamok_server::{Invitation, LobbyPhase, Settings};

@@ -1,6 +1,7 @@
 //! Pages join a group through a relay, write, and are closed. Each open page has all writes, whichever server leads.
 
-use hamok::{NodeId, transfer_leadership};
+use hamok::NodeId;
+use hamok::operating::transfer_leadership;
 
 use super::site::{Site, open_page};
 use super::stage::Stage;

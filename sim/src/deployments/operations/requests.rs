@@ -1,7 +1,7 @@
 //! The first bytes on a port for clients arrive in any parts. A browser gets its WebSocket, a load balancer the
 //! state of the server, and everything else an error.
 
-use hamok_server::http::Request;
+use hamok_server::internal::http::Request;
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};

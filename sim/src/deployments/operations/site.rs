@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{
-    Bootstrap, Config, Envelope, Incarnation, Node, NodeId, ProblemKind, RequestId, Ticks,
-};
-use hamok_server::guest::{GuestOutput, Relay};
+use hamok::embedding::{Bootstrap, Envelope, Incarnation, RequestId};
+use hamok::operating::ProblemKind;
+use hamok::{Config, Node, NodeId, Ticks};
+use hamok_server::internal::guest::{GuestOutput, Relay};
 use hamok_server::{Input, Output, Server};
 
 use crate::deployments::pid::Pid;
@@ -29,7 +29,7 @@ pub(crate) struct Site {
 
 struct Page {
     node: Node,
-    inputs: Vec<hamok::Input>,
+    inputs: Vec<hamok::embedding::Input>,
     ticked_at: Duration,
     /// What the listener of the page has not carried out.
     outputs: Vec<Output>,
@@ -94,7 +94,7 @@ impl Program for Site {
                         page.node.status().identity.peer.id,
                         "a page gets only its envelopes"
                     );
-                    page.inputs.push(hamok::Input::Receive(envelope));
+                    page.inputs.push(hamok::embedding::Input::Receive(envelope));
                 }
                 GuestOutput::Copy(_) => self.copies += 1,
             }
@@ -110,7 +110,8 @@ impl Site {
 
     /// Lets a page write a key.
     pub(crate) fn write(&mut self, number: u64, key: u64) {
-        let request = hamok::Input::Request(RequestId::new(key), request_of(KEYS.set(key, ())));
+        let request =
+            hamok::embedding::Input::Request(RequestId::new(key), request_of(KEYS.set(key, ())));
         self.page(number).inputs.push(request);
     }
 
@@ -144,7 +145,7 @@ impl Page {
     fn step(&mut self, now: Duration) -> Vec<Envelope> {
         if now >= self.ticked_at + TICK {
             self.ticked_at += TICK;
-            self.inputs.insert(0, hamok::Input::Tick(Ticks::new(1)));
+            self.inputs.insert(0, hamok::embedding::Input::Tick(Ticks::new(1)));
         }
 
         let mut outputs = Vec::new();
@@ -152,11 +153,13 @@ impl Page {
         let mut envelopes = Vec::new();
         for output in outputs {
             match output {
-                hamok::Output::Send(envelope) => envelopes.push(envelope),
-                hamok::Output::Persist(write) => {
-                    self.inputs.push(hamok::Input::Persisted(write.id()))
+                hamok::embedding::Output::Send(envelope) => envelopes.push(envelope),
+                hamok::embedding::Output::Persist(write) => {
+                    self.inputs.push(hamok::embedding::Input::Persisted(write.id()))
                 }
-                hamok::Output::Reply(_) | hamok::Output::Event(_) | hamok::Output::Remote(_) => {}
+                hamok::embedding::Output::Reply(_)
+                | hamok::embedding::Output::Event(_)
+                | hamok::embedding::Output::Remote(_) => {}
             }
         }
         envelopes

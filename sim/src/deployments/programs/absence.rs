@@ -42,7 +42,7 @@ impl Absence {
             for server in self.others(stage) {
                 if let Some(process) = stage.process(server) {
                     process.spawn("operator", async |node| {
-                        _ = node.call(hamok::take_snapshot()).await
+                        _ = node.call(hamok::operating::take_snapshot()).await
                     });
                 }
             }

@@ -7,8 +7,8 @@
 
 use std::time::Duration;
 
-use hamok::Membership;
 use hamok::clients::GatewaySettings;
+use hamok::operating::Membership;
 
 use super::absence::Absence;
 use super::date::Jump;

@@ -40,7 +40,7 @@ struct Write {
     at: Duration,
 }
 
-/// Executes a run whose plan is [that of a measurement](crate::Plan::of_measurement).
+/// Executes a run whose plan is [that of a measurement](crate::searches::Plan::of_measurement).
 #[must_use]
 pub fn measure(simulation: Simulation) -> (Report, Tally) {
     let plan = simulation.plan_or(Plan::of_measurement);

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use hamok::Term;
+use hamok::operating::Term;
 
 use super::chaos::Chaos;
 use super::machine::Machine;

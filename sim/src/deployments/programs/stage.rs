@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{Membership, Role, Status};
+use hamok::operating::{Membership, Role, Status};
 use indexmap::IndexMap;
 
 use super::client::ClientProgram;

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::Membership;
 use hamok::clients::GatewaySettings;
+use hamok::operating::Membership;
 use hamok_server::Error;
 use hamok_server::disk::DiskError;
 

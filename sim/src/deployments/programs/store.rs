@@ -1,6 +1,7 @@
 //! The faults that a test gives the store of its remote maps. By default, it has none.
 
-use hamok::{Codec, Collection, RemoteMap};
+use hamok::codecs::Codec;
+use hamok::{Collection, RemoteMap};
 
 use super::application::Application;
 use super::journal::Kind;
@@ -9,8 +10,8 @@ use crate::setup::{Fault, Stream};
 use crate::world::{KeyFault, StoreOutage};
 
 impl Application {
-    /// Puts the remote maps into a [plain store](hamok::PlainStore), in which a change may run twice. By default, the
-    /// store has a [row](hamok::RemoteRow), like those for Redis and PostgreSQL.
+    /// Puts the remote maps into a [plain store](hamok::stores::PlainStore), in which a change may run twice. By default, the
+    /// store has a [row](hamok::stores::RemoteRow), like those for Redis and PostgreSQL.
     pub fn plain_store(mut self) -> Self {
         self.description.store.is_plain = true;
         self
@@ -23,7 +24,7 @@ impl Application {
         self
     }
 
-    /// Lets the store execute [batches](hamok::RemoteBatch), and fail those with more operations than this, for good.
+    /// Lets the store execute [batches](hamok::stores::RemoteBatch), and fail those with more operations than this, for good.
     /// A plain store executes only one operation at a time.
     pub fn store_batch_limit(mut self, operations: usize) -> Self {
         self.description.store.faults.batch_limit = Some(operations);

@@ -1,7 +1,8 @@
 //! Writes CBOR (RFC 8949) as a program without the Rust types does. The forms are those that the reference of
 //! [`Cbor`](hamok::Cbor) promises to read.
 
-use hamok::{Codec, EncodeError, Shape, ValueError};
+use hamok::codecs::{Codec, Shape};
+use hamok::{EncodeError, ValueError};
 
 use super::shipment::{Remark, Shipment, Stop};
 use crate::setup::Rng;

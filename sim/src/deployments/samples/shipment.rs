@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use hamok::Bytes;
+use hamok::codecs::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::setup::Rng;

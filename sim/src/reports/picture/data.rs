@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::describe::Edit;
+use hamok::internal::describe::Edit;
 use serde_json::{Value, json};
 
 use super::causes::Causes;

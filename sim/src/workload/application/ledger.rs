@@ -5,7 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Fence, Identity, Index, JobClaim, JobFailure, JobId, JobsEvent, NodeId};
+use hamok::embedding::{Identity, JobClaim};
+use hamok::events::JobsEvent;
+use hamok::operating::Index;
+use hamok::results::JobFailure;
+use hamok::{Fence, JobId, NodeId};
 
 use crate::setup::SimTime;
 

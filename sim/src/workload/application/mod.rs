@@ -8,7 +8,10 @@ mod program;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
-use hamok::{Collection, CollectionKind, Event, NodeId, Reply};
+use hamok::embedding::Reply;
+use hamok::events::Event;
+use hamok::operating::CollectionKind;
+use hamok::{Collection, NodeId};
 
 use self::ledger::Stage;
 use self::program::{App, JOBS, LOCK};

@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join, join_all, join4, select};
-use hamok::{Failure, FenceCheck, Jobs, Lock, Map, MapEvent, NotExecuted, Unknown};
+use hamok::events::MapEvent;
+use hamok::{Failure, FenceCheck, Jobs, Lock, Map, NotExecuted, Unknown};
 use hamok_app::{Job, LockGuard, Settings};
 
 use super::ledger::{ERROR, Execution, Ledger, PANIC, Returned, Stage};

@@ -11,7 +11,9 @@ pub(super) mod versions;
 
 use std::collections::BTreeMap;
 
-use hamok::{Event, NodeId, Reply};
+use hamok::NodeId;
+use hamok::embedding::Reply;
+use hamok::events::Event;
 
 use self::rule::{Mistake, Rule};
 use super::context::Context;

@@ -1,6 +1,7 @@
 //! A rule about the contents of some collections, and the calls that must keep it true.
 
-use hamok::{Call, Node, Request};
+use hamok::embedding::Request;
+use hamok::{Call, Node};
 
 use crate::observation::Invariant;
 use crate::setup::Rng;

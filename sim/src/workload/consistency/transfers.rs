@@ -3,7 +3,8 @@
 //! No node may ever see a part of a transfer: the sum of all accounts never changes, and none is
 //! negative.
 
-use hamok::{Call, ConditionFailed, Map, Node, Queue, Results, Schedule, Ticks, Transaction};
+use hamok::results::{ConditionFailed, Results};
+use hamok::{Call, Map, Node, Queue, Schedule, Ticks, Transaction};
 
 use super::rule::{Drawn, Rule, unchecked};
 use crate::observation::Invariant;

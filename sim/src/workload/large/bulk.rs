@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok::{Ascending, Codec, Collection, Lease, Leases, Node, Postcard, Queue, Ticks};
+use hamok::codecs::{Codec, Postcard};
+use hamok::{Ascending, Collection, Lease, Leases, Node, Queue, Ticks};
 
 use super::group::{Group, Key, MAP, Model, assert_same};
 use crate::setup::Rng;
@@ -131,7 +132,7 @@ impl Contents {
             }
             (..13, Lifetime::Until(_)) => group.wait(rng.between(1, 100)),
             (..13, Lifetime::Process) => {
-                while group.call(hamok::remove_owned_entries()) {}
+                while group.call(hamok::embedding::remove_owned_entries()) {}
                 self.map.retain(|_, it| it.2 != lifetime);
             }
             (..13, Lifetime::Lease(lease)) => {

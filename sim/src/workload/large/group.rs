@@ -5,10 +5,9 @@
 use std::collections::VecDeque;
 use std::fmt::Debug;
 
-use hamok::{
-    Ascending, Bootstrap, Call, Config, Event, Incarnation, Input, Map, MapEvent, Node, NodeId,
-    Outcome, Output, Reply, Request, RequestId, Ticks,
-};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Outcome, Output, Reply, Request, RequestId};
+use hamok::events::{Event, MapEvent};
+use hamok::{Ascending, Call, Config, Map, Node, NodeId, Ticks};
 
 use crate::setup::{Rng, parts_of};
 

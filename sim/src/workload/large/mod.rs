@@ -9,8 +9,10 @@ mod bulk;
 mod group;
 mod single;
 
+use hamok::Node;
 use hamok::backup::Image;
-use hamok::{CollectionKind, GroupId, Node, Stored};
+use hamok::embedding::Stored;
+use hamok::operating::{CollectionKind, GroupId};
 
 use self::group::{Group, Model, assert_same};
 use super::context::Context;
@@ -54,7 +56,7 @@ fn grow_and_shrink(mut model: impl Model, peak: usize, rng: &mut Rng) -> bool {
         if size == peak {
             check_backup(&group.leader);
         }
-        group.call(hamok::take_snapshot());
+        group.call(hamok::operating::take_snapshot());
         for grows in [rng.chance(500_000), false, true] {
             model.change(group, rng, grows);
             let load = group.leader.status().load;

@@ -1,8 +1,8 @@
 //! The kinds without bulk calls, and the list of collections. Hundreds of calls are pending at once.
 
+use hamok::embedding::Request;
 use hamok::{
-    Collection, Emitter, Field, Jobs, Leases, Map, Node, Record, Request, Schedule, Ticks,
-    Transaction,
+    Collection, Emitter, Field, Jobs, Leases, Map, Node, Record, Schedule, Ticks, Transaction,
 };
 
 use super::group::{Group, Model, assert_same};

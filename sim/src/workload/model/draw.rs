@@ -2,10 +2,9 @@
 
 use std::fmt::Debug;
 
-use hamok::{
-    Call, Failure, Identity, JobReceipt, Lease, Node, Refusal, Reply, Request, Results, Ticks,
-    Transaction,
-};
+use hamok::embedding::{Identity, Reply, Request};
+use hamok::results::{JobReceipt, Results};
+use hamok::{Call, Failure, Lease, Node, Refusal, Ticks, Transaction};
 
 use super::state::{Allowance, Effect, State};
 use super::table::Owner;

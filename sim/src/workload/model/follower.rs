@@ -2,7 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{EntryContent, Index, Lease, LeaseEvent, MapEvent, Sequence, SessionId};
+use hamok::Lease;
+use hamok::embedding::{Sequence, SessionId};
+use hamok::events::{LeaseEvent, MapEvent};
+use hamok::internal::EntryContent;
+use hamok::operating::Index;
 
 use super::mistake::{EXPIRY, JOBS_CORRECT, LEASES_LAST, LOCK_ORDERED, Mistake, PREDICTED};
 use super::state::{Answer, Changed, Effect, State};

@@ -2,9 +2,10 @@
 
 use std::cmp::Reverse;
 
-use hamok::{
-    Call, Collection, JobClaim, JobFailure, JobId, JobReceipt, JobState, Jobs, JobsEvent, Ticks,
-};
+use hamok::embedding::JobClaim;
+use hamok::events::JobsEvent;
+use hamok::results::{JobFailure, JobReceipt, JobState};
+use hamok::{Call, Collection, JobId, Jobs, Ticks};
 
 use super::draw::{Draw, Operation, pair, pair_by};
 use super::removal::BUDGET;

@@ -2,10 +2,12 @@
 //!
 //! Other tasks also add data. So the model takes the size from the events, and predicts what follows from it.
 
-use hamok::{
-    CollectionKind, JobFailure, JobsEvent, LeaseEvent, LockEvent, MapEvent, Node, Refusal,
-    ScheduleEvent, Status, clear_collection, drop_collection,
+use hamok::events::{JobsEvent, LeaseEvent, LockEvent, MapEvent, ScheduleEvent};
+use hamok::operating::{
+    CollectionKind, Status, clear_collection, drop_collection, set_state_limit,
 };
+use hamok::results::JobFailure;
+use hamok::{Node, Refusal};
 
 use super::draw::{Draw, Operation, pair};
 use super::state::{

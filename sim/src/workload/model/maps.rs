@@ -3,7 +3,10 @@
 use std::convert::identity;
 use std::ops::RangeInclusive;
 
-use hamok::{Collection, Descending, Export, Map, MapEvent, PrefixPage};
+use hamok::events::MapEvent;
+use hamok::operating::Export;
+use hamok::results::PrefixPage;
+use hamok::{Collection, Descending, Map};
 
 use super::draw::{Draw, Operation, pair, pair_by};
 use super::state::{Changed, Key, MAPS, State};

@@ -27,7 +27,12 @@ mod views;
 
 use std::collections::BTreeMap;
 
-use hamok::{EntryContent, Event, JobReceipt, Jobs, NodeId, Reply};
+use hamok::embedding::Reply;
+use hamok::events::Event;
+use hamok::internal::EntryContent;
+use hamok::operating::take_snapshot;
+use hamok::results::JobReceipt;
+use hamok::{Jobs, NodeId};
 
 use self::draw::{Draw, Operation};
 use self::follower::{Follower, SentCall};

@@ -2,9 +2,10 @@
 
 use std::convert::identity;
 
-use hamok::{
-    Collection, Identity, Lease, LeaseEvent, Leases, Lock, LockEvent, LockRequest, Refusal,
-};
+use hamok::embedding::{Identity, end_process, remove_owned_entries};
+use hamok::events::{LeaseEvent, LockEvent};
+use hamok::results::LockRequest;
+use hamok::{Collection, Lease, Leases, Lock, Refusal};
 
 use super::draw::{Draw, Operation, pair, pair_by};
 use super::removal::BUDGET;

@@ -3,7 +3,8 @@
 use std::convert::identity;
 use std::ops::{Bound, RangeBounds};
 
-use hamok::{Descending, Map, Node, RangePage, Refusal, ViewError};
+use hamok::results::RangePage;
+use hamok::{Descending, Map, Node, Refusal, ViewError};
 
 use super::draw::{Draw, Operation, pair_by};
 use super::state::{Key, MAPS, State};

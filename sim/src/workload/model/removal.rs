@@ -2,7 +2,9 @@
 //!
 //! The order and the amount of work per entry are part of the format version, so the model has them, too.
 
-use hamok::{Identity, Lease, LeaseEvent, MapEvent, ScheduleEvent, ScheduleFailure};
+use hamok::Lease;
+use hamok::embedding::Identity;
+use hamok::events::{LeaseEvent, MapEvent, ScheduleEvent, ScheduleFailure};
 
 use super::state::{Changed, JOBS, Key, LEASES, LOCK, MAPS, SCHEDULE, State};
 use super::table::{Expiry, Owner};

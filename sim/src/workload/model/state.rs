@@ -3,11 +3,13 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use hamok::{
-    Change, Descending, Identity, Index, JobClaim, JobId, JobState, Jobs, JobsEvent, Lease,
-    LeaseEvent, Leases, Lock, LockEvent, LockRequest, Map, MapEvent, Peer, Queue, QueueEvent,
-    Refusal, Schedule, ScheduleEvent,
+use hamok::embedding::{Identity, JobClaim, Peer};
+use hamok::events::{
+    Change, JobsEvent, LeaseEvent, LockEvent, MapEvent, QueueEvent, ScheduleEvent,
 };
+use hamok::operating::Index;
+use hamok::results::{JobState, LockRequest};
+use hamok::{Descending, JobId, Jobs, Lease, Leases, Lock, Map, Queue, Refusal, Schedule};
 
 use super::table::{Now, Owner, Table};
 use crate::world::Full;

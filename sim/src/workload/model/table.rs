@@ -1,6 +1,8 @@
 //! Entries in the order of their insertion, with deadlines and owners. Simple, and not fast.
 
-use hamok::{Identity, Index, Lease};
+use hamok::Lease;
+use hamok::embedding::Identity;
+use hamok::operating::Index;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Owner {

@@ -1,9 +1,8 @@
 //! The task beside one node. It makes one call at a time in its session, and compares the reply with the model.
 
-use hamok::{
-    Index, Lease, NodeId, NotExecuted, Outcome, Refusal, Reply, Request, Sequence, SessionId,
-    Unknown, open_session, submit,
-};
+use hamok::embedding::{Outcome, Reply, Request, Sequence, SessionId, open_session, submit};
+use hamok::operating::Index;
+use hamok::{Lease, NodeId, NotExecuted, Refusal, Unknown};
 
 use super::draw::Decode;
 use super::follower::{Follower, SentCall};

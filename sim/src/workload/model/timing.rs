@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Identity, Index, Lease, NodeId, Role, Status, Term, Ticks};
+use hamok::embedding::Identity;
+use hamok::operating::{Index, Role, Status, Term};
+use hamok::{Lease, NodeId, Ticks};
 
 use super::mistake::{EXPIRY, LEASES_LAST, Mistake, PREDICTED};
 use super::state::State;

@@ -3,9 +3,11 @@
 
 use std::sync::Arc;
 
+use hamok::events::QueueEvent;
+use hamok::results::{ConditionFailed, Results};
 use hamok::{
-    Collection, Condition, ConditionFailed, Descending, Field, Jobs, Lock, Map, Queue, QueueEvent,
-    Record, Results, Schedule, Ticks, Transaction,
+    Collection, Condition, Descending, Field, Jobs, Lock, Map, Queue, Record, Schedule, Ticks,
+    Transaction,
 };
 use serde::Deserialize;
 

@@ -2,9 +2,9 @@
 
 use std::fmt::Debug;
 
-use hamok::{
-    JobCounts, JobState, Jobs, Leases, Lock, Map, Node, Queue, Record, Schedule, Status, Ticks,
-};
+use hamok::operating::Status;
+use hamok::results::{JobCounts, JobState};
+use hamok::{Jobs, Leases, Lock, Map, Node, Queue, Record, Schedule, Ticks};
 
 use super::mistake::{JOBS_CORRECT, LEASES_LAST, LOCK_ORDERED, Mistake};
 use super::state::{JOBS, Key, LEASES, LOCK, MAPS, QUEUE, RECORD, SCHEDULE, State};

@@ -11,7 +11,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{self, Wake};
 use std::time::Duration;
 
-use hamok::{Config, Event, Node, NodeId, Outcome, Reply, Request, RequestId, Ticks, Unknown};
+use hamok::embedding::{Outcome, Reply, Request, RequestId};
+use hamok::events::Event;
+use hamok::{Config, Node, NodeId, Ticks, Unknown};
 use hamok_app::{Backend, Host, Settings};
 
 use self::node::SimulatedHost;

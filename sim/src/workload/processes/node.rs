@@ -6,7 +6,9 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use hamok::{Call, Failure, Node, NodeId, NodeView, RunningNode, Status};
+use hamok::operating::Status;
+use hamok::views::NodeView;
+use hamok::{Call, Failure, Node, NodeId, RunningNode};
 use hamok_app::{AppNode, Host, Runtime};
 
 /// The handle with which a [`Program`](super::Program) uses its node.

@@ -10,7 +10,10 @@ mod trials;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok::{Event, Index, NodeId, Reply, WaitsFor};
+use hamok::NodeId;
+use hamok::embedding::{Reply, WaitsFor};
+use hamok::events::Event;
+use hamok::operating::Index;
 
 use self::trials::{Continuation, Step, TRIAL_OF_JOBS, TRIALS, Trial};
 use super::context::Context;

@@ -1,8 +1,9 @@
 //! One trial for each kind of collection, call and event. Other checkers judge the results.
 
+use hamok::embedding::{Reply, Request};
 use hamok::{
     Call, Collection, Emitter, Failure, Jobs, Leases, Lock, Map, Node, NodeId, Queue, Record,
-    RemoteMap, Reply, Request, Schedule, Ticks, Transaction,
+    RemoteMap, Schedule, Ticks, Transaction,
 };
 use serde::{Deserialize, Serialize};
 
@@ -193,9 +194,9 @@ fn lease(trial: &Trial) -> Vec<Step> {
 
 fn node_calls(trial: &Trial) -> Vec<Step> {
     vec![
-        call(trial.caller, hamok::ready()),
-        call(trial.caller, hamok::submit(vec![1])),
-        call(trial.caller, hamok::open_session()),
+        call(trial.caller, hamok::embedding::ready()),
+        call(trial.caller, hamok::embedding::submit(vec![1])),
+        call(trial.caller, hamok::embedding::open_session()),
     ]
 }
 

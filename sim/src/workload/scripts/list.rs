@@ -2,9 +2,12 @@
 
 use std::ops::Range;
 
+use hamok::embedding::{ready, submit};
+use hamok::internal::UncheckedRecord;
+use hamok::results::{Fields, Page};
 use hamok::{
-    Ascending, Cbor, Collection, Emitter, Failure, Fields, Map, Node, NotExecuted, Page, Queue,
-    Record, RemoteMap, Ticks, UncheckedRecord,
+    Ascending, Cbor, Collection, Emitter, Failure, Map, Node, NotExecuted, Queue, Record,
+    RemoteMap, Ticks, sync,
 };
 use serde::{Deserialize, Serialize};
 
@@ -226,9 +229,7 @@ fn node_calls(s: &mut Script) {
     let call = counted!(s.uses, submit(vec![1]));
     let call = counted!(s.uses, call.with_timeout(s.timeout));
     s.then(call, |s, first| {
-        s.then(hamok::submit(vec![2]), move |_, second| {
-            equal("the order", &(first < second), &true)
-        });
+        s.then(submit(vec![2]), move |_, second| equal("the order", &(first < second), &true));
         Ok(())
     });
     returns!(s, emitter.drop_collection(), false);

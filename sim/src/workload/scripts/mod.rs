@@ -9,7 +9,10 @@ mod step;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok::{CollectionKind, Event, Index, NodeId, Reply, Ticks, WaitsFor};
+use hamok::embedding::{Reply, WaitsFor};
+use hamok::events::Event;
+use hamok::operating::{CollectionKind, Index};
+use hamok::{NodeId, Ticks};
 
 use self::step::{Script, Step};
 use super::context::Context;

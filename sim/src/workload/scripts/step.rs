@@ -2,7 +2,9 @@
 
 use std::fmt::Debug;
 
-use hamok::{BulkResult, Call, Failure, Node, Refusal, Reply, Request, Ticks};
+use hamok::embedding::{Reply, Request};
+use hamok::results::BulkResult;
+use hamok::{Call, Failure, Node, Refusal, Ticks};
 
 use crate::coverage::Use;
 use crate::setup::parts_of;

@@ -1,7 +1,9 @@
 //! Takes the image of a node, and reads it as a file.
 
+use hamok::Node;
 use hamok::backup::{FileReader, Image};
-use hamok::{Node, Status, Stored};
+use hamok::embedding::Stored;
+use hamok::operating::Status;
 
 use super::listing::{Listing, equal};
 use crate::setup::Rng;

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 use hamok::backup::{Contents, Image, Item};
-use hamok::{
-    Codec, CollectionKind as Kind, EncodeError, Index, JobState, Jobs, Map, Node, Queue, Shape,
-    Ticks, ValueError,
-};
+use hamok::codecs::{Codec, Shape};
+use hamok::operating::{CollectionKind as Kind, Index};
+use hamok::results::JobState;
+use hamok::{EncodeError, Jobs, Map, Node, Queue, Ticks, ValueError};
 
 #[derive(Clone)]
 pub(super) struct Listing(pub(super) BTreeMap<String, (Kind, Option<Shape>, Vec<Item>)>);

@@ -4,11 +4,15 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use hamok::backup::Image;
+use hamok::embedding::{
+    Bootstrap, Incarnation, Input, Output, Peer, Reply, RequestId, Stored, ready,
+};
+use hamok::operating::{CollectionKind as Kind, GroupId, set_state_limit};
+use hamok::results::JobState;
+use hamok::stores::{RemoteAnswer, RemoteOutcome, RemoteResult};
 use hamok::{
-    Bootstrap, Call, CollectionKind as Kind, Config, Emitter, Failure, Fence, GroupId, Incarnation,
-    Input, JobId, JobState, Jobs, Leases, Lock, Map, Node, Output, Peer, Queue, Refusal,
-    RemoteAnswer, RemoteMap, RemoteOutcome, RemoteResult, Reply, RequestId, Schedule, Stored,
-    Ticks, Transaction, Unknown, ready, set_state_limit,
+    Call, Config, Emitter, Failure, Fence, JobId, Jobs, Leases, Lock, Map, Node, Queue, Refusal,
+    RemoteMap, Schedule, Ticks, Transaction, Unknown,
 };
 
 use super::backup::Backup;

@@ -5,7 +5,8 @@ use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{Map, Membership, Role};
+use hamok::Map;
+use hamok::operating::{Membership, Role};
 use hamok_sim::{Application, Machine, Process, Profile, Script, Simulation};
 
 use super::support::{SECOND, assert_passes};
@@ -101,7 +102,11 @@ fn a_write_takes_one_round_trip_on_each_of_three_voters_and_two_on_a_learner() {
             let demoted = followers(script, Membership::Voter)[0];
             script.run_on(demoted, async |node| {
                 let id = node.status().identity.peer.id;
-                node.retry(hamok::change_members([hamok::MemberChange::Demote(id)])).await.unwrap();
+                node.retry(hamok::operating::change_members([
+                    hamok::operating::MemberChange::Demote(id),
+                ]))
+                .await
+                .unwrap();
             });
             script.run_for(SECOND);
 

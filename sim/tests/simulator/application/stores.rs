@@ -1,7 +1,8 @@
 //! An application chooses the faults of its store.
 
 use futures_util::future::join_all;
-use hamok::{Failure, ProblemKind, RemoteMap, Ticks, Unknown};
+use hamok::operating::ProblemKind;
+use hamok::{Failure, RemoteMap, Ticks, Unknown};
 use hamok_sim::{Application, Fault, KeyFault, Machine, Process, Profile, Simulation, StoreOutage};
 
 use super::support::{SECOND, assert_fails, assert_passes, calm};

@@ -1,7 +1,7 @@
 //! Addresses that cannot work, and names with several addresses.
 
-use hamok::ProblemKind;
-use hamok_sim::deployments::{Cut, Spec, World};
+use hamok::operating::ProblemKind;
+use hamok_sim::internal::deployments::{Cut, Spec, World};
 
 use super::{MS, SECOND, newcomer};
 

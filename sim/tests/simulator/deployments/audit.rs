@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use hamok::{Lock, ProblemKind, transfer_leadership};
+use hamok::Lock;
+use hamok::operating::{ProblemKind, transfer_leadership};
 use hamok_server::Settings;
-use hamok_sim::deployments::{Pid, Spec, World};
+use hamok_sim::internal::deployments::{Pid, Spec, World};
 
 use super::{MS, SECOND, newcomer, three_with_disks};
 

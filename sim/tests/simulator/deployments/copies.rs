@@ -1,7 +1,8 @@
 //! Servers that start from copies of one data folder.
 
-use hamok::{Lock, ProblemKind};
-use hamok_sim::deployments::{Cut, Spec, World};
+use hamok::Lock;
+use hamok::operating::ProblemKind;
+use hamok_sim::internal::deployments::{Cut, Spec, World};
 
 use super::{MS, SECOND, newcomer, three_with_disks};
 

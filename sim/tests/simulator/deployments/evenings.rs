@@ -1,6 +1,6 @@
 //! Random evenings.
 
-use hamok_sim::deployments::{ServerProfile, simulate};
+use hamok_sim::internal::deployments::{ServerProfile, simulate};
 use hamok_sim::{Settings, Simulation};
 
 /// Returns the trace of an evening, which must pass.

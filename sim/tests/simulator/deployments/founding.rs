@@ -1,7 +1,8 @@
 //! One deployment becomes one group.
 
-use hamok::{Collection, Failure, NotExecuted, ProblemKind, Queue, Ticks};
-use hamok_sim::deployments::{Cut, Pid, Spec, World};
+use hamok::operating::ProblemKind;
+use hamok::{Collection, Failure, NotExecuted, Queue, Ticks};
+use hamok_sim::internal::deployments::{Cut, Pid, Spec, World};
 
 use super::{MS, SECOND, newcomer};
 

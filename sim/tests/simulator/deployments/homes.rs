@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
-use hamok::{Lock, transfer_leadership};
+use hamok::Lock;
+use hamok::operating::transfer_leadership;
 use hamok_server::Settings;
-use hamok_sim::deployments::Advertised::{ClosedPort, Nothing, Private, PrivateAndForwarded};
-use hamok_sim::deployments::{Advertised, Cut, Pid, Router, Spec, World};
+use hamok_sim::internal::deployments::Advertised::{
+    ClosedPort, Nothing, Private, PrivateAndForwarded,
+};
+use hamok_sim::internal::deployments::{Advertised, Cut, Pid, Router, Spec, World};
 
 use super::{MS, SECOND};
 

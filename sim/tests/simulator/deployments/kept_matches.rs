@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use hamok::{Lock, Map, ProblemKind};
+use hamok::operating::ProblemKind;
+use hamok::{Lock, Map};
 use hamok_server::address::NO_ADDRESS;
 use hamok_server::{Handle, LobbyChanges, LobbyPhase, LobbyStatus, MatchId, RecoverError};
-use hamok_sim::deployments::Cut;
+use hamok_sim::internal::deployments::Cut;
 
 use super::players::{Lobby, guest, host};
 use super::{MS, SECOND};

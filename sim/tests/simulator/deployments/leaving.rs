@@ -2,8 +2,8 @@
 
 use hamok::Lock;
 use hamok_app::LockGuard;
-use hamok_sim::deployments::Advertised::{Forwarded, Nothing, Private};
-use hamok_sim::deployments::{Cut, Pid, Router, Spec, World};
+use hamok_sim::internal::deployments::Advertised::{Forwarded, Nothing, Private};
+use hamok_sim::internal::deployments::{Cut, Pid, Router, Spec, World};
 
 use super::homes::lobby;
 use super::{MS, SECOND};

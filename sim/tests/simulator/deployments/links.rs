@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hamok::{Config, Map, Ticks};
-use hamok_sim::deployments::{Cut, Pid, Spec, World};
+use hamok_sim::internal::deployments::{Cut, Pid, Spec, World};
 
 use super::{MS, SECOND, as_lobby, newcomer};
 
@@ -213,7 +213,7 @@ fn a_server_whose_data_does_not_arrive_reports_it() {
     let second = world.start(Spec::new(&guest, &[host]));
     world.run_for(15 * SECOND);
     assert!(world.status(second).leader.is_some() && !world.status(second).ready);
-    world.report(second, hamok::ProblemKind::Waiting);
+    world.report(second, hamok::operating::ProblemKind::Waiting);
 }
 
 #[test]

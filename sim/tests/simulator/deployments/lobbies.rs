@@ -1,8 +1,9 @@
 //! Players who host, join, leave and recover.
 
-use hamok::{Failure, Lock, Map, ProblemKind, Unknown};
+use hamok::operating::ProblemKind;
+use hamok::{Failure, Lock, Map, Unknown};
 use hamok_server::{Command, Error, Input, Invitation, Pending, RecoverError};
-use hamok_sim::deployments::Cut;
+use hamok_sim::internal::deployments::Cut;
 
 use super::players::{Lobby, guest, host};
 use super::{MS, SECOND};

@@ -22,7 +22,7 @@ mod streams;
 use std::time::Duration;
 
 use hamok::{Config, Ticks};
-use hamok_sim::deployments::{FolderId, Pid, Spec, World};
+use hamok_sim::internal::deployments::{FolderId, Pid, Spec, World};
 
 const MS: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);

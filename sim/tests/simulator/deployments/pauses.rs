@@ -1,7 +1,8 @@
 //! Processes that step at a fixed rate, rarely, or not at all for a while.
 
-use hamok::{Lock, ProblemKind};
-use hamok_sim::deployments::{Cut, Pid, Spec, World};
+use hamok::Lock;
+use hamok::operating::ProblemKind;
+use hamok_sim::internal::deployments::{Cut, Pid, Spec, World};
 
 use super::{MS, SECOND, as_lobby, newcomer};
 

@@ -1,8 +1,8 @@
 //! The players with which tests of lobbies begin.
 
-use hamok::ProblemKind;
+use hamok::operating::ProblemKind;
 use hamok_server::{Invitation, Settings};
-use hamok_sim::deployments::{FolderId, Pid, Spec, World};
+use hamok_sim::internal::deployments::{FolderId, Pid, Spec, World};
 
 use super::{MS, SECOND};
 

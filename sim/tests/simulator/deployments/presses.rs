@@ -4,10 +4,11 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use hamok::{Map, ProblemKind};
+use hamok::Map;
+use hamok::operating::ProblemKind;
 use hamok_server::address::NO_ADDRESS;
 use hamok_server::{Handle, LobbyPhase, MatchId, RecoverError};
-use hamok_sim::deployments::{Cut, World};
+use hamok_sim::internal::deployments::{Cut, World};
 
 use super::kept_matches::{begin_switch, give_up_moves, next_day, numbers};
 use super::players::{Lobby, guest, host};

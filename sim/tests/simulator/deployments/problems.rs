@@ -1,7 +1,9 @@
 //! Servers report their problems and those of their group.
 
-use hamok::{Config, MemberChange, Peer, ProblemKind, change_members, join};
-use hamok_sim::deployments::{Spec, World};
+use hamok::Config;
+use hamok::embedding::Peer;
+use hamok::operating::{MemberChange, ProblemKind, change_members, join};
+use hamok_sim::internal::deployments::{Spec, World};
 
 use super::{SECOND, newcomer, three_with_disks};
 
@@ -127,7 +129,9 @@ fn a_group_without_a_limit_of_the_state_reports_that() {
         let world = &mut World::new(1);
         let spec = newcomer(world, &[]);
         let node = world.start_ready(spec);
-        world.spawn(node, async move |node| drop(node.call(hamok::set_state_limit(limit)).await));
+        world.spawn(node, async move |node| {
+            drop(node.call(hamok::operating::set_state_limit(limit)).await)
+        });
         assert_eq!(logs(world, [ProblemKind::NoStateLimit]), [limit.is_none()]);
     }
 }

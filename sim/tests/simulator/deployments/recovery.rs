@@ -1,7 +1,7 @@
 //! After a recovery, the emptied servers end up in the group of the recovered one.
 
-use hamok::ProblemKind;
-use hamok_sim::deployments::{FolderId, Pid, Spec, World};
+use hamok::operating::ProblemKind;
+use hamok_sim::internal::deployments::{FolderId, Pid, Spec, World};
 
 use super::{MS, SECOND, three_with_disks};
 

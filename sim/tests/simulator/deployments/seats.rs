@@ -1,7 +1,9 @@
 //! Servers that move, and servers that replace others.
 
-use hamok::{Cluster, Event, Ticks, transfer_leadership};
-use hamok_sim::deployments::{Spec, World};
+use hamok::events::Event;
+use hamok::operating::transfer_leadership;
+use hamok::{Cluster, Ticks};
+use hamok_sim::internal::deployments::{Spec, World};
 
 use super::{newcomer, three_with_disks};
 

@@ -1,8 +1,9 @@
 //! Random deployments.
 
-use hamok_sim::deployments::{ServerProfile, simulate};
+use hamok_sim::internal::deployments::{ServerProfile, simulate};
 use hamok_sim::reports::Picture;
-use hamok_sim::{Report, Schedule, Settings, Simulation, shrink};
+use hamok_sim::searches::{Schedule, shrink};
+use hamok_sim::{Report, Settings, Simulation};
 
 fn simulation(scenario: ServerProfile, seed: u64, steps: u64) -> Simulation {
     let mut settings = Settings::new();

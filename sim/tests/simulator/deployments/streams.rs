@@ -3,9 +3,10 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use hamok::{Config, Event, Map, MapEvent};
+use hamok::events::{Event, MapEvent};
+use hamok::{Config, Map};
 use hamok_sim::Missed;
-use hamok_sim::deployments::{Cut, Spec, World};
+use hamok_sim::internal::deployments::{Cut, Spec, World};
 
 use super::{SECOND, newcomer, three_with_disks};
 

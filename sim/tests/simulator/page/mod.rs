@@ -9,10 +9,8 @@ use std::time::Duration;
 use browser::{Browser, IS_INSTALLED};
 use hamok::Map;
 use hamok_sim::reports::Picture;
-use hamok_sim::{
-    Application, Checker, Clients, Cluster, Invariant, Profile, Report, SimTime, Simulation, Step,
-    Violation,
-};
+use hamok_sim::workloads::{Checker, Clients, Cluster, Invariant, Step};
+use hamok_sim::{Application, Profile, Report, SimTime, Simulation, Violation};
 
 /// Objects to the thirtieth log entry.
 struct Objector;

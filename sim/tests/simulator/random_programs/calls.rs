@@ -1,9 +1,11 @@
 //! Random calls on all kinds of collections, and on the group.
 
 use futures_util::future::LocalBoxFuture;
+use hamok::embedding::{RequestId, Sequence, SessionId};
+use hamok::operating::MemberChange;
 use hamok::{
-    Ascending, Call, Collection, Emitter, Jobs, Leases, Lock, Map, MemberChange, NodeId, Queue,
-    Record, RemoteMap, RequestId, Schedule, Sequence, SessionId, Ticks, Transaction,
+    Ascending, Call, Collection, Emitter, Jobs, Leases, Lock, Map, NodeId, Queue, Record,
+    RemoteMap, Schedule, Ticks, Transaction,
 };
 use hamok_sim::AppNode;
 use serde::{Deserialize, Serialize};
@@ -112,7 +114,7 @@ fn read(dice: &Dice) -> Box<dyn AnyCall> {
         RECORD.read_instance(),
         EMITTER.has_subscribers("a"),
         hamok::sync(),
-        hamok::ready(),
+        hamok::embedding::ready(),
     )
 }
 
@@ -272,7 +274,8 @@ fn collection(dice: &Dice) -> Box<dyn AnyCall> {
 
 fn manage(dice: &Dice, collection: &impl Collection) -> Box<dyn AnyCall> {
     if dice.one_in(8)
-        && let Ok(Some(clear)) = hamok::clear_collection(collection.name(), collection.kind())
+        && let Ok(Some(clear)) =
+            hamok::operating::clear_collection(collection.name(), collection.kind())
     {
         return Box::new(clear);
     }
@@ -291,12 +294,12 @@ fn manage(dice: &Dice, collection: &impl Collection) -> Box<dyn AnyCall> {
 fn process(dice: &Dice) -> Box<dyn AnyCall> {
     one_of!(
         dice,
-        hamok::submit(dice.value().into_bytes()),
-        hamok::open_session(),
-        hamok::remove_owned_entries(),
-        hamok::end_process(),
-        hamok::take_snapshot(),
-        hamok::cancel(RequestId::new(dice.below(100))),
+        hamok::embedding::submit(dice.value().into_bytes()),
+        hamok::embedding::open_session(),
+        hamok::embedding::remove_owned_entries(),
+        hamok::embedding::end_process(),
+        hamok::operating::take_snapshot(),
+        hamok::embedding::cancel(RequestId::new(dice.below(100))),
     )
 }
 
@@ -320,13 +323,16 @@ pub(super) fn administration(dice: &Dice, node: &AppNode) -> Box<dyn AnyCall> {
     let id = dice.pick(&ids);
     one_of!(
         dice,
-        hamok::leave(),
-        hamok::join(!dice.one_in(3)),
-        hamok::transfer_leadership(None),
-        hamok::transfer_leadership(Some(id)),
-        hamok::change_members([MemberChange::Remove(id)]),
-        hamok::change_members([MemberChange::Promote(id)]),
-        hamok::change_members([MemberChange::Demote(id), MemberChange::Promote(dice.pick(&ids))]),
-        hamok::set_state_limit(dice.pick(&[None, Some(0), Some(5_000), Some(u64::MAX)])),
+        hamok::operating::leave(),
+        hamok::operating::join(!dice.one_in(3)),
+        hamok::operating::transfer_leadership(None),
+        hamok::operating::transfer_leadership(Some(id)),
+        hamok::operating::change_members([MemberChange::Remove(id)]),
+        hamok::operating::change_members([MemberChange::Promote(id)]),
+        hamok::operating::change_members([
+            MemberChange::Demote(id),
+            MemberChange::Promote(dice.pick(&ids))
+        ]),
+        hamok::operating::set_state_limit(dice.pick(&[None, Some(0), Some(5_000), Some(u64::MAX)])),
     )
 }

@@ -30,7 +30,7 @@ fn all_servers_read_many_keys_in_a_row() {
 fn a_server_leaves_and_then_waits_for_a_read() {
     assert_no_alarm(async |node, server| {
         if server == 1 {
-            node.retry(hamok::leave()).await.unwrap();
+            node.retry(hamok::operating::leave()).await.unwrap();
             _ = node.call(MAP.read(0).with_timeout(Ticks::new(100_000))).await;
         }
     });
@@ -57,7 +57,7 @@ fn all_nodes_stop() {
     assert_no_alarm(async |node, server| {
         node.sleep(Duration::from_secs(server)).await;
         node.retry(MAP.set(server, "last")).await.unwrap();
-        node.call(hamok::stop()).await.unwrap();
+        node.call(hamok::embedding::stop()).await.unwrap();
     });
 }
 
@@ -66,7 +66,7 @@ fn the_state_stays_full() {
     assert_no_alarm(async |node, server| {
         node.sleep(Duration::from_secs(2)).await;
         _ = node.retry(MAP.set(server, "data")).await;
-        node.retry(hamok::set_state_limit(Some(1))).await.unwrap();
+        node.retry(hamok::operating::set_state_limit(Some(1))).await.unwrap();
     });
 }
 

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use hamok::{Collection, Sequence};
+use hamok::Collection;
+use hamok::embedding::Sequence;
 use hamok_sim::{AppNode, Job};
 
 use super::calls::{
@@ -96,7 +97,16 @@ impl Program {
             }
             Action::End if dice.one_in(20) => {
                 _ = node.wind_down(dice.time()).await;
-                self.make(node, one_of!(dice, hamok::stop(), hamok::leave(), hamok::sync())).await;
+                self.make(
+                    node,
+                    one_of!(
+                        dice,
+                        hamok::embedding::stop(),
+                        hamok::operating::leave(),
+                        hamok::sync()
+                    ),
+                )
+                .await;
             }
             Action::Administer | Action::End => node.ready().await.ok()?,
         }
@@ -214,7 +224,7 @@ impl Program {
 
     /// Makes calls in any order of their numbers. Equal numbers have equal calls, as a session requires.
     async fn session(&self, node: &AppNode, family: Family) -> Option<()> {
-        let session = node.retry(hamok::open_session()).await.ok()?;
+        let session = node.retry(hamok::embedding::open_session()).await.ok()?;
         let seed = self.dice.below(1 << 60);
 
         for position in 0..6 {

@@ -5,9 +5,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::clients::Rights;
+use hamok::events::MapEvent;
 use hamok::{
-    Cbor, Collection, Emitter, Failure, Jobs, Lock, Map, MapEvent, Queue, RemoteMap, Service,
-    Transaction,
+    Cbor, Collection, Emitter, Failure, Jobs, Lock, Map, Queue, RemoteMap, Service, Transaction,
 };
 use hamok_sim::{Application, Machine, Process, ensure};
 use serde::{Deserialize, Serialize};

@@ -18,7 +18,7 @@ pub struct Facts {
     pub now: u64,
     /// The number of the first update that waits. Later updates have higher numbers.
     pub first: Option<u64>,
-    /// Whether the process sees any place in the [queue](crate::update_parts::Queue). A client sees none.
+    /// Whether the process sees any place in the [queue](crate::internal::update_parts::Queue). A client sees none.
     pub sees_queue: bool,
     /// Where the place is with which the line has last [joined](Output::Join).
     pub standing: Standing,
@@ -138,7 +138,7 @@ pub enum Output {
         /// The time after which the group removes it.
         lifetime: u64,
     },
-    /// Request the [lock](crate::update_parts::Subject::turns) of release 0.1.5 for this place.
+    /// Request the [lock](crate::internal::update_parts::Subject::turns) of release 0.1.5 for this place.
     Lock(u32),
     /// Remove a place. If it has requested the lock, first release that lock.
     Leave(u32),

@@ -1,4 +1,4 @@
-//! The place of a line in the [queue](crate::update_parts::Queue) of processes. The first place has the turn.
+//! The place of a line in the [queue](crate::internal::update_parts::Queue) of processes. The first place has the turn.
 //!
 //! **A silent process.** The group removes a place that is not renewed for an election timeout. So nobody needs to detect the
 //! silence, and several silent processes are awaited together. A renewal does not wait for the answer to the last one, so the

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Bytes, Index, RemoteAnswer, RemoteOperation, RemoteQuery, StagedEntries};
+use hamok::codecs::Bytes;
+use hamok::operating::Index;
+use hamok::stores::{RemoteAnswer, RemoteOperation, RemoteQuery, StagedEntries};
 use tokio_postgres::Row;
 
 use super::connection::Connection;

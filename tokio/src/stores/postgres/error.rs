@@ -5,7 +5,7 @@ use std::error::Error as _;
 use std::io;
 use std::time::Duration;
 
-use hamok::StoreError;
+use hamok::stores::StoreError;
 use rustls::CertificateError;
 use tokio_postgres::Config;
 use tokio_postgres::error::{DbError, SqlState};

@@ -26,9 +26,10 @@ mod warnings;
 use std::time::Duration;
 use std::{fmt, io};
 
-use hamok::{
-    GroupId, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome,
-    RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError, Term,
+use hamok::operating::{GroupId, Index, Term};
+use hamok::stores::{
+    RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome, RemoteQuery,
+    RemoteResult, RemoteRow, RemoteVerdict, StoreError,
 };
 use tokio::sync::Semaphore;
 use tokio::time::timeout;

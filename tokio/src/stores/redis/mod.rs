@@ -7,9 +7,11 @@ mod url;
 
 use std::{fmt, io};
 
-use hamok::{
-    Bytes, GroupId, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome,
-    RemoteQuery, RemoteRefusal, RemoteResult, StoreError, Term,
+use hamok::codecs::Bytes;
+use hamok::operating::{GroupId, Index, Term};
+use hamok::stores::{
+    RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome, RemoteQuery,
+    RemoteRefusal, RemoteResult, StoreError,
 };
 use redis::aio::MultiplexedConnection;
 use redis::{

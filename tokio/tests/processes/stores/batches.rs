@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use hamok_tokio::hamok::{
-    Call, Failure, RemoteAction, RemoteCall, RemoteMap, RemoteOutcome, RemoteResult,
-};
+use hamok_tokio::hamok::stores::{RemoteAction, RemoteCall, RemoteOutcome, RemoteResult};
+use hamok_tokio::hamok::{Call, Failure, RemoteMap};
 
 use super::clients::MAP;
 use super::contents;

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok_tokio::hamok::{
-    Call, Failure, NotExecuted, RemoteMap, RequestId, Sequence, SessionId, StoredValue, Ticket,
-    Unknown, open_session,
-};
+use hamok_tokio::hamok::embedding::{RequestId, Sequence, SessionId, Ticket, open_session};
+use hamok_tokio::hamok::results::StoredValue;
+use hamok_tokio::hamok::{Call, Failure, NotExecuted, RemoteMap, Unknown};
 
 use super::group::Group;
 

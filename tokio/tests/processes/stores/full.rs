@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use hamok_tokio::hamok::{RemoteAction, RemoteCall, RemoteOutcome, RemoteResult};
+use hamok_tokio::hamok::stores::{RemoteAction, RemoteCall, RemoteOutcome, RemoteResult};
 
 use super::clients::MAP;
 use super::group::{Group, call_until_answered};

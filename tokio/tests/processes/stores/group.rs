@@ -5,11 +5,12 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hamok_tokio::hamok::{
-    Bootstrap, Call, Config, Envelope, Failure, Incarnation, Input, Node, NodeId, Output,
-    RemoteAction, RemoteCall, RemoteResult, Reply, RequestId, Role, StoreError, Stored, Ticket,
-    Ticks,
+use hamok_tokio::hamok::embedding::{
+    Bootstrap, Envelope, Incarnation, Input, Output, Reply, RequestId, Stored, Ticket,
 };
+use hamok_tokio::hamok::operating::Role;
+use hamok_tokio::hamok::stores::{RemoteAction, RemoteCall, RemoteResult, StoreError};
+use hamok_tokio::hamok::{Call, Config, Failure, Node, NodeId, Ticks};
 
 use super::servers::Perform;
 

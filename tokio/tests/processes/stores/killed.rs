@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hamok_tokio::hamok::{Codec, Postcard};
+use hamok_tokio::hamok::codecs::{Codec, Postcard};
 use rustix::process::Signal;
 
 use super::proxies::{Held, Moment, Proxy};

@@ -32,9 +32,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 
-use hamok_tokio::hamok::{
-    RemoteAction, RemoteAnswer, RemoteCall, RemoteFence, RemoteOutcome, RemoteRefusal,
-    RemoteResult, Ticks,
+use hamok_tokio::hamok::Ticks;
+use hamok_tokio::hamok::stores::{
+    RemoteAction, RemoteAnswer, RemoteCall, RemoteFence, RemoteOutcome, RemoteRefusal, RemoteResult,
 };
 
 use self::clients::{COUNTER, Client, MAP};

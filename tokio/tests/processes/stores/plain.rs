@@ -5,9 +5,9 @@ use std::io;
 use std::sync::Mutex;
 
 use hamok_tokio::Node;
-use hamok_tokio::hamok::{
-    Bytes, Failure, PlainError, PlainPage, PlainStore, StoreError, Ticks, Unknown,
-};
+use hamok_tokio::hamok::codecs::Bytes;
+use hamok_tokio::hamok::stores::{PlainError, PlainPage, PlainStore, StoreError};
+use hamok_tokio::hamok::{Failure, Ticks, Unknown};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 

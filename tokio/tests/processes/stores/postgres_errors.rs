@@ -1,7 +1,7 @@
 //! Which errors of PostgreSQL reject a change, and which let it wait.
 
 use hamok_tokio::PostgresStore;
-use hamok_tokio::hamok::{RemoteOutcome, RemoteResult};
+use hamok_tokio::hamok::stores::{RemoteOutcome, RemoteResult};
 
 use super::probe::Probe;
 use super::servers::{Server, blocking};

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use hamok_tokio::hamok::{RemoteMap, RemoteResult};
+use hamok_tokio::hamok::RemoteMap;
+use hamok_tokio::hamok::stores::RemoteResult;
 use hamok_tokio::{PostgresStore, RemoteStore};
 use tokio::runtime::Runtime;
 

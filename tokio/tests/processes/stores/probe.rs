@@ -3,7 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use hamok_tokio::RemoteStore;
-use hamok_tokio::hamok::{RemoteCall, RemoteMap, RemoteOutcome, RemoteResult};
+use hamok_tokio::hamok::RemoteMap;
+use hamok_tokio::hamok::stores::{RemoteCall, RemoteOutcome, RemoteResult};
 
 use super::group::Group;
 use super::log::Log;

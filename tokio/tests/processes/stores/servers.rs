@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hamok_tokio::hamok::{RemoteCall, RemoteResult};
+use hamok_tokio::hamok::stores::{RemoteCall, RemoteResult};
 use hamok_tokio::{PostgresStore, RedisStore, RemoteStore};
 use tempfile::TempDir;
 use tokio_postgres::types::Type;

@@ -3,9 +3,9 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use hamok_tokio::hamok::{
-    Cluster, ProblemKind, RemoteAction, RemoteOperation, RemoteResult, Ticks,
-};
+use hamok_tokio::hamok::operating::ProblemKind;
+use hamok_tokio::hamok::stores::{RemoteAction, RemoteOperation, RemoteResult};
+use hamok_tokio::hamok::{Cluster, Ticks};
 use hamok_tokio::{Node, PostgresStore, RedisStore, RemoteStore};
 use tokio::runtime::Runtime;
 use tokio::time::{sleep, timeout};

@@ -1,6 +1,7 @@
 //! What the nodes of a lobby do, without messages. A change takes effect in one move, if the lobby has a majority.
 
-use hamok::{AdminRefusal, ChangeRefusal, NotExecuted};
+use hamok::NotExecuted;
+use hamok::operating::{AdminRefusal, ChangeRefusal};
 
 use crate::machine::lobby::io::{CallFailure, Request};
 use crate::machine::lobby::{Role, Rules};

@@ -8,7 +8,9 @@
 use std::mem;
 use std::time::Duration;
 
-use hamok::{Index, JoinRefusal, Membership, NotExecuted, Peer, RequestId, Ticks};
+use hamok::embedding::{Peer, RequestId};
+use hamok::operating::{Index, JoinRefusal, Membership};
+use hamok::{NotExecuted, Ticks};
 
 use super::log::{LEARNER, Log, Process};
 use crate::machine::io::LobbyCall;

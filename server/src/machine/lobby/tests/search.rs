@@ -6,7 +6,8 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::hash::{Hash, Hasher};
 
-use hamok::{Failure, Membership};
+use hamok::Failure;
+use hamok::operating::Membership;
 
 use super::log::LEARNER;
 use super::model::{Bounds, Game, Move, Violation, World};

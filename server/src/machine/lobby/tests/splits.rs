@@ -6,7 +6,8 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use hamok::{GroupId, Stored};
+use hamok::embedding::Stored;
+use hamok::operating::GroupId;
 
 use super::log::LEARNER;
 use super::search::fingerprint;

@@ -1,9 +1,8 @@
 //! One player, step by step.
 
-use hamok::{
-    AdminRefusal, ChangeRefusal, JoinRefusal, Membership, NotExecuted, ProblemKind, RequestId,
-    Ticks, Unknown,
-};
+use hamok::embedding::RequestId;
+use hamok::operating::{AdminRefusal, ChangeRefusal, JoinRefusal, Membership, ProblemKind};
+use hamok::{NotExecuted, Ticks, Unknown};
 
 use crate::machine::io::LobbyCall;
 use crate::machine::lobby::io::{Action, CallFailure, Event, Request, RequestNumber};

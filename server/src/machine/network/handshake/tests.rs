@@ -1,6 +1,7 @@
 //! The bytes of handshakes, and who is refused.
 
-use hamok::{GroupId, Incarnation};
+use hamok::embedding::Incarnation;
+use hamok::operating::GroupId;
 
 use super::*;
 use crate::machine::finding::Finding;
@@ -34,7 +35,7 @@ fn an_introduction_has_the_bytes_in_the_manual() {
 
 #[test]
 fn a_condition_arrives_with_and_without_a_lobby() {
-    let problem = hamok::Problem::new(hamok::ProblemKind::DiskSlow, "slow");
+    let problem = hamok::operating::Problem::new(hamok::operating::ProblemKind::DiskSlow, "slow");
     let findings = vec![Finding::new(&problem, Some("a"))];
     let condition = Some(Condition { max_snapshot_bytes: 9, findings, clients: Some(3) });
     for last_entry in [None, Some(LastEntry { term: 1, index: 2 })] {

@@ -5,7 +5,7 @@
 //! as long again. So the receiver acknowledges what it has read, which gives the sender two means:
 //!
 //! - It writes large messages in pieces, and only as fast as they arrive. The rest waits in the
-//!   sender, where [some messages](hamok::Envelope::may_overtake) overtake it. The core learns of
+//!   sender, where [some messages](hamok::embedding::Envelope::may_overtake) overtake it. The core learns of
 //!   this [backlog](hamok::Node::report_backlog), so that it does not send the messages again.
 //! - It detects silence, and opens new connections until one works. The *stream* of frames continues
 //!   there after the last acknowledged one, so a needless replacement loses nothing.

@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use hamok::{Bundle, Envelope, Ticks};
+use hamok::Ticks;
+use hamok::embedding::{Bundle, Envelope};
 
 use crate::limits::Limits;
 use crate::machine::context::Context;
@@ -189,7 +190,8 @@ impl Sizes {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use hamok::{Bootstrap, Config, Incarnation, Input, Node, NodeId};
+    use hamok::embedding::{Bootstrap, Incarnation, Input};
+    use hamok::{Config, Node, NodeId};
 
     use super::*;
 
@@ -201,9 +203,9 @@ pub(crate) mod tests {
         let mut inputs = Vec::new();
         loop {
             for output in node.step(inputs.pop().unwrap_or(Input::Tick(Ticks::new(1)))) {
-                if let hamok::Output::Persist(write) = output {
+                if let hamok::embedding::Output::Persist(write) = output {
                     inputs.push(Input::Persisted(write.id()));
-                } else if let hamok::Output::Send(envelope) = output {
+                } else if let hamok::embedding::Output::Send(envelope) = output {
                     return envelope;
                 }
             }

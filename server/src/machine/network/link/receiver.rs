@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::MAX_ENVELOPE_BYTES;
+use hamok::embedding::MAX_ENVELOPE_BYTES;
 
 use super::frame::{Frame, Kind, damaged};
 use super::window::Window;

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use hamok::{Config, Map, Node, Request, Status, Term, Ticks};
+use hamok::embedding::Request;
+use hamok::operating::{Status, Term};
+use hamok::{Config, Map, Node, Ticks};
 
 use super::rules::EXPIRES;
 use super::ticks::{generous, length};

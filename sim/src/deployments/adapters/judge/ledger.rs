@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use hamok::{GroupId, Identity, Incarnation, Index, NodeId};
+use hamok::NodeId;
+use hamok::embedding::{Identity, Incarnation};
+use hamok::operating::{GroupId, Index};
 use hamok_server::Invitation;
 
 use crate::deployments::calls::Calls;

@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{
-    Config, Envelope, Failure, Input, Node, Output, Reply, Request, RequestId, Status, Ticks,
-};
+use hamok::embedding::{Envelope, Input, Output, Reply, Request, RequestId};
+use hamok::operating::Status;
+use hamok::{Config, Failure, Node, Ticks};
 use hamok_server::machine::{NodeStart, NodeStep};
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hamok::{Config, Failure, Map, Node, Outcome, Reply, Request, RequestId, Role, Status};
+use hamok::embedding::{Outcome, Reply, Request, RequestId};
+use hamok::operating::{Role, Status};
+use hamok::{Config, Failure, Map, Node};
 
 use super::expiry::{Expiry, Progress};
 use super::ledger::{Acknowledged, Ledger, Subject};

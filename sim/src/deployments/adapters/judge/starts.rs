@@ -1,6 +1,7 @@
 //! Checks how an adapter creates its node.
 
-use hamok::{Config, Status};
+use hamok::Config;
+use hamok::operating::Status;
 
 use super::ledger::{Ledger, Promise, Subject};
 use super::rules::{INCARNATION, RESTORES};

@@ -3,7 +3,9 @@
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
-use hamok::{Fence, Lock, LockRequest, Node, Request};
+use hamok::embedding::Request;
+use hamok::results::LockRequest;
+use hamok::{Fence, Lock, Node};
 
 use super::ledger::{Grant, Ledger, Subject};
 use super::rules::ONE_HOLDER;

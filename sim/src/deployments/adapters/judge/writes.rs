@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use hamok::{Preceding, Write, WriteId};
+use hamok::embedding::{Preceding, Write, WriteId};
 
 use super::ledger::{Ledger, Subject};
 use super::rules::CONFIRMS;

@@ -3,7 +3,8 @@
 use std::ops::Deref;
 use std::panic::Location;
 
-use hamok::{Config, ConfigError, Input, NodeId, Output, Peer, RestoreError, Stored, Ticks};
+use hamok::embedding::{ConfigError, Input, Output, Peer, RestoreError, Stored};
+use hamok::{Config, NodeId, Ticks};
 use hamok_server::machine::{NodeStart, NodeStep};
 
 use crate::deployments::adapters::kernel::{if_running, with_kernel};

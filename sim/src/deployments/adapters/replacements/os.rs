@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use hamok::{Config, Incarnation, Input};
+use hamok::Config;
+use hamok::embedding::{Incarnation, Input};
 use hamok_server::Error;
 use hamok_server::disk::{DiskJob, Done, Folder};
 
@@ -25,7 +26,7 @@ use crate::deployments::adapters::system::clocks::Clocks;
 use crate::deployments::adapters::threads::park;
 
 #[derive(Debug)]
-pub struct LogFile(hamok_server::LogFile);
+pub struct LogFile(hamok_server::internal::LogFile);
 
 /// Its thread is simulated, so the disk works while the loop continues.
 #[derive(Debug)]
@@ -47,11 +48,11 @@ impl LogFile {
         let mut handles = Handles::new(folder.as_ref().to_owned());
         let perform = Box::new(move |operation: &_| handles.perform(operation));
         let (file, node) =
-            hamok_server::LogFile::open_with(folder.as_ref(), config.clone(), perform)?;
+            hamok_server::internal::LogFile::open_with(folder.as_ref(), config.clone(), perform)?;
         Ok((Self(file), Node::observed(node, config, Location::caller())))
     }
 
-    pub fn persist(&mut self, write: hamok::Write) -> Result<Input, Error> {
+    pub fn persist(&mut self, write: hamok::embedding::Write) -> Result<Input, Error> {
         self.0.persist(write)
     }
 

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
 
-use hamok::{Failure, NotExecuted, Reply, RequestId};
+use hamok::embedding::{Reply, RequestId};
+use hamok::{Failure, NotExecuted};
 use hamok_server::health::{Certificate, DiskSpace};
 use hamok_server::machine::{self, Trace};
 use hamok_server::{Error, Handle, Input, Invitation, Output, Pending, Platform, Settings};

@@ -7,8 +7,9 @@ use std::fmt::Debug;
 use std::mem::take;
 use std::time::Duration;
 
+use hamok::Node;
 use hamok::clients::{ClientInput, ClientOutput};
-use hamok::{Node, ProblemKind};
+use hamok::operating::ProblemKind;
 
 use super::dialing::{Dialing, Stage};
 use super::field;

@@ -22,7 +22,7 @@ pub(crate) enum Item {
 
 /// Encodes the messages in a notation.
 #[cfg(test)]
-pub(crate) fn frame(mut notation: &str) -> hamok::Bytes {
+pub(crate) fn frame(mut notation: &str) -> hamok::codecs::Bytes {
     let mut bytes = Vec::new();
     while let Some(message) = Item::parse(&mut notation) {
         message.encode(&mut bytes);

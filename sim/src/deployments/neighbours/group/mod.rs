@@ -14,7 +14,10 @@ use hamok::clients::{
     Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput, GatewaySettings,
     Rights,
 };
-use hamok::{Bootstrap, Bytes, Config, Incarnation, Input, Node, NodeId, Output, RemoteResult};
+use hamok::codecs::Bytes;
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output};
+use hamok::stores::RemoteResult;
+use hamok::{Config, Node, NodeId};
 use hamok_app::{AppNode, ClientRunner, Platform, Runner, Runtime, Settings};
 
 use super::scene::{Plan, User};

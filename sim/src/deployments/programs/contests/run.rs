@@ -6,8 +6,9 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
+use hamok::Collection;
 use hamok::clients::{AtMost, Rights};
-use hamok::{Collection, MemberChange, Membership, ProblemKind};
+use hamok::operating::{MemberChange, Membership, ProblemKind};
 
 use super::outcome::{Outcome, Warning};
 use super::plan::{Plan, Situation, Way};
@@ -73,7 +74,9 @@ impl<'a, 'b> Contest<'a, 'b> {
         for &learner in &followers[2..] {
             script.run_on(learner, async |node| {
                 let demote = MemberChange::Demote(node.status().identity.peer.id);
-                node.retry(hamok::change_members([demote])).await.expect("the group is calm");
+                node.retry(hamok::operating::change_members([demote]))
+                    .await
+                    .expect("the group is calm");
             });
         }
         script.run_on(leader, async |node| node.retry(BOARD.set(KEY, (0, 0))).await.is_ok());

@@ -9,11 +9,10 @@ use std::task::Waker;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use hamok::{
-    Bootstrap, Call, Config, Event, Failure, Incarnation, Input, Lock, Map, MemberChange,
-    Membership, Node, NodeId, NotExecuted, Outcome, Output, Reply, Request, RequestId, Ticks,
-    change_members,
-};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Outcome, Output, Reply, Request, RequestId};
+use hamok::events::Event;
+use hamok::operating::{MemberChange, Membership, change_members};
+use hamok::{Call, Config, Failure, Lock, Map, Node, NodeId, NotExecuted, Ticks};
 use hamok_app::{AppNode, Backend, LockGuard, Platform, Runner, Settings};
 
 use super::client::AttachedClient;

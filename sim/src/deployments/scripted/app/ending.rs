@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use hamok::NotExecuted::Stopped;
-use hamok::{Failure, JobFailure, Map, Unknown, end_process, remove_owned_entries, sync};
+use hamok::embedding::{end_process, remove_owned_entries};
+use hamok::results::JobFailure;
+use hamok::{Failure, Map, Unknown, sync};
 use hamok_app::{Backend, WoundDown};
 
 use super::bench::{

@@ -8,7 +8,9 @@ use std::rc::Rc;
 
 use futures_util::stream::LocalBoxStream;
 use futures_util::{Stream, StreamExt};
-use hamok::{Call, Collection, Event, take_snapshot};
+use hamok::events::Event;
+use hamok::operating::take_snapshot;
+use hamok::{Call, Collection};
 use hamok_app::{AppNode, Missed};
 
 use super::bench::{AppBench, POLL, SECOND, learner};

@@ -4,7 +4,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::NotExecuted::{Closed, Denied, NoLeader, Removed};
-use hamok::{Denial, Failure, Index, Lock, Outcome, Refusal, Unknown, sync};
+use hamok::embedding::Outcome;
+use hamok::operating::Index;
+use hamok::results::Denial;
+use hamok::{Failure, Lock, Refusal, Unknown, sync};
 use hamok_app::Platform;
 
 use super::bench::{

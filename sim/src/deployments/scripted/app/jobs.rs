@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use hamok::NotExecuted::{Closed, Removed, TooLarge};
-use hamok::{Call, Collection, Input, JobClaim, JobFailure, Jobs, JobsEvent, Ticks};
+use hamok::embedding::{Input, JobClaim};
+use hamok::events::JobsEvent;
+use hamok::results::JobFailure;
+use hamok::{Call, Collection, Jobs, Ticks};
 use hamok_app::Job;
 
 use super::bench::{
@@ -73,7 +76,7 @@ fn long_errors(rng: &mut Rng) {
     let too_large = TooLarge { bytes: 2, limit: 1 };
     for length in [1_000, 500, 250, 125, 62, 31, 15, 7, 3, 1, 0] {
         let held = bench.expect(queue().retry(receipt, Ticks::new(20), &"ä".repeat(length)));
-        bench.answer(&held, Some(hamok::Outcome::NotExecuted(too_large)));
+        bench.answer(&held, Some(hamok::embedding::Outcome::NotExecuted(too_large)));
     }
     assert_eq!(worker.future.output(), not_executed(too_large));
 }

@@ -3,7 +3,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use hamok::{Configuration, Failure, NodeView, Problem, Status};
+use hamok::Failure;
+use hamok::operating::{Configuration, Problem, Status};
+use hamok::views::NodeView;
 use hamok_app::Platform;
 
 #[derive(Default)]

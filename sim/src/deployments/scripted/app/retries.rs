@@ -7,7 +7,8 @@ use hamok::NotExecuted::{
     Busy, Cancelled, Closed, DiskStalled, Halted, NoGroup, NoLeader, Removed, Stopped,
     StoreUnavailable, TimedOut,
 };
-use hamok::{Call, Failure, NotExecuted, Outcome, Ticks, Unknown};
+use hamok::embedding::Outcome;
+use hamok::{Call, Failure, NotExecuted, Ticks, Unknown};
 use hamok_app::Pending;
 
 use super::bench::{

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use hamok::NotExecuted::{Closed, NoLeader};
-use hamok::{
-    Bootstrap, Event, Failure, Input, MemberRole, Problem, ProblemKind, RunningNode, Ticks,
-};
+use hamok::embedding::{Bootstrap, Input};
+use hamok::events::Event;
+use hamok::operating::{MemberRole, Problem, ProblemKind};
+use hamok::{Failure, RunningNode, Ticks};
 use hamok_app::{Caller, Pending};
 
 use super::bench::{

@@ -1,9 +1,13 @@
 //! The streams of all collections, and calls whose changes are known. `every_change.rs` compares them.
 
+use hamok::codecs::{Codec, Postcard};
+use hamok::events::{
+    EmitterEvent, JobsEvent, LeaseEvent, LockEvent, MapEvent, QueueEvent, RecordEvent,
+    RemoteMapEvent, ScheduleEvent,
+};
 use hamok::{
-    Ascending, Call, Codec, Collection, Emitter, EmitterEvent, Failure, Jobs, JobsEvent,
-    LeaseEvent, Leases, Lock, LockEvent, Map, MapEvent, Postcard, Queue, QueueEvent, Record,
-    RecordEvent, RemoteMap, RemoteMapEvent, Schedule, ScheduleEvent, Ticks, Transaction, Unknown,
+    Ascending, Call, Collection, Emitter, Failure, Jobs, Leases, Lock, Map, Queue, Record,
+    RemoteMap, Schedule, Ticks, Transaction, Unknown,
 };
 use hamok_app::AppNode;
 use serde::{Deserialize, Serialize};

@@ -1,9 +1,10 @@
 //! Streams of changes and of events.
 
 use futures_util::{FutureExt, StreamExt};
-use hamok::{
-    Collection, Emitter, Event, Index, Map, MapEvent, Record, RecordEvent, submit, take_snapshot,
-};
+use hamok::embedding::submit;
+use hamok::events::{Event, MapEvent, RecordEvent};
+use hamok::operating::{Index, take_snapshot};
+use hamok::{Collection, Emitter, Map, Record};
 use hamok_app::{Changes, Missed, Observe};
 use serde::{Deserialize, Serialize};
 
@@ -143,7 +144,7 @@ fn a_closed_collection(rng: &mut Rng) {
     }
     assert_eq!(bench.node().changes(&NUMBERS).try_take(), None);
 
-    bench.execute(hamok::stop());
+    bench.execute(hamok::embedding::stop());
     assert_eq!(streams[0].next().now_or_never(), Some(None));
 }
 

@@ -3,7 +3,9 @@
 use std::collections::VecDeque;
 
 use hamok::NotExecuted::{Busy, Closed, TimedOut};
-use hamok::{Emitter, RemoteMap, Reply, Request, Ticks, take_snapshot};
+use hamok::embedding::{Reply, Request};
+use hamok::operating::take_snapshot;
+use hamok::{Emitter, RemoteMap, Ticks};
 
 use super::bench::{
     AppBench, Called, LOCK, NUMBERS, POLL, TICK, alone, assert_between, duration, not_executed,

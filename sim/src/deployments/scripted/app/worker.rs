@@ -6,7 +6,9 @@ use std::rc::{Rc, Weak};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use hamok::{Event, JobFailure, Jobs, JobsEvent};
+use hamok::Jobs;
+use hamok::events::{Event, JobsEvent};
+use hamok::results::JobFailure;
 use hamok_app::Job;
 
 use super::bench::{AppBench, Called};

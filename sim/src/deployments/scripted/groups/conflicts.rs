@@ -1,6 +1,6 @@
 //! Of two processes with one address or one seat, the right one continues.
 
-use hamok::ProblemKind::{CopiedData, MajorityLost, SameAddress, Waiting};
+use hamok::operating::ProblemKind::{CopiedData, MajorityLost, SameAddress, Waiting};
 use hamok_server::Error;
 
 use super::stage::{GroupStage, MS, Members, SECOND, Site, reports};

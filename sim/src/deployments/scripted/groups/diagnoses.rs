@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::ProblemKind::{MajorityLost, SecondGroup, SlowNetwork, Waiting};
+use hamok::operating::ProblemKind::{MajorityLost, SecondGroup, SlowNetwork, Waiting};
 use hamok_server::Level;
 
 use super::stage::{GroupStage, MS, Members, SECOND, addresses, reports};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{ProblemKind, Role};
+use hamok::operating::{ProblemKind, Role};
 use hamok_server::{Command, Error, Input, RecoverError};
 
 use super::stage::{GroupStage, MS, Members, PROMPT};

@@ -3,7 +3,7 @@
 use std::slice::from_ref;
 use std::time::Duration;
 
-use hamok::ProblemKind::{MajorityLost, SecondGroup, UnknownSize, Waiting};
+use hamok::operating::ProblemKind::{MajorityLost, SecondGroup, UnknownSize, Waiting};
 
 use super::stage::{GroupStage, MS, Members, SECOND, addresses, reports};
 use crate::deployments::checks::{LIMITS, ONE_GROUP, REPORTS};

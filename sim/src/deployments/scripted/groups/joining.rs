@@ -3,8 +3,9 @@
 use std::slice::from_ref;
 use std::time::Duration;
 
-use hamok::ProblemKind::{self, Waiting, WrongGroup};
-use hamok::{Admission, Ticks};
+use hamok::Ticks;
+use hamok::embedding::Admission;
+use hamok::operating::ProblemKind::{self, Waiting, WrongGroup};
 
 use super::stage::{GroupStage, MS, SECOND, Site, addresses};
 use crate::deployments::checks::REPORTS;

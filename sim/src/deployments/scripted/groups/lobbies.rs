@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hamok::ProblemKind::{MajorityLost, SecondGroup, SlowNetwork, Waiting, WrongGroup};
+use hamok::operating::ProblemKind::{MajorityLost, SecondGroup, SlowNetwork, Waiting, WrongGroup};
 use hamok_server::{Error, Invitation, RecoverError, Settings};
 
 use super::stage::{GroupStage, MS, Members, SECOND, Site, addresses, problem_of, reports};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{GroupId, Problem, ProblemKind};
+use hamok::operating::{GroupId, Problem, ProblemKind};
 use hamok_server::Error;
 
 use crate::deployments::checks::{ONE_GROUP, REPORTS, STOPS};

@@ -4,8 +4,10 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use hamok::Lock;
 use hamok::clients::{GatewayInput, GatewayOutput, GatewaySettings, Goodbye};
-use hamok::{Lock, ProblemKind, Request, RequestId};
+use hamok::embedding::{Request, RequestId};
+use hamok::operating::ProblemKind;
 use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use hamok_server::machine::{Input, Machine, Output, Rejection};
 use hamok_server::{Command, RecoverError, Settings};
@@ -119,7 +121,7 @@ impl ServerStage {
     fn stop_after_leaving(&mut self, player: &Player, folder: FolderId) {
         let leaves = self.coin();
         if leaves {
-            self.request(player, 3, request_of(hamok::leave()), None);
+            self.request(player, 3, request_of(hamok::operating::leave()), None);
         }
 
         player.bare.borrow_mut().inputs.push(Input::StopAfterLeaving);
@@ -197,7 +199,7 @@ impl ServerStage {
             [Output::Reply(reply)] => {
                 reply.id() == id
                     && rejection.is_none()
-                    && matches!(reply.outcome(), hamok::Outcome::Done { .. })
+                    && matches!(reply.outcome(), hamok::embedding::Outcome::Done { .. })
             }
             _ => false,
         };

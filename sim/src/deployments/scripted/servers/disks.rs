@@ -3,7 +3,8 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use hamok::{Config, ProblemKind};
+use hamok::Config;
+use hamok::operating::ProblemKind;
 use hamok_server::disk::{File, Operation};
 use hamok_server::{Command, Input, Level};
 
@@ -205,7 +206,7 @@ impl ServerStage {
             self.world.write_bytes(pid, key, 40_000);
         }
         self.folder(folder).set_slowness(Duration::from_millis(20));
-        self.execute(pid, hamok::take_snapshot());
+        self.execute(pid, hamok::operating::take_snapshot());
         for key in 61..=80 {
             self.world.write_bytes(pid, key, 9_000);
         }

@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Waker;
 use std::time::Duration;
 
-use hamok::{Failure, Lock, NodeView, RemoteMap, Status};
+use hamok::operating::Status;
+use hamok::views::NodeView;
+use hamok::{Failure, Lock, RemoteMap};
 use hamok_server::{
     Command, Handle, Input, Output, Pending, Platform, RecoverError, Server, Settings,
 };

@@ -63,7 +63,7 @@ impl ServerStage {
     /// A link without messages is closed after a minute. A link with messages stays open.
     fn unused_links(&mut self) {
         let pids = self.voters(3, &|spec| spec.with(|settings| settings.tick *= 10));
-        self.execute(pids[0], hamok::transfer_leadership(Some(self.id(pids[1]))));
+        self.execute(pids[0], hamok::operating::transfer_leadership(Some(self.id(pids[1]))));
         self.run(2_000);
         self.begin();
         self.run(70_000);

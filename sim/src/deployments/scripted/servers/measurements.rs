@@ -1,6 +1,8 @@
 //! Findings about disk space and certificates, on both sides of each threshold, and their lines in the log.
 
-use hamok::ProblemKind::{self, CertificateExpired, CertificateExpiring, DiskNearlyFull};
+use hamok::operating::ProblemKind::{
+    self, CertificateExpired, CertificateExpiring, DiskNearlyFull,
+};
 use hamok_server::Level;
 use hamok_server::health::CertificateRole::{self, Authority, Intermediate, Operators, Own};
 use hamok_server::health::{Certificate, DiskSpace};
@@ -34,7 +36,7 @@ impl ServerStage {
         let spec = self.single().steps_per_second(10);
         let pid = self.start(spec);
         self.settle();
-        self.execute(pid, hamok::set_state_limit(None));
+        self.execute(pid, hamok::operating::set_state_limit(None));
         let certificates = [Own, Authority].map(|role| certificate(role, DAY, -1));
         self.server(pid).set_certificates(certificates.to_vec());
 
@@ -60,9 +62,9 @@ impl ServerStage {
         let notice = Act::Reports(Level::Info, ProblemKind::NoStateLimit);
         self.once("the notice about the limit", &self.times(pid, &notice), 4_000..6_500);
         for _ in 0..2 {
-            self.execute(pid, hamok::set_state_limit(Some(MIB)));
+            self.execute(pid, hamok::operating::set_state_limit(Some(MIB)));
             self.settle();
-            self.execute(pid, hamok::set_state_limit(None));
+            self.execute(pid, hamok::operating::set_state_limit(None));
             self.run(9_000);
             self.once("the notice about the limit", &self.times(pid, &notice), 4_000..6_500);
         }

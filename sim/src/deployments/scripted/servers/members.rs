@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use hamok::ProblemKind::{
+use hamok::embedding::Admission;
+use hamok::operating::ProblemKind::{
     self, MemberMissing, MembersChanging, NoLeader, RemovedServer, ServerNotJoined, TooFewServers,
 };
-use hamok::{Admission, MemberChange, change_members};
+use hamok::operating::{MemberChange, change_members};
 
 use super::stage::ServerStage;
 use crate::deployments::faults::Cut;

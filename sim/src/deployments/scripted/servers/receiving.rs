@@ -1,6 +1,7 @@
 //! What a server delivers, acknowledges and rejects of the frames that a terminal sends.
 
-use hamok::{Bootstrap, Config, Incarnation, Input, Node, NodeId, Output, Ticks};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output};
+use hamok::{Config, Node, NodeId, Ticks};
 use hamok_server::{Connection, Level};
 
 use super::stage::ServerStage;

@@ -27,7 +27,7 @@ impl ServerStage {
         self.count_copies(&site, host);
 
         // The envelopes of the first leader need no connection, and those of the second one do.
-        self.execute(other, hamok::transfer_leadership(Some(self.id(host))));
+        self.execute(other, hamok::operating::transfer_leadership(Some(self.id(host))));
         let contact = self.id(host);
         let listeners =
             [1, 2].map(|number| open_page(&mut self.world, &mut self.rng, &site, number, contact));
@@ -35,13 +35,13 @@ impl ServerStage {
         self.write_from_pages(&site, 10, 3);
         self.settle();
         self.finds(other, &[]);
-        self.execute(host, hamok::transfer_leadership(Some(self.id(other))));
+        self.execute(host, hamok::operating::transfer_leadership(Some(self.id(other))));
         self.run(1_000);
         self.write_from_pages(&site, 20, 5);
         self.run(6_000);
         self.check_pages(&site, host, other, listeners);
 
-        self.execute(host, hamok::leave());
+        self.execute(host, hamok::operating::leave());
         site.borrow_mut().relay.stop_after_leaving();
         let error = self.ending(host);
         self.same("the error after leaving", error.as_str(), "");

@@ -4,7 +4,8 @@ use std::fmt::{Debug, Display};
 use std::ops::RangeBounds;
 use std::time::Duration;
 
-use hamok::{Call, Config, NodeId, ProblemKind};
+use hamok::operating::ProblemKind;
+use hamok::{Call, Config, NodeId};
 use hamok_server::health::Finding;
 use hamok_server::{Command, Input, Level, MemberReport, Server};
 

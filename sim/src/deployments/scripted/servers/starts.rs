@@ -249,7 +249,7 @@ impl ServerStage {
         let spec = self.single().folder(folder).configure(|config| config.trailing_log_bytes = 0);
         let pid = self.start(spec);
         self.world.write_bytes(pid, 0, self.rng.between(10_000, 80_000) as usize);
-        self.execute(pid, hamok::take_snapshot());
+        self.execute(pid, hamok::operating::take_snapshot());
         self.run(500);
         self.world.stop(pid);
         folder

@@ -1,9 +1,9 @@
 //! Findings about the size of the state and its limit.
 
-use hamok::ProblemKind::{
+use hamok::operating::ProblemKind::{
     NoStateLimit, StateFull, StateLimitTooHigh, StateNearLimit, StateTooLarge,
 };
-use hamok::set_state_limit;
+use hamok::operating::set_state_limit;
 use hamok_server::Settings;
 
 use super::stage::ServerStage;
@@ -93,7 +93,7 @@ impl ServerStage {
         let pid = self.start(spec);
         self.settle();
         self.world.write_bytes(pid, 0, 30_000);
-        self.execute(pid, hamok::take_snapshot());
+        self.execute(pid, hamok::operating::take_snapshot());
         self.run(20);
         self.once("the line about a large state", &self.warned(pid, StateTooLarge), ..20);
         let text = format!("the state has {} bytes", self.world.status(pid).load.data_bytes);

@@ -33,7 +33,7 @@ impl ServerStage {
         self.same(
             "the problem with a foreign seed",
             problem,
-            Some(hamok::ProblemKind::SecondGroup),
+            Some(hamok::operating::ProblemKind::SecondGroup),
         );
         self.same("the messages for another group", status.counters.envelopes_sent, 0);
 

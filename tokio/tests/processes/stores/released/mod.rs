@@ -16,10 +16,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok_tokio::hamok::{
-    Bootstrap, Bytes, Call, Config, Incarnation, Input, Node, NodeId, Output, RemoteAnswer,
-    RemoteMap, RemoteOutcome, RemoteResult, RequestId, Stored, Ticks,
-};
+use hamok_tokio::hamok::codecs::Bytes;
+use hamok_tokio::hamok::embedding::{Bootstrap, Incarnation, Input, Output, RequestId, Stored};
+use hamok_tokio::hamok::stores::{RemoteAnswer, RemoteOutcome, RemoteResult};
+use hamok_tokio::hamok::{Call, Config, Node, NodeId, RemoteMap, Ticks};
 
 use super::clients::MAP;
 use super::servers::{Perform, Server};

@@ -1,7 +1,8 @@
 //! The application gets one typed report for each loss, and none without a loss.
 
 use hamok::clients::Rights;
-use hamok::{Collection, Denial, Failure, NotExecuted, Unknown};
+use hamok::results::Denial;
+use hamok::{Collection, Failure, NotExecuted, Unknown};
 use hamok_app::Missed;
 
 use super::member::Member;

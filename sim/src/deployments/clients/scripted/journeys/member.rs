@@ -4,7 +4,8 @@ use std::mem::take;
 use std::time::Duration;
 
 use hamok::clients::{Gateway, GatewayInput, GatewayOutput, GatewaySettings};
-use hamok::{Bootstrap, Call, Config, Incarnation, Input, Node, NodeId, Output, RequestId, Ticks};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output, RequestId};
+use hamok::{Call, Config, Node, NodeId, Ticks};
 
 pub(super) struct Member {
     pub(super) node: Node,

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use hamok::clients::Rights;
-use hamok::{Collection, JobState, Map, Ticks};
+use hamok::results::JobState;
+use hamok::{Collection, Map, Ticks};
 
 use super::script::{CALL_TIME, FILES, SECOND, WORK, any_rights, limited};
 use super::stage::{ClientStage, Promise, Server};

@@ -1,7 +1,9 @@
 //! Who gets a connection, on which terms, and for how long.
 
 use hamok::clients::{GatewayInput, Goodbye};
-use hamok::{Bootstrap, Denial, NodeId, Ticks};
+use hamok::embedding::Bootstrap;
+use hamok::results::Denial;
+use hamok::{NodeId, Ticks};
 
 use super::bench::{GatewayBench, MAP, POP, SECOND, SYNC, TICK, limited, read, trusted};
 use crate::deployments::clients::protocol::{Item, field};
@@ -219,7 +221,7 @@ fn unavailable_members(_: &mut Rng) {
     let mut bench = GatewayBench::new();
     let calling = bench.connect(&trusted());
     let pinging = bench.connect(&trusted());
-    bench.on_member(hamok::stop());
+    bench.on_member(hamok::embedding::stop());
     bench.post(calling, SYNC);
     bench.send(pinging, "[Ping 1]");
     bench.expect_goodbye(calling, Goodbye::Unavailable);

@@ -11,10 +11,12 @@ use hamok::clients::{
     AtMost, Gateway, GatewayInput, GatewayOutput, GatewaySettings, GatewayStatus, Goodbye, Rights,
     UserLimits,
 };
+use hamok::codecs::{Bytes, Codec};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Output, Reply, Request, RequestId};
+use hamok::events::Event;
 use hamok::{
-    Bootstrap, Bytes, Call, Codec, Config, Emitter, EncodeError, Event, Failure, Incarnation,
-    Input, Jobs, Lock, Map, Node, NodeId, Output, Queue, Record, RemoteMap, Reply, Request,
-    RequestId, Ticks, ValueError,
+    Call, Config, Emitter, EncodeError, Failure, Jobs, Lock, Map, Node, NodeId, Queue, Record,
+    RemoteMap, Ticks, ValueError,
 };
 
 use super::peer::Peer;

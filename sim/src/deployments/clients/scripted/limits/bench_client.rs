@@ -3,9 +3,12 @@
 use std::mem::take;
 
 use hamok::clients::{Client, ClientInput, ClientOutput, GatewayInput, Rights};
-use hamok::{
-    Call, Denial, Event, Failure, Index, NodeView, NotExecuted, Outcome, Reply, Request, RequestId,
-};
+use hamok::embedding::{Outcome, Reply, Request, RequestId};
+use hamok::events::Event;
+use hamok::operating::Index;
+use hamok::results::Denial;
+use hamok::views::NodeView;
+use hamok::{Call, Failure, NotExecuted};
 
 use super::bench::{GatewayBench, TICK};
 

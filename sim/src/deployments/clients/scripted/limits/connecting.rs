@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use hamok::Call;
 use hamok::clients::{ClientInput, ClientOutput, close_session};
-use hamok::{Call, Event, Index};
+use hamok::events::Event;
+use hamok::operating::Index;
 
 use super::bench::{JOBS, LOCK, MAP, QUEUE, value};
 use super::mock::{Awaited, COMMAND_BYTES, Mock, READ_BYTES, TICK, summary};

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use hamok::Bytes;
 use hamok::clients::{GatewayInput, Rights};
+use hamok::codecs::Bytes;
 
 use super::bench::{GatewayBench, JOBS, MANY, MAP, SECOND, SYNC, follow, limited, value, within};
 use crate::deployments::clients::costs::{STEP_WORK, work};

@@ -1,7 +1,7 @@
 //! How many requests a gateway makes while its node does not reply, and in which order.
 
 use hamok::clients::{Gateway, Goodbye};
-use hamok::{Input, Request};
+use hamok::embedding::{Input, Request};
 
 use super::bench::{BUSY, GatewayBench, POP, SECOND, SYNC, follow, limited, read, remove, trusted};
 use crate::deployments::clients::protocol::field;

@@ -4,9 +4,13 @@
 use std::collections::BTreeSet;
 use std::mem::take;
 
+use hamok::embedding::JobClaim;
+use hamok::events::Event;
+use hamok::operating::CollectionKind;
+use hamok::results::LockRequest;
 use hamok::{
-    Call, Collection, CollectionKind, Emitter, Event, Field, JobClaim, Jobs, Leases, Lock,
-    LockRequest, Map, Node, Queue, Record, RemoteMap, Schedule, Ticks, Transaction,
+    Call, Collection, Emitter, Field, Jobs, Leases, Lock, Map, Node, Queue, Record, RemoteMap,
+    Schedule, Ticks, Transaction,
 };
 
 use super::bench::{GatewayBench, trusted};
@@ -196,7 +200,9 @@ impl Mirrors {
                 claims.push(client.call(bench, JOBS.claim(2, TIME)).expect("it succeeds"))
             }
             (11..14, .., Some((receipt, _))) => client.expect(bench, JOBS.complete(receipt), None),
-            (14, ..) if rng.chance(400_000) => client.expect(bench, hamok::end_process(), None),
+            (14, ..) if rng.chance(400_000) => {
+                client.expect(bench, hamok::embedding::end_process(), None)
+            }
             _ => _ = bench.on_member(JOBS.push(rng.raw())),
         }
     }

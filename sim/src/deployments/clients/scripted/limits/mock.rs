@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use hamok::clients::{Client, ClientInput, ClientOutput};
-use hamok::{Call, Config, Reply, RequestId};
+use hamok::embedding::{Reply, RequestId};
+use hamok::{Call, Config};
 
 use super::bench::SECOND;
 use crate::deployments::clients::protocol::{ClientModel, Item, field, frame};

@@ -8,10 +8,10 @@ use std::mem::take;
 use std::time::Duration;
 
 use hamok::clients::{ClientInput, ClientOutput};
-use hamok::{
-    Call, Collection, Emitter, Index, Lease, Leases, Lock, LockRequest, Map, RequestId, Sequence,
-    SessionId, Ticks, Transaction,
-};
+use hamok::embedding::{RequestId, Sequence, SessionId};
+use hamok::operating::Index;
+use hamok::results::LockRequest;
+use hamok::{Call, Collection, Emitter, Lease, Leases, Lock, Map, Ticks, Transaction};
 
 use super::bench::GatewayBench;
 use super::mock::{Mock, TICK, TIMEOUT, summary};
@@ -164,7 +164,7 @@ impl Outcomes {
         self.last_id += 1;
         self.expected.insert(self.last_id, "Done".into());
         let (request, _) =
-            hamok::cancel(RequestId::new(id)).into_parts().expect("the call is valid");
+            hamok::embedding::cancel(RequestId::new(id)).into_parts().expect("the call is valid");
         self.mock.step(vec![ClientInput::Request(RequestId::new(self.last_id), request)]);
     }
 

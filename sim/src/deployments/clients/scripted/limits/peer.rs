@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::Bytes;
 use hamok::clients::Goodbye;
+use hamok::codecs::Bytes;
 
 use crate::deployments::clients::protocol::{Item, Pieces, field};
 

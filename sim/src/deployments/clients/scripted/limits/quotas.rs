@@ -1,7 +1,7 @@
 //! What the handle in a right determines: quotas, options, expiry and types.
 
-use hamok::Denial::{Full, NoIndex, NoRight, WrongType};
 use hamok::clients::{AtMost, Rights};
+use hamok::results::Denial::{Full, NoIndex, NoRight, WrongType};
 use hamok::{
     Cbor, Collection, Emitter, Failure, Jobs, Leases, Lock, Map, Queue, Refusal, Ticks, Transaction,
 };

@@ -1,7 +1,7 @@
 //! The rates of a user: what counts, how much, and for how long.
 
-use hamok::Denial;
 use hamok::clients::Goodbye;
+use hamok::results::Denial;
 
 use super::bench::{BUSY, GatewayBench, MAP, SECOND, follow, limited, read, remove, value};
 use crate::deployments::scripted::runner::tests;

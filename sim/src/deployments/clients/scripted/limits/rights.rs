@@ -2,10 +2,12 @@
 //! [manual](hamok::manual::rights) decides which calls are denied.
 
 use hamok::clients::Rights;
+use hamok::embedding::Request;
+use hamok::operating::{CollectionKind, Index};
+use hamok::results::{Denial, JobReceipt, LockRequest};
 use hamok::{
-    Call, Cbor, Collection, CollectionKind, Condition, Denial, Emitter, Field, Index, JobReceipt,
-    Jobs, Lease, Leases, Lock, LockRequest, Map, NotExecuted, Queue, Record, RemoteMap, Request,
-    Schedule, Ticks, Transaction,
+    Call, Cbor, Collection, Condition, Emitter, Field, Jobs, Lease, Leases, Lock, Map, NotExecuted,
+    Queue, Record, RemoteMap, Schedule, Ticks, Transaction,
 };
 
 use self::Grant::{
@@ -80,12 +82,12 @@ fn all_calls(rng: &mut Rng) {
 
     client.expect(&mut bench, hamok::sync(), None);
     client.expect(&mut bench, MAP.unfollow(), None);
-    client.expect(&mut bench, hamok::remove_owned_entries(), None);
-    client.expect(&mut bench, hamok::end_process(), None);
+    client.expect(&mut bench, hamok::embedding::remove_owned_entries(), None);
+    client.expect(&mut bench, hamok::embedding::end_process(), None);
 
     let mut of_members = Table::default();
-    of_members.call(NONE, hamok::leave());
-    of_members.call(NONE, hamok::take_snapshot());
+    of_members.call(NONE, hamok::operating::leave());
+    of_members.call(NONE, hamok::operating::take_snapshot());
     of_members.call(NONE, EMITTER.clear());
     let mut program = BenchClient::new(trusted());
     for (request, _) in of_members.0 {
@@ -190,7 +192,7 @@ impl Table {
         self.condition(&[Read("jobs"), Work], JOBS.is_valid(receipt));
         self.command(NONE, JOBS.remove(receipt.job()));
         self.command(NONE, JOBS.retry_failed(receipt.job()));
-        let clear = hamok::clear_collection("jobs", CollectionKind::Jobs);
+        let clear = hamok::operating::clear_collection("jobs", CollectionKind::Jobs);
         self.call(NONE, clear.expect("the name is short").expect("jobs can be cleared"));
     }
 
@@ -221,8 +223,8 @@ impl Table {
         self.call(NONE, LEASES.open(1, TIME));
         self.call(NONE, LEASES.renew(lease));
         self.command(NONE, LEASES.end(lease));
-        self.call(NONE, hamok::submit(b"message".to_vec()));
-        self.call(NONE, hamok::open_session());
+        self.call(NONE, hamok::embedding::submit(b"message".to_vec()));
+        self.call(NONE, hamok::embedding::open_session());
     }
 
     #[track_caller]

@@ -6,8 +6,9 @@ use std::task::Waker;
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use hamok::Failure;
 use hamok::clients::{Client, ClientInput, ClientOutput};
-use hamok::{Failure, QueueEvent};
+use hamok::events::QueueEvent;
 use hamok_app::{AppNode, ClientRunner, Missed, Platform};
 
 use super::bench::{LOCK, QUEUE, SECOND, value};

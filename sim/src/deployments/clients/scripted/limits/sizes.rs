@@ -1,7 +1,8 @@
 //! The sizes of calls, frames and contents, and the numbers of follows and commands.
 
+use hamok::Ticks;
 use hamok::clients::Goodbye;
-use hamok::{Input, Ticks};
+use hamok::embedding::Input;
 
 use super::bench::{
     BUSY, GatewayBench, JOBS, LOCK, MAP, POP, QUEUE, TOO_MANY, follow, limited, remove, trusted,
