@@ -154,10 +154,9 @@ impl Engine {
         while let Some(change) = applied.changes.pop() {
             emit(Event::Changed(change));
         }
-        for mark in machine.state().marks.at(index) {
-            if let Some(event) = event_of(mark, index, pending) {
-                emit(event);
-            }
+        let marks = machine.state().marks.at(index).iter();
+        for event in marks.filter_map(|mark| event_of(mark, index, pending)) {
+            emit(event);
         }
         if let Some(payload) = applied.message.take() {
             emit(Event::Message { index, payload });
@@ -169,11 +168,8 @@ impl Engine {
         if self.verbose {
             machine.state().report_if_full(index).into_iter().for_each(&mut emit);
             let outcome = applied.effect.as_ref().map_or(0, Effect::digest);
-            emit(Event::Diagnostic(Diagnostic::Applied {
-                entry: id,
-                digest: machine.compute_digest(),
-                outcome,
-            }));
+            let digest = machine.compute_digest();
+            emit(Event::Diagnostic(Diagnostic::Applied { entry: id, digest, outcome }));
         }
         raft.on_applied(index);
         applied.expired.iter().for_each(|session| raft.on_session_expired(*session));

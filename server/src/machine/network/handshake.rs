@@ -8,6 +8,7 @@ use std::fmt;
 use hamok::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::features::{HAS_BUNDLES, HAS_CHECKSUM, HAS_STREAMS, WANTS_TRUNK};
 use super::shared::Network;
 use super::sockets::{Socket, TooLong, write_frame};
 use crate::address::MAX_ADDRESS_BYTES;
@@ -24,18 +25,6 @@ pub const FOR_OPERATORS: &[u8] = b"hamok\x81";
 /// The last bytes of a frame with a checksum. They are found without decoding what may be damaged. No other frame
 /// ends with 0xff, since no text and no number does.
 const CHECKSUM_MARK: &[u8] = b"sum\xff";
-/// The features that announce [streams](super::link) and bundles. Release 0.1.6 uses neither without them.
-const HAS_STREAMS: u64 = 1;
-const HAS_BUNDLES: u64 = 2;
-/// The feature that announces a checksum. It reveals a frame whose end is missing or damaged.
-const HAS_CHECKSUM: u64 = 4;
-/// The feature of a player, which has [trunks](super::trunks).
-const HAS_TRUNKS: u64 = 8;
-/// The sender of an introduction asks for a trunk.
-const WANTS_TRUNK: u64 = 16;
-/// The feature of a player whose lobby takes its format version like any group. Releases up to 0.1.6 lack it.
-const IS_CURRENT_PLAYER: u64 = 32;
-pub(super) const PLAYER_FEATURES: u64 = HAS_TRUNKS | IS_CURRENT_PLAYER;
 /// The only release before 0.1.6 that sends its number.
 const OLD_RELEASE: &str = "0.1.5";
 /// The reply to the introduction of an old release. That one reports it as another version of the protocol.

@@ -12,7 +12,7 @@
 //! | `gate.rs` | whether a process that connects may use its seat |
 //! | `outgoing.rs` | keeps a connection to each receiver |
 //! | `dialing.rs`, `routes.rs`, `backoff.rs` | opens connections: how, where and when |
-//! | `handshake.rs` | the first two frames of a connection |
+//! | `handshake.rs`, `features.rs` | the first two frames of a connection, and what they announce |
 //! | `link/` | keeps messages flowing on slow and failing networks |
 //! | `trunks/`, `players.rs` | how the players of a lobby reach each other behind routers, and who reaches whom |
 //! | `old_players.rs` | shows the players of earlier releases that they need an update |
@@ -26,6 +26,7 @@ mod addresses;
 mod backoff;
 mod dialing;
 mod endpoint;
+mod features;
 mod gate;
 mod handshake;
 mod incoming;

@@ -8,7 +8,7 @@ use hamok::embedding::Envelope;
 use hamok::operating::Configuration;
 
 use super::addresses::Addresses;
-use super::handshake::PLAYER_FEATURES;
+use super::features::PLAYER_FEATURES;
 use super::players::Players;
 use super::routes::Routes;
 use super::sockets::{Sockets, tunnel_to};

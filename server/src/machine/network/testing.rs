@@ -4,7 +4,8 @@ use std::mem;
 
 use bytes::BytesMut;
 
-use super::handshake::{self, PLAYER_FEATURES};
+use super::features::PLAYER_FEATURES;
+use super::handshake;
 use super::shared::Network;
 use super::sockets::write_frame;
 use crate::machine::identity::card::Card;
