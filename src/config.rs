@@ -313,7 +313,7 @@ impl Config {
         self.max_remote_retry.get().max(3 * self.election_timeout.get())
     }
 
-    /// The latest format version of this library, for [`newest_version`](Config::latestest_version).
+    /// The latest format version of this library, for [`newest_version`](Config::newest_version).
     ///
     /// [The manual](crate::manual::upgrades#format-versions) lists what each version adds.
     pub const LATEST_VERSION: u8 = 8;

@@ -40,7 +40,7 @@ def one_line(markup: str) -> str:
 
 def lines_of(page: str) -> Iterator[str]:
     for declaration in DECLARATION.findall(page):
-        for line in text_of(declaration).splitlines():
+        for line in text_of(declaration).strip().splitlines():
             if line.strip():
                 yield line.rstrip()
 

@@ -55,10 +55,10 @@
 //!
 //! # Write a workload
 //!
-//! Implement [`Workload`] and pass it to [`check`], in a test, or to a [`Simulation`]. A workload
-//! sends requests to nodes and sets timers through its [`Context`]. It can also
-//! [replace](Context::replace) machines or [lose](Context::lose) whole groups. To check an
-//! invariant of your own, implement [`Checker`].
+//! Implement [`Workload`](workloads::Workload) and pass it to [`check`], in a test, or to a [`Simulation`]. A workload
+//! sends requests to nodes and sets timers through its [`Context`](workloads::Context). It can also
+//! [replace](workloads::Context::replace) machines or [lose](workloads::Context::lose) whole groups. To check an
+//! invariant of your own, implement [`Checker`](workloads::Checker).
 //!
 //! # Source code
 //!

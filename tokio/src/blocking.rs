@@ -34,17 +34,17 @@ use crate::node::Node;
 /// Guards have `blocking_release`, and streams have `blocking_next`. A test with paused time must not
 /// use these methods on its main thread, since the node runs there.
 impl Node {
-    /// Like [`ready`](Self::ready), but blocks the thread.
+    /// Like [`ready`](crate::AppNode::ready), but blocks the thread.
     pub fn blocking_ready(&self) -> Result<(), Failure> {
         block_on(self.ready())
     }
 
-    /// Like [`call`](Self::call), but blocks the thread.
+    /// Like [`call`](crate::AppNode::call), but blocks the thread.
     pub fn blocking_call<R>(&self, call: Call<R>) -> Result<R, Failure> {
         block_on(self.call(call))
     }
 
-    /// Like [`retry`](Self::retry), but blocks the thread.
+    /// Like [`retry`](crate::AppNode::retry), but blocks the thread.
     pub fn blocking_retry<R>(&self, call: Call<R>) -> Result<R, Failure> {
         block_on(self.retry(call))
     }
@@ -74,7 +74,7 @@ impl Node {
         block_on(self.next_value(queue))
     }
 
-    /// Like [`lock`](Self::lock), but blocks the thread.
+    /// Like [`lock`](crate::AppNode::lock), but blocks the thread.
     #[track_caller]
     pub fn blocking_lock<T, C: Codec<T>>(
         &self,
@@ -94,7 +94,7 @@ impl Node {
         block_on(self.try_lock(lock, value))
     }
 
-    /// Like [`work`](Self::work), but blocks the thread.
+    /// Like [`work`](crate::AppNode::work), but blocks the thread.
     pub fn blocking_work<T, C: Codec<T>, E: Display>(
         &self,
         jobs: &Jobs<T, C>,

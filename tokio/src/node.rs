@@ -169,7 +169,7 @@ impl Node {
     /// then transfers its leadership, so that the group continues without an election timeout. Pops that are
     /// under way get their values while the group responds. Other pending calls fail.
     ///
-    /// Await it before `main` returns. [`LockGuard::lost`] returns when the shutdown begins.
+    /// Await it before `main` returns. [`LockGuard::lost`](crate::LockGuard::lost) returns when the shutdown begins.
     /// If a recovery has replaced this node, this stops the next one, unless [`recover`](Node::recover) has returned it.
     ///
     /// # Errors

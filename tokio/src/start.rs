@@ -37,7 +37,7 @@ struct Starting {
 ///
 /// A node needs a [`data_dir`](Builder::data_dir) or [`in_memory`](Builder::in_memory). All other settings are optional.
 impl Builder {
-    /// Starts the node on its [thread](crate#threads). Await [`AppNode::ready`] before you use its data.
+    /// Starts the node on its [thread](crate#threads). Await [`ready`](crate::AppNode::ready) before you use its data.
     ///
     /// The node first [checks](crate::identity) that no other process has its address or a copy of
     /// its data. That takes 1.5 seconds if packets to a seed or a member are lost.
