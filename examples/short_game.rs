@@ -116,7 +116,7 @@ fn draw(node: &Node, phase: LobbyPhase) -> String {
         LobbyPhase::Playing => return draw_match(node),
         LobbyPhase::Joining | LobbyPhase::Replaced => "joining",
         LobbyPhase::Refused(LobbyRefusal::Full) => "the game is full",
-        LobbyPhase::Refused(LobbyRefusal::WrongVersion) => "update the game to join",
+        LobbyPhase::Refused(LobbyRefusal::WrongVersion) => "all players need the latest game",
         LobbyPhase::Refused(_) => "this game does not admit you; ask for a new invitation",
         LobbyPhase::Reconnecting => "reconnecting",
         LobbyPhase::Stranded { can_recover: true } => {

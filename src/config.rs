@@ -315,7 +315,7 @@ impl Config {
 
     /// The latest format version of this library, for [`newest_version`](Config::newest_version).
     ///
-    /// [The manual](crate::manual::upgrades#format-versions) lists what each version adds.
+    /// [The manual](crate::manual::upgrades#format-versions) describes when a group switches to it.
     pub const LATEST_VERSION: u8 = 8;
 
     /// Creates a configuration with default values and the latest format version.

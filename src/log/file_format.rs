@@ -15,7 +15,7 @@
 //!
 //! | kind | meaning |
 //! |---|---|
-//! | 1 | *Unmarked.* Images have only this kind, and so have the appends of releases up to 0.1.3, and of their groups. |
+//! | 1 | *Unmarked.* Images have only this kind, and so have the appends of releases up to 0.1.6 below format version 6. |
 //! | 6 | *Marked.* All bytes before the frame were durable when it was appended. |
 //! | 7 | *Marked.* The frame shares its sync with the frame before it. |
 //! | 14, 15 | Like 6 and 7, but the body is *padded*: the byte 255 follows each 128 bytes, and the rest. |

@@ -1,6 +1,6 @@
 //! A running group has format version 8 or later, and an older one switches to it before its first call.
 
-use hamok::embedding::{Bootstrap, ConfigError, Request};
+use hamok::embedding::{Bootstrap, ConfigError, Priority, Request};
 use hamok::operating::{MemberChange, ProblemKind, change_members, transfer_leadership};
 use hamok::{Config, Failure, Map, Node, NodeId, NotExecuted};
 
@@ -132,6 +132,22 @@ fn an_upgraded_leader_hands_over_to_an_older_voter() {
     assert_eq!(group.leader(), 2);
     group.run(30);
     assert_eq!(group.leader(), 1);
+}
+
+#[test]
+fn an_upgraded_leader_does_not_hand_over_to_an_older_voter_that_would_hand_back() {
+    let mut group = old_group();
+    upgrade(&mut group, 1, |config| {
+        accept_only_version_1(config);
+        config.priority = Priority::Low;
+    });
+    upgrade(&mut group, 2, |_| {});
+    upgrade(&mut group, 3, |_| {});
+    group.run(100);
+
+    let term = group.status(2).term;
+    group.run(200);
+    assert_eq!(group.status(2).term, term);
 }
 
 #[test]

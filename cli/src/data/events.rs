@@ -76,8 +76,6 @@ impl Subscribe {
             // The subscription of a client has no metadata.
             connection.call(emitter.subscribe(event, Data(Vec::new()))).await?;
         } else {
-            // Before format version 5, a follower misses events silently, but the subscription to a name is refused.
-            connection.call(emitter.subscribe("any", Data(Vec::new()))).await?;
             connection.call(emitter.follow()).await?;
         }
         console.note("Subscribed.");

@@ -120,7 +120,7 @@ impl fmt::Display for LobbyPhase {
             Self::Joining | Self::Replaced => "joining",
             Self::Refused(LobbyRefusal::Full) => "the game is full",
             Self::Refused(LobbyRefusal::Closed) => "the match has begun",
-            Self::Refused(LobbyRefusal::WrongVersion) => "update the game to join",
+            Self::Refused(LobbyRefusal::WrongVersion) => "all players need the latest game",
             Self::Refused(LobbyRefusal::WrongInvitation) => "ask for a new invitation",
             Self::Refused(LobbyRefusal::Removed) => "you were removed",
             Self::Playing => "playing",

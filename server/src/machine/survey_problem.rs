@@ -21,7 +21,13 @@ impl SurveyProblem {
                     && matches!(problem.kind(), ProblemKind::Waiting | ProblemKind::WrongVersion)
         };
         let found = self.0.clone().filter(lasts);
-        status.problem = most_useful(status.problem.take(), found);
+
+        // Beside a leader, the core only waits for the switch of an old group. The survey would blame the network.
+        let waits = |problem: &Problem| problem.kind() == ProblemKind::Waiting;
+        let awaits_switch = status.leader.is_some() && status.problem.as_ref().is_some_and(waits);
+        if !awaits_switch || found.as_ref().is_some_and(|found| !waits(found)) {
+            status.problem = most_useful(status.problem.take(), found);
+        }
     }
 }
 
@@ -92,6 +98,15 @@ mod tests {
             let chosen = most_useful(Some(Problem::new(core, "core")), found);
             assert_eq!(chosen.map(|problem| problem.to_string()).as_deref(), expected, "{core:?}");
         }
+    }
+
+    #[test]
+    fn the_survey_does_not_hide_that_a_group_with_a_leader_awaits_its_switch() {
+        let mut status = status(Some('b'));
+        status.ready = false;
+        status.problem = Some(Problem::new(ProblemKind::Waiting, "core"));
+        SurveyProblem(Some(Problem::new(ProblemKind::Waiting, "survey"))).complete(&mut status);
+        assert_eq!(status.problem.unwrap().to_string(), "core");
     }
 
     #[test]

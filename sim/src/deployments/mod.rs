@@ -82,7 +82,6 @@ pub(crate) mod programs;
 mod proxy;
 #[cfg(feature = "command")]
 mod recovery;
-#[cfg(feature = "command")]
 mod report;
 #[cfg(feature = "command")]
 mod rounds;
@@ -113,7 +112,6 @@ pub use self::pid::Pid;
 #[cfg(feature = "command")]
 pub use self::programs::measure;
 pub use self::proxy::Damage;
-#[cfg(feature = "command")]
 #[cfg(feature = "command")]
 pub use self::run::{Simulated, invariants, simulate};
 pub use self::spec::{FolderId, Spec};

@@ -283,7 +283,6 @@ impl Rng {
     }
 
     /// Discards this number of draws.
-    #[cfg(feature = "command")]
     pub(crate) fn skip(&mut self, draws: u64) {
         self.state = self.state.wrapping_add(GOLDEN.wrapping_mul(draws));
     }

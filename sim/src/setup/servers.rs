@@ -103,6 +103,7 @@ impl ServerProfile {
 impl Plan {
     pub(crate) fn draw(rng: &mut Rng) -> Self {
         let mut size = *rng.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 5]);
+        rng.skip(1); // Without this, the seeds in tests would give other runs.
         let mut seeds =
             *rng.pick(&[Seeds::All, Seeds::FirstThree, Seeds::LoadBalancer, Seeds::Name]);
         let is_game = rng.chance(300_000);

@@ -57,7 +57,7 @@ use crate::types::{ShownTypes, Ticks};
 ///   a limited user is O(n) for *n* queues with results or requests.
 ///
 ///   A trusted user has such a share in each queue, since it may stand for many programs: all members are one user. So its unread
-///   results in several queues can take the whole budget. Before format version 8, which a lobby does not reach, so can those of a limited user.
+///   results in several queues can take the whole budget.
 /// - **The limit of a user.** Each queue keeps 4 MiB of results for a limited user, and 64 MiB for a trusted one. Beyond that,
 ///   a request has no room. The result of an asked job removes the oldest ones of its user, and counts 1 KiB more than its size.
 /// - **Results that wait.** Without room, a worker of a node keeps its result, and sends it again once there is room. So does

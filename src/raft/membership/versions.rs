@@ -51,7 +51,10 @@ impl Leader {
             let Some(progress) = self.progress.get(voter) else { return false };
             let is_older =
                 progress.capabilities.is_some_and(|it| it.versions.format < OLDEST_RUNNING_VERSION);
-            is_older && progress.has_caught_up() && self.is_responsive(core, *voter)
+            // A voter with low priority would hand the leadership back, and a halted one does not campaign.
+            let will_lead =
+                progress.has_normal_priority() && progress.supports(configuration.versions());
+            is_older && will_lead && progress.has_caught_up() && self.is_responsive(core, *voter)
         })
     }
 }

@@ -78,6 +78,9 @@ fn blocks(bytes: &[u8]) -> Result<Vec<Block>, String> {
     let mut end = 0;
     for (start, _) in text.match_indices(BEGIN) {
         let line = line_at(&text, start);
+        if start < end {
+            return Err(damaged(line));
+        }
         require_comment(&text, end..start)?;
         require_start_of_line(&text[..start], line)?;
 

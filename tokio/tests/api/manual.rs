@@ -352,7 +352,7 @@ fn screen_of(node: &Node) -> std::result::Result<&'static str, &'static str> {
         LobbyPhase::Playing => "the match",
         LobbyPhase::Joining | LobbyPhase::Reconnecting => "connecting",
         LobbyPhase::Refused(LobbyRefusal::Full) => "the game is full",
-        LobbyPhase::Refused(LobbyRefusal::WrongVersion) => "update the game",
+        LobbyPhase::Refused(LobbyRefusal::WrongVersion) => "all players need the latest game",
         LobbyPhase::Refused(LobbyRefusal::Closed) => "the match has begun",
         LobbyPhase::Refused(LobbyRefusal::Removed) => "you were removed",
         LobbyPhase::Refused(_) => "ask for a new invitation",

@@ -130,6 +130,7 @@ fn errors_about_a_key_name_the_fault_and_contain_no_part_of_it() {
         (crlf.replace("\r\n", "\\r\\n"), r"replaced by `\n`"),
         (key[..100].to_owned(), "truncated or damaged"),
         (crlf[..100].to_owned(), "truncated or damaged"),
+        ("-----BEGIN A-----BEGIN AAA-----END A-----".to_owned(), "truncated or damaged"),
         (key.replace("\n-----END", "!\n-----END"), "truncated or damaged"),
         (format!("KEY={key}"), "follows other text"),
     ] {

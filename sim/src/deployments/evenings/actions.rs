@@ -29,6 +29,7 @@ pub(super) enum Action {
     Reset,
     SlowLink,
     NewAddress,
+    Ask,
     QuitNow,
     /// Any button of its screen that leads to another group.
     Press,
@@ -78,7 +79,7 @@ impl Evening<'_> {
             Discard => idle.is_some_and(|idle| !idle.lobby.kept_matches.is_empty()),
             TornAppend => is_ready && player.folder.is_some(),
             Remove => is_ready && idle.is_some_and(|idle| idle.seats().len() > 1),
-            End => is_ready,
+            End | Ask => is_ready,
             // One change at a time, so that their order is known.
             Close | Limit => {
                 let mut calls = self.players.iter().filter_map(|other| other.call());
@@ -113,6 +114,7 @@ impl Evening<'_> {
             Action::Press | Action::Continue | Action::Discard => self.use_screen(n, action, rng),
             Action::SwitchOff => self.world.switch_off_network(pid, time),
             Action::End => self.begin_call(n, Call::End),
+            Action::Ask => self.begin_call(n, Call::Ask),
             Action::Remove => self.remove_another(n, rng),
             Action::Close => self.begin_call(n, Call::SetClosed(rng.chance(700_000))),
             Action::Limit => {
@@ -221,7 +223,7 @@ impl Action {
         use Action::*;
         match self {
             Join | Leave | Quit | Shutdown | Remove | Close | Limit | Recover | End | Lead
-            | QuitNow | Press | Continue | Discard => Stream::Operator,
+            | Ask | QuitNow | Press | Continue | Discard => Stream::Operator,
             Kill | PowerCut | Stall | Pause | Reset | SlowLink | NewAddress | Offline
             | TornAppend | SwitchOff => Stream::ServerFault,
         }
@@ -235,7 +237,7 @@ pub(super) const ALL: &[Action] = {
         Join, Join, Join, Join, Join, Join, Join, Join, Join, Join, Leave, Leave, Leave, Quit,
         Quit, Shutdown, Remove, Remove, Close, Close, Limit, Limit, Recover, Recover, End, Lead,
         Lead, Lead, Kill, Kill, Kill, PowerCut, PowerCut, Stall, Stall, Pause, Reset, SlowLink,
-        NewAddress, NewAddress, QuitNow, Press, Press, TornAppend, Continue, Discard,
+        NewAddress, NewAddress, Ask, Ask, QuitNow, Press, Press, TornAppend, Continue, Discard,
     ]
 };
 /// Those that only affect their own player.

@@ -4,11 +4,14 @@ use std::error::Error;
 use std::rc::Rc;
 
 use hamok::operating::{MemberChange, change_members};
+use hamok::{Jobs, Service};
 use hamok_server::{Handle, Quit, RecoverError};
 
 use super::evening::{Call, Contents, Evening, PendingCall, Present, Rules};
 use super::reach::Bound;
 use super::rules::{DEPARTURES, QUIT_NOW_TIME, QUIT_TIME, SAVES};
+
+const MOVES: Service<(), ()> = Service::new(Jobs::new("moves"));
 
 impl Evening<'_> {
     pub(super) fn begin_call(&mut self, n: usize, call: Call) {
@@ -42,7 +45,7 @@ impl Evening<'_> {
             Call::Continue(id) => self.players[n].saves.on_press(Some(id)),
             Call::Discard(id) => self.players[n].saves.on_discard(id),
             Call::Recover | Call::SwitchGroup => self.players[n].saves.on_press(None),
-            Call::Shutdown => {}
+            Call::Shutdown | Call::Ask => {}
         }
 
         let slot = Rc::clone(&pending.result);
@@ -156,7 +159,8 @@ impl Evening<'_> {
             | Call::Recover
             | Call::SwitchGroup
             | Call::Continue(_)
-            | Call::Remove(_) => {}
+            | Call::Remove(_)
+            | Call::Ask => {}
         }
     }
 
@@ -235,6 +239,7 @@ async fn execute(node: &Handle, call: Call) -> Result<(), Box<dyn Error>> {
         Call::Remove(id) => node.call(change_members([MemberChange::Remove(id)])).await?,
         Call::SetClosed(is_closed) => node.set_closed(is_closed).await?,
         Call::SetMaxPlayers(limit) => node.set_max_players(limit).await?,
+        Call::Ask => _ = node.call(MOVES.ask(())).await?,
     }
     Ok(())
 }

@@ -174,6 +174,8 @@ pub(super) enum Call {
     Remove(NodeId),
     SetClosed(bool),
     SetMaxPlayers(Option<usize>),
+    /// Pushes a job with a result.
+    Ask,
 }
 
 pub(super) struct PendingCall {

@@ -72,6 +72,7 @@ impl Evening<'_> {
                 2 => self.series(&[CRASHES, &[Action::Leave]], choices),
                 3 => self
                     .series(&[&[Action::Close, Action::Limit], CRASHES, &[Action::Join]], choices),
+                4 => self.ask(choices),
                 5 | 6 => self.split(choices),
                 7 | 8 => self.next_day(choices),
                 _ => self.series(&vec![ALL; 1 + rng.below(7)], choices),
@@ -99,6 +100,7 @@ impl Evening<'_> {
         let host = if is_dialed { drawn } else { 0 };
         let max_players = rng.chance(200_000).then(|| 2 + rng.below(self.players.len() - 1));
         self.game.may_be_full = max_players.is_some();
+        rng.skip(1); // Without this, the seeds in tests would give other runs.
         let avoids_two_voters = rng.chance(400_000);
         let start = Start { max_players, avoids_two_voters, ..Start::default() };
         self.launch(host, start);
@@ -110,6 +112,14 @@ impl Evening<'_> {
         if avoids_two_voters {
             self.note(host, "avoids two voters");
         }
+    }
+
+    /// A player in the group of the leader pushes a job with a result.
+    fn ask(&mut self, rng: Rng) {
+        let Some(leader) = self.leader() else { return };
+        let group = Vec::from_iter(self.group_of(&leader).iter().map(|player| player.n));
+        self.act(&[Action::Ask], &group, rng);
+        self.settle(Conduct::FollowAdvice);
     }
 
     /// Most players join. In some matches, further things happen before they have.
