@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { describe } from 'node:test';
-import { assertShared, insist, PATIENCE, portOf, reports, scenario, until } from './support.js';
+import { insist, PATIENCE, portOf, reports, scenario, until } from './support.js';
 import type { World } from './support.js';
 
 /** Accepts connections at an address until the test ends. */

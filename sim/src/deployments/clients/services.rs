@@ -55,8 +55,9 @@ pub(super) async fn ask(mut actor: Actor, pusher: Pusher) {
             [JobFailure::TimedOut, JobFailure::ProcessEnded].map(|failure| failure.to_string());
         let is_right = match result.clone() {
             Ok(text) => Ok(text) == result_for(number),
+            // The error of a worker is only for its log.
             Err(AskError::Failed(reason)) => {
-                of_group.contains(&reason) || Err(reason) == result_for(number)
+                of_group.contains(&reason) || result_for(number).is_err_and(|it| it != reason)
             }
             // A member can stop, or be removed.
             Err(AskError::Read(..)) => is_member,

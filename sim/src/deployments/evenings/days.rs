@@ -14,9 +14,8 @@ use super::verdict::Conduct;
 use crate::deployments::folder::Refusal;
 use crate::setup::Rng;
 
-/// Only the copy of a match is written to this file while a player runs.
 const NO_SPACE_FOR_COPY: Refusal = Refusal {
-    applies: |operation| matches!(operation, Operation::WriteAt { file: File::NewId, .. }),
+    applies: |operation| matches!(operation, Operation::WriteAt { file: File::NewKept, .. }),
     error: ErrorKind::StorageFull,
 };
 

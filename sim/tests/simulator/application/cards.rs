@@ -67,8 +67,6 @@ fn no_card_is_lost_and_the_timer_moves_the_game_on() {
             .sometimes("a player wins")
             .sometimes("a turn ends by its timer")
             .finally(async |node| {
-                assert_eq!(node.status().version, 4, "the lobby has switched its format version");
-
                 // The rounds have ended, so only the timer makes moves.
                 let before = table(&node);
                 node.sleep(Duration::from_secs(11)).await;

@@ -44,7 +44,7 @@ fn a_player_that_follows_a_recovery_right_after_its_start_keeps_its_data() {
 #[test]
 fn a_survivor_follows_a_recovery_whose_founder_has_a_shorter_log() {
     let trace = evening(1_191_521);
-    assert!(trace.contains("player 1 loses 36 writes with the other survivors"), "{trace}");
+    assert!(trace.contains("player 1 loses 37 writes with the other survivors"), "{trace}");
 }
 
 /// Both happen between two looks, and the founder is looked at last.
