@@ -23,6 +23,18 @@ function frame(...parts: (string | number[])[]): Buffer {
   return bytes;
 }
 
+/** Returns a frame that ends with its FNV-1a checksum. */
+function checkedFrame(...parts: (string | number[])[]): Buffer {
+  let hash = 0xcbf29ce484222325n;
+  for (const byte of frame(...parts).subarray(4)) {
+    hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  }
+
+  const checksum = Buffer.alloc(8);
+  checksum.writeBigUInt64BE(hash);
+  return frame(...parts, [...checksum], 'sum', [255]);
+}
+
 /** Sends bytes, and returns all that arrive until the server closes the connection. */
 async function exchange(address: string, bytes: Buffer, ends = false): Promise<Buffer> {
   const [socket, chunks] = [connect(portOf(address), '127.0.0.1'), new Array<Buffer>()];
@@ -39,8 +51,9 @@ describe('connections', { concurrency: 8 }, () => {
     const [address, own] = await world.addresses();
     const server = await world.local({ address });
     await insist(server, 'set ada 7');
-    // As a server of the first release with the id 9 sends it.
-    const hello = frame('hamok\x01\x05hamok\x09', [own.length], own, [0]);
+    // The server 9 wants to send messages. It has three features, and an empty profile.
+    const profile = [1, ...Array<number>(19).fill(0)];
+    const hello = checkedFrame('hamok\x01\x05hamok\x09', [own.length], own, [0, 7], profile);
     const welcome = await until('it replies', async () => {
       const reply = await exchange(address, Buffer.concat([hello, frame('no envelope')]));
       return reply.length > 0 ? reply : undefined;

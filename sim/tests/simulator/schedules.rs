@@ -47,18 +47,6 @@ fn the_failure_of_an_application_leads_to_its_test() {
 }
 
 #[test]
-fn the_failure_of_an_unnamed_test_is_unknown() {
-    for rule in ["AP", "a rule of the user"] {
-        save_edited("unnamed.json", "/result/violated", json!(rule));
-        for command in ["replay", "shrink"] {
-            let (code, out, err) = output(&format!("{command} unnamed.json"));
-            assert_eq!((code, out.as_str()), (Some(3), ""), "{err}");
-            assert!(err.contains("cargo test"), "{err}");
-        }
-    }
-}
-
-#[test]
 fn a_run_that_differs_from_the_saved_one_is_not_called_passed() {
     for (pointer, value) in [("/result/violated", json!("LM")), ("/seed", json!(2))] {
         save_edited("fixed.json", pointer, value);

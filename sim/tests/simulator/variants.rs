@@ -10,7 +10,8 @@ const CRATES: [(&str, &str); 3] =
     [("../src", ""), ("../app/src", "app::"), ("../server/src", "server::")];
 
 /// An enum is an error or an event if it implements `Error`, or if its name ends like this.
-const ENDINGS: [&str; 11] = [
+const ENDINGS: [&str; 12] = [
+    "Diagnostic",
     "Error",
     "Event",
     "Failure",

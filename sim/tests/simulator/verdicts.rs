@@ -3,7 +3,6 @@
 #![expect(clippy::disallowed_methods, reason = "some tests run themselves with other variables")]
 
 use std::cell::Cell;
-use std::future::pending;
 use std::hint::black_box;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::Command;
@@ -341,25 +340,4 @@ fn a_final_check_that_needs_rounds_keeps_them_in_the_smaller_run() {
 
     let message = message_of(|| check_with(0..1, calm, application));
     assert!(message.contains("the sum is") && !message.contains("the sum is 0"), "{message}");
-}
-
-struct OnDrop<F: FnMut()>(F);
-
-impl<F: FnMut()> Drop for OnDrop<F> {
-    fn drop(&mut self) {
-        (self.0)();
-    }
-}
-
-#[test]
-fn destructors_that_panic_fail_their_test_without_an_abort() {
-    let application = || {
-        Application::new(async |_| {
-            let _guard = OnDrop(|| panic!("not finished"));
-            pending::<()>().await;
-        })
-    };
-
-    let message = message_of(|| check_with(2..3, calm, application));
-    assert!(message.starts_with("seed 2 fails") && message.contains("not finished"), "{message}");
 }

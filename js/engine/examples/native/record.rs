@@ -13,6 +13,7 @@ use hamok::embedding::{Input, Life, Output, Preceding, Stored, Write, WriteId};
 use hamok::operating::Role;
 use hamok_js::{Value, describe_config, describe_outputs, list};
 use hamok_sim::internal::replaceable;
+use hamok_sim::searches::Plan;
 use hamok_sim::workloads::{Checker, Cluster, Invariant, Step};
 use hamok_sim::{Profile, Settings, SimTime, Simulation, Violation};
 
@@ -37,7 +38,11 @@ pub(crate) fn run(seed: u64) {
     // The run ends among its faults. Later phases make calls with the default codec, which TypeScript lacks.
     let mut settings = Settings::new();
     (settings.steps, settings.time) = (Some(STEPS), SimTime::from_secs(3600));
-    let simulation = Simulation::new(seed).settings(settings).profile(profile);
+    settings.profile = profile;
+    // TypeScript cannot found a group with an earlier format version.
+    let mut plan = Plan::draw(&settings, seed);
+    plan.latest_format = true;
+    let simulation = Simulation::new(seed).plan(plan);
     let report = simulation.run_checked(&mut calls, vec![Box::new(recorder)]);
     assert!(report.passed(), "{report}");
     let recording = recording.borrow();
