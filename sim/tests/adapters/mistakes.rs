@@ -124,7 +124,7 @@ fn a_power_cut_shows_a_missing_sync_of_an_encrypted_file() {
 
 #[test]
 fn without_the_rules_for_files_an_acknowledged_write_is_lost() {
-    let configure = |run| without(&["YC", "YD", "YR"])(run).fault(Fault::CrashAll, 100_000);
+    let configure = |run| without(&["YC", "YD", "YR", "YS"])(run).fault(Fault::CrashAll, 100_000);
     let violation = first_failure(Variant::with(Mistake::OldHandle), configure);
     assert_eq!(violation.invariant.name, "acknowledged writes are never lost", "{violation}");
 }
@@ -132,7 +132,7 @@ fn without_the_rules_for_files_an_acknowledged_write_is_lost() {
 #[test]
 fn without_that_rule_too_the_calls_are_not_linearizable() {
     let configure =
-        |run| without(&["YC", "YD", "YR", "AW", "YH"])(run).fault(Fault::CrashAll, 100_000);
+        |run| without(&["YC", "YD", "YR", "YS", "AW", "YH"])(run).fault(Fault::CrashAll, 100_000);
     let violation = first_failure(Variant::with(Mistake::OldHandle), configure);
     assert!(violation.invariant.name.contains("linearizable"), "{violation}");
 }

@@ -195,9 +195,7 @@ impl Evening<'_> {
             return;
         }
 
-        if self.world.folders[folder.0].leave_gap() {
-            self.players[n].may_have_gap = true;
-        }
+        self.world.folders[folder.0].leave_gap();
         self.world.cut_power(pid, time);
     }
 

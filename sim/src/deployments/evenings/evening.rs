@@ -89,8 +89,6 @@ pub(super) struct Player {
     pub(super) folder: Option<FolderId>,
     pub(super) contents: Contents,
     pub(super) saves: Saves,
-    /// Whether a power cut may have left a gap in a log without marks.
-    pub(super) may_have_gap: bool,
     /// What its game has stored.
     pub(super) ticket: Option<Ticket>,
     pub(super) invitation: Option<Invitation>,
@@ -156,7 +154,6 @@ pub(super) struct Start {
     pub(super) max_players: Option<usize>,
     pub(super) avoids_two_voters: bool,
     pub(super) replaces_other_lobby: bool,
-    pub(super) rejoins_if_damaged: bool,
 }
 
 /// A call that concerns the lobby. A player makes one at a time.
@@ -242,7 +239,6 @@ impl<'a> Evening<'a> {
                 folder: has_disk.then(|| world.folder()),
                 contents: Contents::Free,
                 saves: Saves::default(),
-                may_have_gap: false,
                 ticket: None,
                 invitation: None,
                 seat: None,

@@ -75,7 +75,6 @@ impl Evening<'_> {
     /// Checks that a player whose node has started was allowed to use its folder.
     pub(super) fn on_started(&mut self, n: usize, has_data: bool) {
         let player = &mut self.players[n];
-        player.may_have_gap = false;
         if let Contents::Certainly(number) = player.contents {
             let text = format!("player {n} has started with the data of match {number}");
             self.world.require(number == self.game.number, FOLDERS, text);
@@ -110,17 +109,6 @@ impl Evening<'_> {
             }
             Some(Err(error @ Error::OtherLobby { .. })) => {
                 self.on_other_lobby(n, run.start, &error)
-            }
-            Some(Err(Error::Damaged { .. }))
-                if self.players[n].may_have_gap && !run.start.rejoins_if_damaged =>
-            {
-                self.players[n].doubt_contents();
-                let replaces_other_lobby = run.start.invitation.is_none();
-                self.launch(
-                    n,
-                    Start { rejoins_if_damaged: true, replaces_other_lobby, ..run.start },
-                );
-                self.note(n, "sets a log with a gap aside");
             }
             Some(result) => {
                 let text = format!("player {n} has stopped with {result:?}");
@@ -161,7 +149,6 @@ impl Evening<'_> {
         settings.max_players = start.max_players;
         settings.avoids_two_voters = start.avoids_two_voters;
         settings.replaces_other_lobby = start.replaces_other_lobby;
-        settings.rejoins_if_damaged = start.rejoins_if_damaged;
         settings.follows_recovery = player.rng.chance(500_000);
         settings.ticket.clone_from(&player.ticket);
         if player.rng.chance(200_000) && !player.resident.addresses.is_empty() {

@@ -200,16 +200,15 @@ impl Contents {
         *self = Self::durable(bytes);
     }
 
-    /// Returns false if too few sectors are unsynced.
-    pub(super) fn leave_gap(&mut self) -> bool {
+    /// Does nothing if too few sectors are unsynced.
+    pub(super) fn leave_gap(&mut self) {
         if self.unsynced_bytes() < 6 * SECTOR {
-            return false;
+            return;
         }
 
         let start = self.synced.midpoint(self.bytes.len()).next_multiple_of(SECTOR);
         self.bytes[start..start + SECTOR].fill(0);
         self.sync();
-        true
     }
 
     /// Writes the unsynced sectors, except for an early one. Returns false if too few are unsynced.

@@ -137,12 +137,11 @@ impl Folder {
         self.files.power_cut(&mut self.rng);
     }
 
-    /// Writes the unsynced end of the log, except for one sector in its middle. A power cut must follow. Returns whether
-    /// that leaves a gap in a log without marks.
-    pub(crate) fn leave_gap(&mut self) -> bool {
-        let Some(log) = self.files.contents_mut(File::Log) else { return false };
-        let lacks_marks = log.order_of_log() == Order::Ascending;
-        log.leave_gap() && lacks_marks
+    /// Writes the unsynced end of the log, except for one sector in its middle. A power cut must follow.
+    pub(crate) fn leave_gap(&mut self) {
+        if let Some(log) = self.files.contents_mut(File::Log) {
+            log.leave_gap();
+        }
     }
 
     /// Writes the unsynced end of the log, except for an early sector. A power cut must follow. Returns false if the end is

@@ -176,7 +176,6 @@ const EVENTS: &[&str] = &[
     "goes offline in a burst of calls",
     "both halves play together again",
     "returns to its data",
-    "sets a log with a gap aside",
     "follows the advice of Stranded",
     "follows the advice of Superseded",
     "follows the advice of Refused(Full)",
