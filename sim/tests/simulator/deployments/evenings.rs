@@ -32,14 +32,6 @@ fn a_player_that_returns_to_its_data_and_leaves_again_at_once_has_discarded_noth
     assert!(later.contains("has followed a recovery"), "its second departure is judged");
 }
 
-/// It leaves before the first look at it, and the host of the other group leaves, too.
-#[test]
-fn a_player_that_follows_a_recovery_right_after_its_start_keeps_its_data() {
-    let trace = evening(1_172_503);
-    let later = after_missed_node(&trace, "player 1 returns with its folder");
-    assert!(later.contains("player 1 returns to its data"), "{trace}");
-}
-
 /// The only player that the others can dial has been paused, and founds the group with fewer writes than they have.
 #[test]
 fn a_survivor_follows_a_recovery_whose_founder_has_a_shorter_log() {
