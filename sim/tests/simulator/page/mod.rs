@@ -154,7 +154,7 @@ fn the_selected_event_is_drawn_at_once_when_the_diagram_grows() {
 #[test]
 fn only_the_changes_of_a_key_can_be_shown() {
     let Some(mut browser) = open("key") else { return };
-    assert!(count(&mut browser, ".line[data-topic=disks]") > 0);
+    assert!(count(&mut browser, ".line[data-topic='changes of state']") > 0);
     // Some keys are only read.
     browser.evaluate(
         "{ const key = document.getElementById('key');
@@ -164,7 +164,7 @@ fn only_the_changes_of_a_key_can_be_shown() {
         } while (!document.querySelector(`.line[data-topic='changes of data']`)
             && key.selectedIndex < key.options.length - 1); }",
     );
-    assert_eq!(count(&mut browser, ".line[data-topic=disks]"), 0);
+    assert_eq!(count(&mut browser, ".line[data-topic='changes of state']"), 0);
     assert!(count(&mut browser, ".line[data-topic='changes of data']") > 0);
     assert!(browser.errors.is_empty(), "{:?}", browser.errors);
 }
