@@ -167,7 +167,7 @@ impl Checker for Collector {
                     if write.starts_file() {
                         file.clear();
                     }
-                    write.encode_append(hamok::embedding::Preceding::Synced, &mut file);
+                    write.encode_append(hamok::embedding::Preceding::Synced, file);
                     for frame in write.clone().into_frames() {
                         keep_shorter(&mut found.files, frame[FRAME_HEADER], file);
                     }
