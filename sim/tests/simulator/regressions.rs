@@ -591,6 +591,15 @@ fn a_second_transfer_waits_after_the_first_has_failed() {
     });
 }
 
+/// The checker did not count the reads that had waited for the first entry. Step 43 applies that entry.
+#[cfg(feature = "command")]
+#[test]
+fn more_reads_wait_for_the_first_entry_than_the_leader_accepts() {
+    let (code, out, _) =
+        crate::command::output("run --seed 110 --profile swarm --steps 43 --trace");
+    assert!(code == Some(0) && out.contains("reply to r5 not executed: busy"), "{out}");
+}
+
 /// The model dropped the empty collections that a schedule had created at the end of a process.
 #[test]
 fn a_call_starts_a_schedule_while_the_state_is_full() {
