@@ -126,7 +126,9 @@ impl OlderForms<'_> {
             && !self.stored.is_empty()
             && let Some(mut decoded) = TransactionCommand::decode(transaction)
         {
-            decoded.conditions.iter_mut().for_each(|it| self.add_to_condition(it));
+            for condition in &mut decoded.conditions {
+                self.add_to_condition(condition);
+            }
             decoded.commands.iter_mut().for_each(|(_, command)| self.add_to_scheduled(command));
             *transaction = decoded.encode();
         }

@@ -221,7 +221,8 @@ fn plain_lines_are_imported_or_change_nothing() -> Result {
     let utf16: Vec<u8> = lines.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let import =
         |parts: &[&[u8]]| served.pipe(parts.concat(), &["import", "-", "--collection", "m"]);
-    let (mark, half_of_pair) = (b"\xff\xfe", b"\x3d\xd8");
+    let mark = b"\xff\xfe";
+    let half_of_pair = b"\x3d\xd8";
     import(&[&utf16]).ends(6, "line 1: ").ends(6, "save it as UTF-8");
     import(&[mark, &utf16, half_of_pair]).ends(6, "line 3: ").ends(6, "save it as UTF-8");
     import(&[mark, &utf16]).ends(0, "");

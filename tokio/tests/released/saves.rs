@@ -87,7 +87,7 @@ async fn a_kept_match_is_continued_alone_and_keeps_the_other_one() -> Result {
     .await
 }
 
-/// Continues the kept match that has changes of its own.
+/// Continues the only kept match that contains changes which the current match lacks.
 async fn continue_kept_match(player: &Node) -> Result<Node> {
     let mut kept = player.lobby_status().ok_or("no lobby")?.kept_matches;
     kept.retain(|kept| kept.changes.own != Some(0));
