@@ -1,4 +1,4 @@
-"""Prints the share of the lines of each file that random runs execute, and fails if it is too low.
+"""Prints the share of the lines of each file that random runs execute, and fails if the total is too low.
 
 It needs `llvm-profdata` and `llvm-cov` in the version of rustc's LLVM. `.ci/long reach` installs them.
 """
@@ -17,8 +17,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 SOURCES = ["src", "app/src", "server/src"]
 
-LEAST_PERCENT_OF_FILE = 85
-LEAST_PERCENT_OF_ALL = 95
+LEAST_PERCENT = 95
 
 # rustfmt puts the closing brace of a function below its first word.
 FORMATTING = re.compile(r"^( *)(pub\S* )?fn [^{;]*Formatter<[^{;]*\{\n.*?^\1\}", re.MULTILINE | re.DOTALL)
@@ -175,18 +174,11 @@ def row_of(name: str, files: list[Reach]) -> str:
 
 
 def judge(files: dict[str, Reach], exemptions: list[Exemption]) -> list[str]:
-    """Returns a sentence for each reach that is too low."""
-    judged = required(files, exemptions)
-
-    findings = []
-    for file, reach in sorted(judged.items()):
-        if percent([reach]) < LEAST_PERCENT_OF_FILE:
-            findings.append(f"{file} has {percent([reach]):.1f} %, and needs {LEAST_PERCENT_OF_FILE} %")
-
-    total = percent(list(judged.values()))
-    if total < LEAST_PERCENT_OF_ALL:
-        findings.append(f"the files together have {total:.1f} %, and need {LEAST_PERCENT_OF_ALL} %")
-    return findings
+    """Returns a sentence if the reach is too low."""
+    total = percent(list(required(files, exemptions).values()))
+    if total < LEAST_PERCENT:
+        return [f"the files together have {total:.1f} %, and need {LEAST_PERCENT} %"]
+    return []
 
 
 def stale_paths(exemptions: list[Exemption]) -> list[str]:

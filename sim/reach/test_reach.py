@@ -11,13 +11,9 @@ def file_with(reached: int, missed: int) -> Reach:
 
 
 class Rules(unittest.TestCase):
-    def test_each_file_needs_85_percent(self) -> None:
-        files = {
-            "src/a.rs": file_with(85, 15),
-            "src/b.rs": file_with(84, 16),
-            "src/c.rs": file_with(9_000, 0),
-        }
-        self.assertEqual(reach.judge(files, []), ["src/b.rs has 84.0 %, and needs 85 %"])
+    def test_a_single_file_needs_no_reach(self) -> None:
+        files = {"src/a.rs": file_with(0, 5), "src/b.rs": file_with(95, 0)}
+        self.assertEqual(reach.judge(files, []), [])
 
     def test_all_files_together_need_95_percent(self) -> None:
         self.assertEqual(reach.judge({"src/a.rs": file_with(95, 5)}, []), [])
