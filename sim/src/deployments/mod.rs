@@ -20,8 +20,7 @@
 //! | `causes.rs` | what explains a problem that a server logs |
 //! | `clients/`, `fleet_plan.rs` | the profiles `clients` and `rights`: a deployment whose servers have clients |
 //! | `neighbours/` | a small group in which the fault of one user never ends, or its waiters give up |
-//! | `embedded/`, `operations/` | small programs on the core; what happens to servers apart from faults |
-//! | `samples/`, `expectation.rs` | the values of such programs, and how their results are compared |
+//! | `operations/`, `expectation.rs` | faults beside other hosts than a server; how small programs compare their results |
 //! | `evenings/` | the profile `evenings`: players in homes, over several matches |
 //! | `programs/`, `port.rs` | the functions of a user's application, and the port for its clients |
 //! | `adapters/` | a user's own adapter, on replacements for files, sockets and clocks |
@@ -47,8 +46,6 @@ mod contract;
 #[cfg(feature = "command")]
 mod deployment;
 mod drawing;
-#[cfg(feature = "command")]
-mod embedded;
 #[cfg(feature = "command")]
 mod evenings;
 #[cfg(feature = "command")]
@@ -87,8 +84,6 @@ mod report;
 mod rounds;
 #[cfg(feature = "command")]
 mod run;
-#[cfg(feature = "command")]
-mod samples;
 mod script;
 #[cfg(test)]
 mod scripted;

@@ -3,8 +3,8 @@
 use super::causes::Cause;
 use super::deployment::Deployment;
 use super::neighbours::{self, User};
+use super::operations;
 use super::programs::run_contest;
-use super::{embedded, operations};
 use crate::setup::Stream;
 use crate::setup::servers::Seeds;
 
@@ -82,9 +82,10 @@ impl Deployment<'_> {
     /// They have their own groups, and their own random numbers.
     fn run_small_programs(&mut self) {
         let mut rng = self.world.draws.rng(Stream::Plan, 1, 0);
-        embedded::run(self.world, &mut rng);
         neighbours::run_errands(self.world, &mut rng, &[User::Member, User::Member, User::Trusted]);
-        operations::run(self.world, &mut rng);
+        if rng.chance(500_000) {
+            operations::run(self.world, &mut rng);
+        }
         if rng.chance(200_000) {
             neighbours::run_ordinary_day(self.world, &mut rng, &[User::Member, User::Trusted]);
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::deployment::Deployment;
 use super::report::common_invariants;
 use super::world::World;
-use super::{checks, clients, embedded, evenings, neighbours, operations, programs};
+use super::{checks, clients, evenings, neighbours, operations, programs};
 use crate::history::{History, Tally};
 use crate::observation::Invariant;
 use crate::setup::Stream;
@@ -62,7 +62,7 @@ pub fn invariants(scenario: ServerProfile) -> Vec<Invariant> {
     } else {
         invariants.extend(checks::RULES_OF_DEPLOYMENTS);
         invariants.extend(programs::RULES_OF_CONTESTS);
-        invariants.extend([embedded::EMBEDDED, operations::OPERATED]);
+        invariants.push(operations::OPERATED);
     }
     if scenario != ServerProfile::Evenings {
         invariants.extend(neighbours::RULES_OF_NEIGHBOURS);

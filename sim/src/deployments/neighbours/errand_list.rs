@@ -3,8 +3,7 @@
 use super::errands::Errand;
 use super::rules::SERVED;
 use super::scene::User;
-use super::{admission, comparisons, further_calls, handles, results, slow_readers, streams};
-use super::{untrusted, waits};
+use super::{admission, results, slow_readers, waits};
 use crate::deployments::expectation::Checked;
 use crate::deployments::world::World;
 use crate::setup::Rng;
@@ -21,15 +20,10 @@ const ANY: &[User] = &[User::Member, User::Trusted, User::Limited];
 const TRUSTED: &[User] = &[User::Member, User::Trusted];
 const CLIENTS: &[User] = &[User::Trusted, User::Limited];
 
-const KINDS: [Kind; 14] = [
-    Kind { name: "streams", run: streams::run, users: TRUSTED, rate: 400_000 },
-    Kind { name: "handles", run: handles::run, users: TRUSTED, rate: 200_000 },
+const KINDS: [Kind; 9] = [
     Kind { name: "waits", run: waits::run, users: TRUSTED, rate: 400_000 },
     Kind { name: "withdrawals", run: waits::run_withdrawals, users: CLIENTS, rate: 400_000 },
     Kind { name: "dropped waits", run: waits::run_dropped, users: ANY, rate: 200_000 },
-    Kind { name: "further calls", run: further_calls::run, users: TRUSTED, rate: 600_000 },
-    Kind { name: "comparisons", run: comparisons::run, users: ANY, rate: 400_000 },
-    Kind { name: "untrusted values", run: untrusted::run, users: &[User::Limited], rate: 500_000 },
     Kind { name: "admission", run: admission::run, users: CLIENTS, rate: 200_000 },
     Kind {
         name: "subscriptions",

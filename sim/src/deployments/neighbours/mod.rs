@@ -12,18 +12,15 @@
 //! | `crowd.rs`, `lines.rs`, `repeats.rs` | waiters that give up, what they wait for, and updates that change nothing |
 //! | `restarts.rs`, `outage.rs` | consumers that stop; calls beside a store that stays down |
 //! | `errands.rs`, `errand_list.rs` | small programs of one user, each with a model of its results |
-//! | `streams.rs`, `handles.rs`, `waits.rs` | errands: streams; other ways to call; lone waiters and withdrawn requests |
-//! | `further_calls.rs`, `comparisons.rs` | errands: updates with further calls; values of an earlier version |
-//! | `admission.rs`, `untrusted.rs`, `slow_readers.rs`, `results.rs` | errands at the limits of a gateway and of sessions |
+//! | `waits.rs`, `results.rs` | errands with lost connections: lone waiters and withdrawn requests; lost replies |
+//! | `admission.rs`, `slow_readers.rs` | errands beside strangers, and on slow links |
+//! | `scripted/` | tests without faults, in such a group |
 
 mod admission;
-mod comparisons;
 mod crowd;
 mod errand_list;
 mod errands;
-mod further_calls;
 mod group;
-mod handles;
 mod hoarding;
 mod lines;
 mod outage;
@@ -33,13 +30,13 @@ mod restarts;
 mod results;
 mod rules;
 mod scene;
+#[cfg(test)]
+mod scripted;
 mod slow_readers;
-mod streams;
 mod tasks;
 #[cfg(test)]
 mod tests;
 mod unruly;
-mod untrusted;
 mod waits;
 
 use std::rc::Rc;

@@ -37,7 +37,7 @@ pub(super) const UNBLOCKED: Invariant = Invariant::new(
 
 pub(super) const SERVED: Invariant = Invariant::new(
     "ER",
-    "the calls and streams of one user have exactly the results that the manual promises",
+    "on a bad connection, the calls of one user have exactly the results that the manual promises",
 );
 
 pub(crate) const RULES_OF_NEIGHBOURS: [Invariant; 4] = [FAIR, EXPLAINED, CHEAP, SERVED];

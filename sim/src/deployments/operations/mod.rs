@@ -1,24 +1,22 @@
-//! What happens to servers apart from faults: a state that fills up, wrong seeds and invitations, and other hosts than a
-//! `Server`. Each situation has its own world, and draws its sizes, its order and its times.
+//! Faults beside other hosts than a `Server`, and during the founding of a group. Each situation has its own world, and
+//! draws its sizes, its order and its times.
 //!
 //! | file | content |
 //! |---|---|
 //! | `stage.rs` | the world of one situation |
-//! | `findings.rs` | a finding appears with its cause, and ends with it |
-//! | `joining.rs` | a server joins the group of its deployment, and no other one |
-//! | `invitations.rs`, `requests.rs` | the texts that players paste; the requests of load balancers and browsers |
-//! | `frames.rs` | what a game sees in one frame |
+//! | `founder.rs` | a founder that is cut off |
 //! | `machines.rs`, `bare.rs` | players that are a bare `Machine`, and their adapter |
 //! | `pages.rs`, `site.rs` | the pages of a relay, and their adapter |
+//! | `own_loop.rs` | one node with a `Ticker` and a `LogFile`, on a disk that loses power |
+//! | `scripted/` | tests without faults, on the same stage |
 
 pub(super) mod bare;
-mod findings;
-mod frames;
-mod invitations;
-mod joining;
+mod founder;
 mod machines;
+mod own_loop;
 mod pages;
-mod requests;
+#[cfg(test)]
+mod scripted;
 pub(super) mod site;
 mod stage;
 
@@ -29,17 +27,11 @@ use self::stage::{Situation, Stage};
 use super::world::World;
 use crate::setup::Rng;
 
-const SITUATIONS: [(&str, Situation); 10] = [
-    ("a growing state", findings::grow_state),
-    ("full results", findings::fill_results),
-    ("odd servers", findings::add_odd_servers),
-    ("wrong seeds", joining::use_wrong_seeds),
-    ("a lost founder", joining::cut_off_founder),
-    ("invitations", invitations::paste),
-    ("requests", requests::receive),
-    ("frames", frames::play),
+const SITUATIONS: [(&str, Situation); 4] = [
+    ("a lost founder", founder::cut_off),
     ("bare machines", machines::play),
     ("pages", pages::visit),
+    ("own loop", own_loop::run),
 ];
 
 /// Draws one situation, and judges it.

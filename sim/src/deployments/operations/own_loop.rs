@@ -13,6 +13,7 @@ use hamok_server::Error;
 use hamok_server::disk::Operation;
 use hamok_server::internal::LogFile;
 
+use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
 use crate::deployments::folder::{Folder, Timing};
 use crate::setup::{Rng, request_of};
@@ -35,7 +36,8 @@ struct Process {
     inputs: Vec<Input>,
 }
 
-pub(super) fn run(mut rng: Rng) -> Checked {
+pub(super) fn run(stage: &mut Stage) -> Checked {
+    let mut rng = stage.rng.fork();
     let folder = Folder::new(rng.raw(), Timing::default());
     let disk = Arc::new(Mutex::new(Disk { folder, failure: None }));
     let mut acknowledged = BTreeMap::new();

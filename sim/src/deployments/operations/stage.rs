@@ -14,7 +14,7 @@ use crate::world::catch_panic;
 
 pub(crate) const OPERATED: Invariant = Invariant::new(
     "OP",
-    "servers and players report the true cause of a mistake, and work once it has ended",
+    "founders, bare machines, pages and a loop with a `LogFile` lose no write and no result to a fault",
 );
 
 pub(super) struct Stage {

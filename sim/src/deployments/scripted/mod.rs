@@ -5,13 +5,16 @@
 //! | file | content |
 //! |---|---|
 //! | `runner.rs` | declares scripts as tests, and runs each with several seeds |
+//! | `cluster/`, `samples/` | programs on the core, and their values |
 //! | `app/` | the application layer on one node |
 //! | `servers/` | the connections, disks, handles and findings of servers |
 //! | `groups/` | servers that found, join and leave a group, and the problems that they report |
 //!
-//! The tests of clients are in `clients/scripted/`.
+//! `clients/`, `neighbours/` and `operations/` have further ones, each in its folder `scripted/`.
 
 mod app;
+mod cluster;
 mod groups;
 pub(super) mod runner;
+pub(super) mod samples;
 mod servers;

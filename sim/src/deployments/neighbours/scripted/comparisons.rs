@@ -9,10 +9,18 @@ use hamok::{Cbor, Collection, Field, Map, Record, Transaction};
 use hamok_app::AppNode;
 use serde::{Deserialize, Serialize};
 
-use super::errands::Errand;
-use super::group::{Process, Tuning};
-use super::scene::User;
+use super::as_each;
 use crate::deployments::expectation::{Checked, same};
+use crate::deployments::neighbours::errands::Errand;
+use crate::deployments::neighbours::group::{Process, Tuning};
+use crate::deployments::neighbours::scene::User;
+use crate::deployments::scripted::runner::tests;
+use crate::setup::Rng;
+
+tests! {
+    seeds: 4;
+    old_values_compare_as_they_read,
+}
 
 const PLAYERS: Map<u8, Player, Cbor> = Map::new("players");
 const FORMER_PLAYERS: Map<u8, FormerPlayer, Cbor> = Map::new("players");
@@ -57,7 +65,11 @@ enum Comparing {
 
 const NEW: Player = Player { level: 9 };
 
-pub(super) fn run(mut errand: Errand) -> Checked {
+fn old_values_compare_as_they_read(rng: &mut Rng) -> Checked {
+    as_each(&[User::Member, User::Trusted, User::Limited], rng, run)
+}
+
+fn run(mut errand: Errand) -> Checked {
     use Comparing::{Condition, FieldInTransaction, RemoveIf, UpdateIf};
 
     let mut group = errand.group(Tuning::default());

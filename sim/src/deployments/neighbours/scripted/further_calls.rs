@@ -13,11 +13,19 @@ use hamok::{
 };
 use hamok_app::AppNode;
 
-use super::errands::Errand;
-use super::group::Tuning;
+use super::as_each;
 use crate::deployments::expectation::{Checked, same};
-use crate::deployments::samples::Shipment;
+use crate::deployments::neighbours::errands::Errand;
+use crate::deployments::neighbours::group::Tuning;
+use crate::deployments::neighbours::scene::User;
+use crate::deployments::scripted::runner::tests;
+use crate::deployments::scripted::samples::Shipment;
 use crate::setup::Rng;
+
+tests! {
+    seeds: 4;
+    updates_act_as_if_alone,
+}
 
 const COUNTS: Map<Key, i64> = Map::new("counts");
 const LAST: Record<Shipment> = Record::new("last");
@@ -83,7 +91,11 @@ struct Model {
     has_job: bool,
 }
 
-pub(super) fn run(mut errand: Errand) -> Checked {
+fn updates_act_as_if_alone(rng: &mut Rng) -> Checked {
+    as_each(&[User::Member, User::Trusted], rng, run)
+}
+
+fn run(mut errand: Errand) -> Checked {
     let mut group = errand.group(Tuning::default());
     let user = errand.process(&mut group, Rights::user("eve"));
     group.retry(user, COUNTS.build_index())?;

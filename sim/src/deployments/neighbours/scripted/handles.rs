@@ -9,14 +9,26 @@ use hamok::operating::Membership;
 use hamok::{Collection, Failure, Map, RunningNode};
 use hamok_app::{AppNode, Caller, Pending};
 
-use super::errands::Errand;
-use super::group::{Group, Process, Tuning};
-use super::scene::User;
+use super::as_each;
 use crate::deployments::expectation::{Checked, require, same};
+use crate::deployments::neighbours::errands::Errand;
+use crate::deployments::neighbours::group::{Group, Process, Tuning};
+use crate::deployments::neighbours::scene::User;
+use crate::deployments::scripted::runner::tests;
+use crate::setup::Rng;
+
+tests! {
+    seeds: 4;
+    each_way_to_call_works,
+}
 
 const COUNT: Map<(), i64> = Map::new("count");
 
-pub(super) fn run(mut errand: Errand) -> Checked {
+fn each_way_to_call_works(rng: &mut Rng) -> Checked {
+    as_each(&[User::Member, User::Trusted], rng, run)
+}
+
+fn run(mut errand: Errand) -> Checked {
     let mut group = errand.group(Tuning::default());
     let user = errand.process(&mut group, Rights::user("eve"));
     let moves = errand.rng.between(1, 8) as i64;

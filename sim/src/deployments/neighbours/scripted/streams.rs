@@ -11,12 +11,19 @@ use hamok::operating::Index;
 use hamok::{Ascending, Collection, Emitter, Field, Map, Record, RemoteMap};
 use hamok_app::{AppNode, Changes, Missed, Observe};
 
-use super::errands::Errand;
-use super::group::{Group, Process, Tuning};
-use super::scene::User;
+use super::as_each;
 use crate::deployments::expectation::{Checked, require, same};
-use crate::deployments::samples::Shipment;
+use crate::deployments::neighbours::errands::Errand;
+use crate::deployments::neighbours::group::{Group, Process, Tuning};
+use crate::deployments::neighbours::scene::User;
+use crate::deployments::scripted::runner::tests;
+use crate::deployments::scripted::samples::Shipment;
 use crate::setup::Rng;
+
+tests! {
+    seeds: 4;
+    streams_return_their_changes,
+}
 
 /// By their row and their number.
 const SEATS: Map<Seat, u8> = Map::new("seats");
@@ -38,7 +45,11 @@ struct Written {
     index: Index,
 }
 
-pub(super) fn run(mut errand: Errand) -> Checked {
+fn streams_return_their_changes(rng: &mut Rng) -> Checked {
+    as_each(&[User::Member, User::Trusted], rng, run)
+}
+
+fn run(mut errand: Errand) -> Checked {
     // A client has no history.
     let has_history = errand.user == User::Member && errand.rng.chance(700_000);
     let history_bytes = if has_history { 1 << 20 } else { 0 };

@@ -7,11 +7,19 @@ use hamok::results::Denial;
 use hamok::{Cbor, Failure, Map, Ticks};
 use serde::{Deserialize, Serialize};
 
-use super::errands::Errand;
-use super::group::{Process, Tuning};
+use super::as_each;
 use crate::deployments::expectation::{Checked, same};
-use crate::deployments::samples::{Foreign, Item, Remark, Shipment};
+use crate::deployments::neighbours::errands::Errand;
+use crate::deployments::neighbours::group::{Process, Tuning};
+use crate::deployments::neighbours::scene::User;
+use crate::deployments::scripted::runner::tests;
+use crate::deployments::scripted::samples::{Foreign, Item, Remark, Shipment};
 use crate::setup::Rng;
+
+tests! {
+    seeds: 4;
+    only_readable_values_are_stored,
+}
 
 /// The same map for the server and for the client. The key 0 is one byte in both.
 const LETTERS: Map<u8, Letter, Cbor> = Map::new("letters");
@@ -31,7 +39,11 @@ struct Addition {
     is_plain: bool,
 }
 
-pub(super) fn run(mut errand: Errand) -> Checked {
+fn only_readable_values_are_stored(rng: &mut Rng) -> Checked {
+    as_each(&[User::Limited], rng, run)
+}
+
+fn run(mut errand: Errand) -> Checked {
     let mut group = errand.group(Tuning::default());
     let rights = Rights::user("eve").write(&LETTERS.expires_after(Ticks::new(LONGEST)), AtMost(9));
     let user = errand.process(&mut group, rights);

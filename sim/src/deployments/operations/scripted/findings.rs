@@ -12,11 +12,19 @@ use hamok::operating::{MemberChange, change_members, set_state_limit};
 use hamok::{Failure, Jobs, Refusal, Service};
 use hamok_server::Input;
 
-use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require};
+use crate::deployments::operations::stage::Stage;
 use crate::deployments::pid::Pid;
+use crate::deployments::scripted::runner::tests;
 use crate::deployments::spec::Spec;
 use crate::deployments::workload::VALUES;
+
+tests! {
+    seeds: 4;
+    a_growing_state_is_reported,
+    full_results_are_reported,
+    odd_servers_are_reported,
+}
 
 const REPORTS: Service<u8, String> = Service::new(Jobs::new("reports"));
 
@@ -24,7 +32,7 @@ const REPORTS: Service<u8, String> = Service::new(Jobs::new("reports"));
 const NOTICE_TIME: Duration = Duration::from_secs(20);
 
 /// A warning comes before the first write is refused, and before the state is too large for a snapshot.
-pub(super) fn grow_state(stage: &mut Stage) -> Checked {
+fn a_growing_state_is_reported(stage: &mut Stage) -> Checked {
     let accepted = stage.rng.between(60_000, 90_000);
     let spec = stage.server(&[]).configure(move |config| config.max_snapshot_bytes = accepted);
     let pid = stage.world.start_ready(spec);
@@ -58,7 +66,7 @@ pub(super) fn grow_state(stage: &mut Stage) -> Checked {
     Ok(())
 }
 
-pub(super) fn fill_results(stage: &mut Stage) -> Checked {
+fn full_results_are_reported(stage: &mut Stage) -> Checked {
     let spec = stage.server(&[]);
     let pid = stage.world.start_ready(spec);
     stage.retry(pid, set_state_limit(Some(100_000)))?;
@@ -81,7 +89,7 @@ pub(super) fn fill_results(stage: &mut Stage) -> Checked {
 }
 
 /// A server has other tokens, was removed, or is not admitted.
-pub(super) fn add_odd_servers(stage: &mut Stage) -> Checked {
+fn odd_servers_are_reported(stage: &mut Stage) -> Checked {
     let seeds = [stage.world.address()];
     let mut spec = Spec::new(&seeds[0], &seeds);
     let is_manual = stage.rng.chance(400_000);

@@ -5,12 +5,18 @@ use std::time::Duration;
 use hamok::Map;
 use hamok_server::{Pending, Settings};
 
-use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
+use crate::deployments::operations::stage::Stage;
+use crate::deployments::scripted::runner::tests;
+
+tests! {
+    seeds: 4;
+    no_move_is_drawn_twice,
+}
 
 const MOVES: Map<(), i64> = Map::new("moves");
 
-pub(super) fn play(stage: &mut Stage) -> Checked {
+fn no_move_is_drawn_twice(stage: &mut Stage) -> Checked {
     let round_trip = Duration::from_millis(stage.rng.magnitude(1, 100));
     stage.world.set_links(|link| link.round_trip = round_trip);
     let spec = stage.server(&[]).with(Settings::host);

@@ -6,16 +6,22 @@ use std::time::Duration;
 use hamok::operating::ProblemKind;
 use hamok_server::{Bytes, Input, Invitation, LobbyKey, Output, Settings, Ticket};
 
-use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
+use crate::deployments::operations::stage::Stage;
 use crate::deployments::pid::Pid;
 use crate::deployments::process::Program;
+use crate::deployments::scripted::runner::tests;
 use crate::deployments::spec::Spec;
+
+tests! {
+    seeds: 4;
+    pasted_invitations,
+}
 
 /// The version of the game.
 const SCHEMA: u32 = 2;
 
-pub(super) fn paste(stage: &mut Stage) -> Checked {
+fn pasted_invitations(stage: &mut Stage) -> Checked {
     check_addresses(stage)?;
 
     let key =

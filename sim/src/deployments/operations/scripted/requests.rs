@@ -3,8 +3,14 @@
 
 use hamok_server::internal::http::Request;
 
-use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
+use crate::deployments::operations::stage::Stage;
+use crate::deployments::scripted::runner::tests;
+
+tests! {
+    seeds: 4;
+    first_bytes_of_requests,
+}
 
 #[derive(Debug, PartialEq)]
 enum Answer {
@@ -15,7 +21,7 @@ enum Answer {
 
 const KEY: &str = "dGhlIHNhbXBsZSBub25jZQ==";
 
-pub(super) fn receive(stage: &mut Stage) -> Checked {
+fn first_bytes_of_requests(stage: &mut Stage) -> Checked {
     for _ in 0..40 {
         let is_ready = stage.rng.chance(500_000);
         let (mut bytes, expected) = draw(stage, is_ready);

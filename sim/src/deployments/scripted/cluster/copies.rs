@@ -5,16 +5,22 @@ use hamok::{Map, Queue, Record};
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
-use crate::deployments::samples::Shipment;
+use crate::deployments::scripted::runner::tests;
+use crate::deployments::scripted::samples::Shipment;
 use crate::setup::Rng;
+
+tests! {
+    seeds: 8;
+    copies_are_whole,
+}
 
 const ORIGINAL: Map<u8, u8> = Map::new("original");
 const COPY: Map<u8, u8> = Map::new("copy");
 const LINE: Queue<u8> = Queue::new("line");
 const LAST: Record<Shipment> = Record::new("last");
 
-pub(super) fn run(rng: Rng) -> Checked {
-    let mut stage = Stage::new(rng)?;
+fn copies_are_whole(rng: &mut Rng) -> Checked {
+    let mut stage = Stage::new(rng.fork())?;
     let entries = Vec::from_iter((0..=stage.small(20)).map(|key| (key, 1)));
     stage.call(ORIGINAL.set_all(entries.clone()))?;
     let bytes = stage.any_node().map(&ORIGINAL).export()?.encode();

@@ -11,7 +11,13 @@ use serde::{Deserialize, Serialize};
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
+use crate::deployments::scripted::runner::tests;
 use crate::setup::{Rng, request_of};
+
+tests! {
+    seeds: 8;
+    nodes_emit_the_promised_events,
+}
 
 const MAP: Map<u8, u8> = Map::new("map");
 const REMOTE: RemoteMap<u8, u8> = RemoteMap::new("remote");
@@ -57,8 +63,8 @@ enum Seen {
     Other,
 }
 
-pub(super) fn run(rng: Rng) -> Checked {
-    let mut stage = Stage::new(rng)?;
+fn nodes_emit_the_promised_events(rng: &mut Rng) -> Checked {
+    let mut stage = Stage::new(rng.fork())?;
     for kind in [Kind::Map, Kind::RemoteMap, Kind::Record, Kind::Emitter] {
         check_entries(&mut stage, kind)?;
         stage.disturb()?;

@@ -7,12 +7,18 @@ use hamok::{Collection, NodeId, Queue};
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, same};
+use crate::deployments::scripted::runner::tests;
 use crate::setup::Rng;
+
+tests! {
+    seeds: 8;
+    queues_emit_the_promised_events,
+}
 
 const QUEUE: Queue<u8> = Queue::new("queue");
 
-pub(super) fn run(rng: Rng) -> Checked {
-    let mut stage = Stage::new(rng)?;
+fn queues_emit_the_promised_events(rng: &mut Rng) -> Checked {
+    let mut stage = Stage::new(rng.fork())?;
     check_events(&mut stage)?;
     stage.disturb()?;
     check_consumer(&mut stage)

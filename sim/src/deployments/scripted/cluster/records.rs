@@ -10,8 +10,14 @@ use serde::{Deserialize, Serialize};
 use super::stage::Stage;
 use super::values::{Even, Json, Terse};
 use crate::deployments::expectation::{Checked, require, same};
-use crate::deployments::samples::{Foreign, Number, Shipment};
+use crate::deployments::scripted::runner::tests;
+use crate::deployments::scripted::samples::{Foreign, Number, Shipment};
 use crate::setup::Rng;
+
+tests! {
+    seeds: 8;
+    records_keep_their_structs,
+}
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Wrapped(Shipment);
@@ -59,8 +65,8 @@ impl TryFrom<Bounds> for Period {
     }
 }
 
-pub(super) fn run(rng: Rng) -> Checked {
-    let mut stage = Stage::new(rng)?;
+fn records_keep_their_structs(rng: &mut Rng) -> Checked {
+    let mut stage = Stage::new(rng.fork())?;
     let has_cbor = stage.rng.chance(500_000);
     check_struct(&mut stage, has_cbor)?;
     check_foreign_fields(&mut stage)?;

@@ -9,7 +9,14 @@ use hamok::{Failure, Jobs, NodeId, Refusal, Service, Ticks};
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
+use crate::deployments::scripted::runner::tests;
 use crate::setup::Rng;
+
+tests! {
+    seeds: 8;
+    results_wait_for_room,
+    only_untouched_requests_expire,
+}
 
 const REPORTS: Service<u64, String> = Service::new(Jobs::new("reports"));
 const LONG: Ticks = Ticks::new(10_000);
@@ -38,8 +45,8 @@ struct Workers {
 }
 
 /// Results fill their budget. Attempts then end in any way, until there is room again.
-pub(super) fn run_results(rng: Rng) -> Checked {
-    let mut workers = Workers::new(rng)?;
+fn results_wait_for_room(rng: &mut Rng) -> Checked {
+    let mut workers = Workers::new(rng.fork())?;
     workers.stage.call(set_state_limit(Some(SMALL_LIMIT)))?;
     for number in 0..workers.stage.rng.between(6, 12) {
         workers.stage.call(REPORTS.ask(number))?;
@@ -68,8 +75,8 @@ pub(super) fn run_results(rng: Rng) -> Checked {
 }
 
 /// A request only counts as expired if no worker has had it.
-pub(super) fn run_deadlines(rng: Rng) -> Checked {
-    let mut workers = Workers::new(rng)?;
+fn only_untouched_requests_expire(rng: &mut Rng) -> Checked {
+    let mut workers = Workers::new(rng.fork())?;
     let deadline = workers.stage.rng.between(10, 30);
     let mut tickets = Vec::new();
     for number in 0..4 {

@@ -12,7 +12,13 @@ use hamok::{Failure, RemoteMap, Ticks, Unknown};
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
+use crate::deployments::scripted::runner::tests;
 use crate::setup::{Rng, request_of};
+
+tests! {
+    seeds: 8;
+    the_kind_of_an_error_decides,
+}
 
 const USERS: RemoteMap<u8, u8> = RemoteMap::new("users");
 /// Its encoding is this one byte.
@@ -45,8 +51,8 @@ struct Shards {
     errors: u64,
 }
 
-pub(super) fn run(rng: Rng) -> Checked {
-    let mut stage = Stage::with_config(rng, |config| config.max_entry_bytes = 600)?;
+fn the_kind_of_an_error_decides(rng: &mut Rng) -> Checked {
+    let mut stage = Stage::with_config(rng.fork(), |config| config.max_entry_bytes = 600)?;
     let store = Store::default();
     stage.cluster.set_plain_store(store.clone());
     stage.call(USERS.set(BAD_KEY, 0))?;

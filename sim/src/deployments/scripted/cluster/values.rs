@@ -9,8 +9,14 @@ use serde::{Deserialize, Serialize};
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
-use crate::deployments::samples::{Foreign, Item, Remark, Shipment};
+use crate::deployments::scripted::runner::tests;
+use crate::deployments::scripted::samples::{Foreign, Item, Remark, Shipment};
 use crate::setup::Rng;
+
+tests! {
+    seeds: 8;
+    values_are_read_as_written,
+}
 
 /// The same map in Rust and in another language. The key 0 is one byte in both.
 const LETTERS: Map<u8, Letter, Cbor> = Map::new("letters");
@@ -56,8 +62,8 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Json {
     }
 }
 
-pub(super) fn run(rng: Rng) -> Checked {
-    let mut stage = Stage::new(rng)?;
+fn values_are_read_as_written(rng: &mut Rng) -> Checked {
+    let mut stage = Stage::new(rng.fork())?;
     for _ in 0..3 {
         let shipment = Shipment::draw(&mut stage.rng);
         store::<_, Postcard>(&mut stage, "shipments", shipment.clone(), None)?;

@@ -11,8 +11,14 @@ use hamok::{
 
 use super::stage::Stage;
 use crate::deployments::expectation::{Checked, require, same};
-use crate::deployments::samples::Shipment;
+use crate::deployments::scripted::runner::tests;
+use crate::deployments::scripted::samples::Shipment;
 use crate::setup::Rng;
+
+tests! {
+    seeds: 8;
+    views_show_what_was_stored,
+}
 
 /// The rankings of several rooms, each with the highest score first.
 const SCORES: Map<ScoreKey, u8, Cbor> = Map::new("scores");
@@ -24,8 +30,8 @@ const ARCHIVE: RemoteMap<u8, u8> = RemoteMap::new("archive");
 
 type ScoreKey = (u8, Descending<i16>);
 
-pub(super) fn run(rng: Rng) -> Checked {
-    let mut stage = Stage::new(rng)?;
+fn views_show_what_was_stored(rng: &mut Rng) -> Checked {
+    let mut stage = Stage::new(rng.fork())?;
     let scores = fill_scores(&mut stage)?;
     stage.disturb()?;
     check_range(&mut stage, &scores)?;

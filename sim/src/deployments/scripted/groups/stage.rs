@@ -51,7 +51,7 @@ pub(super) struct Members {
 }
 
 impl Stage for GroupStage {
-    fn perform(mut rng: Rng, script: fn(&mut Self)) {
+    fn perform(mut rng: Rng, script: impl FnOnce(&mut Self)) {
         let mut world = World::new(rng.raw());
         let round_trip = Duration::from_micros(rng.magnitude(400, 30_000));
         world.set_links(|link| *link = Link { round_trip, ..Link::default() });

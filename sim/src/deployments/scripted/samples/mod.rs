@@ -4,5 +4,5 @@
 mod foreign;
 mod shipment;
 
-pub(super) use self::foreign::{Foreign, Item};
-pub(super) use self::shipment::{Number, Remark, Shipment};
+pub(crate) use self::foreign::{Foreign, Item};
+pub(crate) use self::shipment::{Number, Remark, Shipment};

@@ -38,7 +38,7 @@ pub(super) struct Pair {
 }
 
 impl Stage for ServerStage {
-    fn perform(mut rng: Rng, script: fn(&mut Self)) {
+    fn perform(mut rng: Rng, script: impl FnOnce(&mut Self)) {
         let mut world = World::new(rng.raw());
         world.journal = Some(Journal::default());
         // The clock of an adapter begins at any time.
