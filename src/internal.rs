@@ -4,7 +4,7 @@ pub use crate::collections::{SentResult, ServiceLimits, UncheckedRecord, update 
 pub use crate::commands::{KeySpan, RoomFor, SpanSet};
 pub use crate::interface::{AdminRequest, EntryContent, EntryWrite};
 pub use crate::log::{Entry, SnapshotHead};
-pub use crate::types::{LobbyPolicy, RecentMap, Sequential};
+pub use crate::types::{LobbyPolicy, RecentMap, Sequential, SortedMap, SortedSet};
 pub use crate::wire::{DurabilityClaim, LogPart};
 
 pub mod describe {

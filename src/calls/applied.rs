@@ -179,7 +179,7 @@ impl PendingCalls {
     }
 
     fn on_remote_operation_completed(&mut self, operation: Index, outcome: &Outcome) {
-        let waiting = self.remote_operations.iter_from(&(operation, RequestKey::SESSION));
+        let waiting = self.remote_operations.range((operation, RequestKey::SESSION)..);
         let keys: Vec<RequestKey> =
             waiting.map_while(|(index, key)| (*index == operation).then_some(*key)).collect();
         for key in keys {

@@ -44,7 +44,7 @@ impl PendingCalls {
 
     fn forward_due(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {
         if self.can_send_deferred_publishes(raft) {
-            self.due.extend(core::mem::take(&mut self.deferred_publishes).into_keys());
+            self.due.extend(core::mem::take(&mut self.deferred_publishes));
         }
         self.close_gap(raft);
 

@@ -376,7 +376,7 @@ impl PendingPublish {
         let unanswered: SortedSet<NodeId> = subscribers.map(|peer| peer.id).collect();
         let content = AnswerData::Delivered {
             received: self.received.iter().copied().collect(),
-            unanswered: unanswered.into_keys().filter(|id| !self.received.contains(id)).collect(),
+            unanswered: unanswered.into_iter().filter(|id| !self.received.contains(id)).collect(),
         };
         Outcome::Done { index: applied, answer: Answer(content) }
     }

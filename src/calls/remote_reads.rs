@@ -23,7 +23,7 @@ use crate::interface::{Diagnostic, Event, Outcome, Output, Problem};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
 use crate::tables::CollectionRef;
-use crate::types::{GroupId, Index, RemoteCallId, SortedSet};
+use crate::types::{GroupId, Index, RemoteCallId};
 
 /// The most keys in a shared call. A store serves no other call while it reads them.
 const MAX_SHARED_KEYS: usize = 128;
@@ -218,10 +218,7 @@ impl PendingCalls {
         {
             remote.stage = RemoteReadStage::Operations(index);
             let map = remote.read.map.clone();
-            self.remote_reads
-                .by_operation
-                .get_or_insert_with(map, SortedSet::new)
-                .insert((index, key));
+            self.remote_reads.by_operation.entry(map).or_default().insert((index, key));
         }
     }
 

@@ -212,7 +212,7 @@ impl ReceiveWindows {
         }
         let min_as_of = self.min_as_of;
         let window =
-            self.windows.get_or_insert_with(peer, || ReceiveWindow::new(life, min_as_of, first));
+            self.windows.entry(peer).or_insert_with(|| ReceiveWindow::new(life, min_as_of, first));
         if life > window.life {
             // The maximum is kept: after a restart, the publisher may have applied less than
             // before.

@@ -87,7 +87,7 @@ impl<R: Copy> SendWindows<R> {
     ) -> Sequence {
         let (first, retry_at) = (self.unused, now.saturating_add(self.retry));
         let new = || SendWindow::new(first, now, retry_at);
-        let window = self.windows.get_or_insert_with(to, new);
+        let window = self.windows.entry(to).or_insert_with(new);
         let sequence = window.next;
         window.next = sequence.next();
         window.unacknowledged.insert(sequence, (request, event));
@@ -175,7 +175,7 @@ impl<R: Copy> SendWindows<R> {
     /// Holds a notification until its receiver sends a message. Drops it if the window is full.
     pub(crate) fn hold(&mut self, to: Peer, notification: EventMessage, now: u64) {
         self.drop_expired(now);
-        let held = self.held.get_or_insert_with(to, Vec::new);
+        let held = self.held.entry(to).or_default();
         let bytes: u64 = held.iter().map(|(_, message)| message.size()).sum();
         if (held.len() as u64) < self.size.events && bytes < self.size.bytes {
             held.push((now, notification));

@@ -108,7 +108,7 @@ impl Catalog {
     }
 
     pub(super) fn types_mut(&mut self, collection: &str) -> &mut Types {
-        self.collections.get_or_insert_with(collection.into(), Types::default)
+        self.collections.entry(collection.into()).or_default()
     }
 
     pub(super) fn printer<'a>(&'a self, name: &'a str) -> Printer<'a> {

@@ -260,7 +260,7 @@ impl RemoteExecutor {
         if self.experiences.len() >= MAX_EXPERIENCES && self.experiences.get(map).is_none() {
             self.experiences.clear();
         }
-        self.experiences.get_or_insert_with(map.clone(), Experience::default)
+        self.experiences.entry(map.clone()).or_default()
     }
 
     /// Returns whether another step would make progress.
@@ -345,7 +345,7 @@ impl RemoteExecutor {
         now: u64,
     ) {
         let retry_delay = self.limits.retry_delay;
-        self.active.get_or_insert_with(operation, || {
+        self.active.entry(operation).or_insert_with(|| {
             self.to_call.insert((now, operation));
             self.waits.begin(operation, map.clone(), now);
             let stage = Stage::ToCall { at: now, is_retry: false };

@@ -21,7 +21,7 @@ type Entries = SortedMap<Bytes, Bytes>;
 impl MemoryStore {
     fn entries(&self, map: &str) -> RefMut<'_, Entries> {
         let maps = self.maps.borrow_mut();
-        RefMut::map(maps, |maps| maps.get_or_insert_with(map.to_owned(), Entries::new))
+        RefMut::map(maps, |maps| maps.entry(map.to_owned()).or_default())
     }
 }
 
@@ -76,7 +76,9 @@ impl PlainStore for MemoryStore {
     ) -> impl Future<Output = Result<PlainPage, PlainError>> + Send {
         let entries = self.entries(map);
         let mut page = PlainPage::default();
-        for (key, value) in entries.iter_from(cursor.map_or(Bound::Unbounded, Bound::Excluded)) {
+        for (key, value) in
+            entries.range((cursor.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
+        {
             if page.entries.len() as u64 == limit.max(1) {
                 page.next = page.entries.last().map(|(last, _)| last.clone());
                 break;

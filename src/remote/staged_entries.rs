@@ -105,7 +105,7 @@ impl StagedEntries {
 
     fn replace(&mut self, key: &Bytes, value: Option<Bytes>) -> Option<Bytes> {
         let missing = || Staged { is_stored: false, is_written: false, value: None };
-        let staged = self.entries.get_or_insert_with(key.clone(), missing);
+        let staged = self.entries.entry(key.clone()).or_insert_with(missing);
         staged.is_written = true;
         core::mem::replace(&mut staged.value, value)
     }

@@ -6,7 +6,6 @@
 //! `kept_results.rs` has further limits for the results of clients.
 
 use alloc::vec::Vec;
-use core::ops::Bound;
 
 use super::session::{Session, StoredReply, StoredResult};
 use crate::commands::Answer;
@@ -298,7 +297,7 @@ impl Sessions {
                 core::iter::from_fn(move || session.free_last()).chain([1])
             }),
         );
-        discarded.add(self.by_last_use.into_keys());
+        discarded.add(self.by_last_use);
         discarded.add(self.by_node);
     }
 
@@ -325,7 +324,7 @@ impl Sessions {
 
     fn next_own_frozen(&mut self) -> Option<(SessionId, Session)> {
         let frozen = self.frozen.as_mut()?;
-        let unchanged = self.open.iter_from(Bound::Included(&frozen.next)).next();
+        let unchanged = self.open.range(&frozen.next..).next();
         let unchanged = unchanged.filter(|(id, _)| **id < frozen.end);
         let changed = frozen.changed.first().map(|(id, _)| *id);
         let (id, session) = match unchanged {

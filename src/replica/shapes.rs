@@ -109,7 +109,8 @@ impl Executor<'_> {
         let mut shapes = SortedMap::<_, _>::new();
         self.shapes.iter().all(|(name, stated)| {
             // An earlier part of the command may determine the shape.
-            *shapes.get_or_insert_with(name, || self.state.shape(name).unwrap_or(stated)) == stated
+            *shapes.entry(name).or_insert_with(|| self.state.shape(name).unwrap_or(stated))
+                == stated
         })
     }
 }

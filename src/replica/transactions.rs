@@ -160,7 +160,7 @@ impl Executor<'_> {
             let kind = kind.ok_or(Refusal::NotTransactional)?;
             let found = self.state.collection(name.as_str()).map_or(kind, CollectionRef::kind);
             // An earlier command of the transaction may create it.
-            let actual = *kinds.get_or_insert_with(name, || found);
+            let actual = *kinds.entry(name).or_insert_with(|| found);
             if actual != kind {
                 return Err(Refusal::WrongKind { actual });
             }

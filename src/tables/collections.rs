@@ -247,8 +247,10 @@ impl Collections {
         loop {
             let returned = freeze.returned.as_ref();
             let live = self.directory.after(returned).next().map(|(name, _)| name);
-            let dropped =
-                freeze.dropped.iter_from(returned.map_or(Bound::Unbounded, Bound::Excluded)).next();
+            let dropped = freeze
+                .dropped
+                .range((returned.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
+                .next();
             let names = live.into_iter().chain(dropped.map(|(name, _)| name));
             let Some(name) = names.min().cloned() else { return Next::End };
             // A live collection of the same name is a later one.

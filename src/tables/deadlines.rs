@@ -64,7 +64,7 @@ impl Deadlines {
     pub(super) fn into_names(self) -> impl Iterator<Item = Name> {
         [self.leases, self.schedules, self.others]
             .into_iter()
-            .flat_map(SortedSet::into_keys)
+            .flat_map(SortedSet::into_iter)
             .map(|(_, name)| name)
     }
 }

@@ -25,7 +25,9 @@ impl Directory {
         name: Option<&Name>,
     ) -> impl Iterator<Item = (&'a Name, CollectionRef<'a>)> + use<'a> {
         let start = name.map_or(Bound::Unbounded, Bound::Excluded);
-        self.0.iter_from(start).map(|(name, collection)| (name, CollectionRef(collection)))
+        self.0
+            .range((start, Bound::Unbounded))
+            .map(|(name, collection)| (name, CollectionRef(collection)))
     }
 
     #[inline]
@@ -64,7 +66,7 @@ impl Directory {
 
     /// Returns a copy that has only this collection, and so keeps no other in memory.
     pub(crate) fn only(&self, name: &Name) -> Self {
-        let mut only = PagedMap::new();
+        let mut only = PagedMap::default();
         self.0.get(name).map(|found| only.insert(name.clone(), Arc::clone(found)));
         Self(Arc::new(only))
     }

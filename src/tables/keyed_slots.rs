@@ -167,7 +167,7 @@ impl KeyedSlots {
     pub(super) fn with_prefix(&self, prefix: Bytes) -> impl Iterator<Item = &KeyedSlot> {
         let found = self.ordered.iter().flat_map(move |keys| {
             let prefix = prefix.clone();
-            keys.iter_from(Bound::Included(&prefix))
+            keys.range((Bound::Included(&prefix), Bound::Unbounded))
                 .take_while(move |(key, ())| key.starts_with(&prefix))
         });
         found.map(|(key, ())| &self.slots[at(self.find(key).expect("each listed key has a slot"))])

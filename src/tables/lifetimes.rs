@@ -76,7 +76,7 @@ impl Lifetimes {
     /// Returns the places of the slots that belong to this owner, in their order.
     pub(super) fn all_of(&self, owner: Owner) -> impl Iterator<Item = Place> {
         let owned = Lifetime::Owned(owner);
-        let later = self.places.iter_from(Bound::Included(&(owned, 0)));
+        let later = self.places.range(&(owned, 0)..);
         later.map_while(move |((lifetime, _), place)| (*lifetime == owned).then_some(*place))
     }
 
@@ -84,7 +84,8 @@ impl Lifetimes {
     pub(super) fn owners(&self) -> impl Iterator<Item = Owner> {
         let mut next = (Lifetime::Until(u64::MAX), u64::MAX);
         core::iter::from_fn(move || {
-            let ((lifetime, _), _) = self.places.iter_from(Bound::Excluded(&next)).next()?;
+            let ((lifetime, _), _) =
+                self.places.range((Bound::Excluded(&next), Bound::Unbounded)).next()?;
             next = (*lifetime, u64::MAX);
             lifetime.owner()
         })

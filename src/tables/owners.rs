@@ -25,9 +25,11 @@ impl Owners {
     pub(crate) fn leases_after(&self, lease: Option<Lease>) -> impl Iterator<Item = Lease> {
         let first = Lease { opened_at: Index::ZERO, mark: 0 };
         let after = Owner::Lease(lease.unwrap_or(first));
-        self.entries.iter_from(Bound::Excluded(&after)).filter_map(|(owner, _)| match owner {
-            Owner::Process(_) => None,
-            Owner::Lease(lease) => Some(*lease),
+        self.entries.range((Bound::Excluded(&after), Bound::Unbounded)).filter_map(|(owner, _)| {
+            match owner {
+                Owner::Process(_) => None,
+                Owner::Lease(lease) => Some(*lease),
+            }
         })
     }
 
@@ -50,7 +52,7 @@ impl Owners {
         kind: CollectionKind,
     ) -> impl Iterator<Item = &Name> {
         let first = (kind, Name::new("").expect("it is short"));
-        let later = self.entries.get(&owner).map(|all| all.iter_from(Bound::Included(&first)));
+        let later = self.entries.get(&owner).map(|all| all.range(&first..));
         later
             .into_iter()
             .flatten()
@@ -69,8 +71,8 @@ impl Owners {
             return;
         }
         if let Some(owner) = after.owner() {
-            let collections = self.entries.get_or_insert_with(owner, SortedMap::new);
-            *collections.get_or_insert_with((kind, name.clone()), || 0) += 1;
+            let collections = self.entries.entry(owner).or_default();
+            *collections.entry((kind, name.clone())).or_default() += 1;
         }
         if let Some(owner) = before.owner() {
             let collections = self.entries.get_mut(&owner).expect("owners are listed");

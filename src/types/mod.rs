@@ -8,7 +8,7 @@
 //! - Values: `name.rs`, `bytes.rs`, `key_value.rs`, `lifetime.rs`, `shape.rs`, `fence.rs`, `versions.rs` and
 //!   `limits.rs`.
 //! - Encoding: `writer.rs`, `reader.rs`, `varint.rs`, `checksum.rs` and `digest.rs`.
-//! - Containers with a repeatable order: `sorted_map.rs`, `sorted_set.rs`, `recent_map.rs`, `small_map.rs` and
+//! - Containers with a repeatable order: `sorted_map/`, `sorted_set.rs`, `recent_map.rs`, `small_map.rs` and
 //!   `list.rs`.
 
 mod absent;
@@ -52,8 +52,9 @@ pub(crate) use self::reader::{Malformed, Reader};
 pub use self::recent_map::{RecentMap, Sequential};
 pub(crate) use self::shape::{HandleTypes, ShownTypes, ValueForms};
 pub(crate) use self::small_map::small_map;
-pub(crate) use self::sorted_map::{PagedMap, SortedMap, make_mut};
-pub(crate) use self::sorted_set::SortedSet;
+pub use self::sorted_map::SortedMap;
+pub(crate) use self::sorted_map::{PagedMap, make_mut};
+pub use self::sorted_set::SortedSet;
 pub(crate) use self::versions::Versions;
 pub(crate) use self::writer::Writer;
 

@@ -1,69 +1,98 @@
 //! An ordered set: a [`SortedMap`] without values.
 
+#![expect(missing_docs, reason = "the methods act like those of `BTreeSet`")]
+
+use alloc::vec::Vec;
 use core::borrow::Borrow;
-use core::ops::Bound;
+use core::fmt;
+use core::ops::RangeBounds;
 
-use super::sorted_map::SortedMap;
+use serde::ser::SerializeSeq;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct SortedSet<K>(SortedMap<K, ()>);
+use super::sorted_map::{Iter, SortedMap};
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct SortedSet<K>(SortedMap<K, ()>);
+
+pub struct Keys<'a, K>(Iter<'a, K, ()>);
 
 impl<K: Ord> SortedSet<K> {
-    pub(crate) const fn new() -> Self {
+    pub const fn new() -> Self {
         Self(SortedMap::new())
     }
 
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub(crate) fn contains<Q: Ord + ?Sized>(&self, key: &Q) -> bool
+    pub fn contains<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
     {
         self.0.contains_key(key)
     }
 
-    pub(crate) fn first(&self) -> Option<&K> {
+    pub fn first(&self) -> Option<&K> {
         self.0.first().map(|(key, ())| key)
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &K> + Clone {
-        self.0.keys()
+    pub fn last(&self) -> Option<&K> {
+        self.0.last().map(|(key, ())| key)
     }
 
-    /// Iterates from this key, or the next higher one, to the end.
-    pub(crate) fn iter_from<'a>(&'a self, start: &K) -> impl Iterator<Item = &'a K> + use<'a, K> {
-        self.0.iter_from(Bound::Included(start)).map(|(key, ())| key)
+    pub fn iter(&self) -> Keys<'_, K> {
+        Keys(self.0.iter())
+    }
+
+    pub fn range<R: RangeBounds<K>>(&self, range: R) -> Keys<'_, K> {
+        Keys(self.0.range(range))
+    }
+
+    pub fn difference<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a K> {
+        self.iter().filter(|key| !other.contains(key))
+    }
+
+    pub fn intersection<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a K> {
+        self.iter().filter(|key| other.contains(key))
+    }
+
+    pub fn is_subset(&self, other: &Self) -> bool {
+        self.difference(other).next().is_none()
     }
 
     /// Returns whether the key is new.
-    pub(crate) fn insert(&mut self, key: K) -> bool {
+    pub fn insert(&mut self, key: K) -> bool {
         self.0.insert(key, ()).is_none()
     }
 
     /// Returns whether the set contained the key.
-    pub(crate) fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> bool
+    pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> bool
     where
         K: Borrow<Q>,
     {
         self.0.remove(key).is_some()
     }
 
-    pub(crate) fn pop_first(&mut self) -> Option<K> {
+    pub fn pop_first(&mut self) -> Option<K> {
         self.0.pop_first().map(|(key, ())| key)
     }
 
-    pub(crate) fn clear(&mut self) {
-        self.0.clear();
+    pub fn retain(&mut self, mut keep: impl FnMut(&K) -> bool) {
+        self.0.retain(|key, ()| keep(key));
     }
 
-    pub(crate) fn into_keys(self) -> impl Iterator<Item = K> {
-        self.0.into_iter().map(|(key, ())| key)
+    #[must_use]
+    pub fn split_off(&mut self, key: &K) -> Self {
+        Self(self.0.split_off(key))
+    }
+
+    pub fn clear(&mut self) {
+        self.0.clear();
     }
 }
 
@@ -86,5 +115,65 @@ impl<K: Ord> FromIterator<K> for SortedSet<K> {
         let mut set = Self::new();
         set.extend(keys);
         set
+    }
+}
+
+impl<K: Ord, const N: usize> From<[K; N]> for SortedSet<K> {
+    fn from(keys: [K; N]) -> Self {
+        Self::from_iter(keys)
+    }
+}
+
+impl<K: Serialize> Serialize for SortedSet<K> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut list = serializer.serialize_seq(Some(self.0.len()))?;
+        for key in self.0.keys() {
+            list.serialize_element(key)?;
+        }
+        list.end()
+    }
+}
+
+impl<'de, K: Deserialize<'de> + Ord> Deserialize<'de> for SortedSet<K> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Vec::deserialize(deserializer).map(Self::from_iter)
+    }
+}
+
+impl<K: fmt::Debug> fmt::Debug for SortedSet<K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.0.keys()).finish()
+    }
+}
+
+impl<K> IntoIterator for SortedSet<K> {
+    type Item = K;
+    type IntoIter = core::iter::Map<<SortedMap<K, ()> as IntoIterator>::IntoIter, fn((K, ())) -> K>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.into_iter().map(|(key, ())| key)
+    }
+}
+
+impl<'a, K: Ord> IntoIterator for &'a SortedSet<K> {
+    type Item = &'a K;
+    type IntoIter = Keys<'a, K>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.iter()
+    }
+}
+
+impl<'a, K> Iterator for Keys<'a, K> {
+    type Item = &'a K;
+
+    fn next(&mut self) -> Option<&'a K> {
+        self.0.next().map(|(key, ())| key)
+    }
+}
+
+impl<K> Clone for Keys<'_, K> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
     }
 }

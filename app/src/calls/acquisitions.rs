@@ -4,19 +4,18 @@
 //! during a search, and no call has returned its index. This includes the calls that an application
 //! makes without a guard or a worker.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::Index;
 
 #[derive(Debug, Default)]
 pub(crate) struct Acquisitions {
     last: u64,
     /// The calls without a result.
-    calls: BTreeSet<u64>,
+    calls: SortedSet<u64>,
     /// The applied index at the start of each search.
-    searches: BTreeMap<u64, Index>,
+    searches: SortedMap<u64, Index>,
     /// What calls have returned since the start of the oldest search.
-    returned: BTreeSet<Index>,
+    returned: SortedSet<Index>,
 }
 
 impl Acquisitions {

@@ -2,13 +2,12 @@
 //!
 //! None of this needs the task of the caller. So a caller whose thread is blocked delays no other.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{iter, mem};
 
 use hamok::embedding::{Outcome, Reply, Request, RequestId, cancel};
-use hamok::internal::RecentMap;
+use hamok::internal::{RecentMap, SortedMap};
 use hamok::{Failure, NotExecuted, Ticks, Unknown};
 
 use super::inbox::{Origin, Submitted};
@@ -28,7 +27,7 @@ pub(crate) struct Calls {
     pub(crate) outgoing: Vec<(RequestId, Request)>,
     sent: RecentMap<RequestId, Pending>,
     /// By the time of the next attempt.
-    paused: BTreeMap<(Duration, u64), Pending>,
+    paused: SortedMap<(Duration, u64), Pending>,
     /// When to look for waiting calls that have timed out.
     next_check: Option<Duration>,
     /// When to look for commands without a timeout that must be cancelled.
@@ -84,7 +83,7 @@ impl Calls {
             }),
             outgoing: Vec::new(),
             sent: RecentMap::new(),
-            paused: BTreeMap::new(),
+            paused: SortedMap::new(),
             next_check: None,
             next_review: None,
             next_withdrawal: None,
@@ -99,8 +98,7 @@ impl Calls {
         self.now = now;
         self.resume_pops();
         new.for_each(|call| self.add(call));
-        while let Some(due) = self.paused.first_entry().filter(|it| it.key().0 <= now) {
-            let pending = due.remove();
+        while let Some((_, pending)) = self.paused.pop_first_if(|(end, _)| *end <= now) {
             if pending.caller.is_canceled() {
                 self.finish(pending, Err(Failure::Unknown(Unknown::TimedOut)));
             } else if pending.retries_store() {

@@ -1,8 +1,9 @@
 //! The calls of a lane that wait for their turn. A check for those that must end does not visit all of them.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::Duration;
+
+use hamok::internal::{SortedMap, SortedSet};
 
 use super::pending::Pending;
 use super::retry::Persistence;
@@ -10,11 +11,11 @@ use super::retry::Persistence;
 #[derive(Default)]
 pub(super) struct Waiting {
     /// By their places. The urgent calls have those below [`ORDINARY`].
-    calls: BTreeMap<u64, Pending>,
+    calls: SortedMap<u64, Pending>,
     pub(super) bytes: u64,
     added: u64,
     /// The places of the calls that have set a timeout.
-    deadlines: BTreeSet<(Duration, u64)>,
+    deadlines: SortedSet<(Duration, u64)>,
     /// No call before this place has the default timeout. Such calls time out in their order.
     first_default: u64,
     /// Where the search for dropped calls continues.

@@ -3,12 +3,12 @@
 //! A guard or a worker uses it in the application's task. Its [keeper](crate::holdings::keeper) makes all calls for
 //! it on the node's thread. They share its state.
 
-use std::collections::BTreeSet;
 use std::panic::Location;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hamok::embedding::JobClaim;
+use hamok::internal::SortedSet;
 use hamok::operating::Index;
 use hamok::results::{JobReceipt, LockRequest};
 use hamok::{Call, Collection, Failure, Jobs, Lock, Node};
@@ -26,7 +26,7 @@ pub(crate) struct Holding {
 }
 
 /// The ids of the claims that have ended without a job, until they are removed.
-pub(crate) type StoppedWorkers = Mutex<BTreeSet<u64>>;
+pub(crate) type StoppedWorkers = Mutex<SortedSet<u64>>;
 
 #[derive(Debug)]
 pub(crate) enum Subject {

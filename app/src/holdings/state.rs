@@ -1,9 +1,9 @@
 //! The table of the holdings of a process, and whether it may get more.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok::operating::Index;
 
 use super::holding::{Holding, StoppedWorkers};
@@ -18,12 +18,12 @@ pub(crate) struct HoldingState {
 /// What the process holds, and whether it may hold more.
 #[derive(Debug, Default)]
 pub(crate) struct Process {
-    pub(crate) holdings: BTreeMap<u64, Arc<Holding>>,
+    pub(crate) holdings: SortedMap<u64, Arc<Holding>>,
     pub(crate) last_holding: u64,
     /// Those whose log entry is known.
-    pub(crate) by_index: BTreeMap<Index, Arc<Holding>>,
+    pub(crate) by_index: SortedMap<Index, Arc<Holding>>,
     /// Those that the application has taken.
-    pub(crate) by_user: BTreeMap<User, Arc<Holding>>,
+    pub(crate) by_user: SortedMap<User, Arc<Holding>>,
     /// Until when no [patience](super::holding::State::patience) ends, because a worker has come too late for a job.
     /// Otherwise a process that always polls late would never begin one.
     pub(crate) slow_until: Duration,

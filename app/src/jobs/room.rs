@@ -42,7 +42,7 @@ pub(crate) async fn await_room(shared: &Shared, queue: &Jobs<()>, subject: RoomF
 /// Returns the oldest shortage, unless it is as short as those of a burst.
 pub(crate) fn lack_of_room(shared: &Shared) -> Option<Problem> {
     let shortages = locked(&shared.jobs.shortages);
-    let (_, oldest) = shortages.all.first_key_value()?;
+    let (_, oldest) = shortages.all.first()?;
     (oldest.since + PATIENCE <= shared.host.now()).then(|| oldest.problem.clone())
 }
 

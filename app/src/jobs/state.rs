@@ -1,9 +1,9 @@
 //! What the workers of a process wait for. The callers in `services/` wait for the same room, so they use it, too.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok::operating::Problem;
 use hamok::results::{JobReceipt, Pusher};
 use hamok::{Config, Jobs};
@@ -19,8 +19,8 @@ pub(crate) struct JobState {
     /// For the other reads, which would otherwise all be due at once.
     pub(crate) short_reads: Arc<Semaphore>,
     /// By their job queues, and by who waits in them.
-    wait_queues: Mutex<BTreeMap<(String, Waiters), Weak<Semaphore>>>,
-    pub(crate) attempts: Mutex<BTreeMap<JobReceipt, Arc<Answering>>>,
+    wait_queues: Mutex<SortedMap<(String, Waiters), Weak<Semaphore>>>,
+    pub(crate) attempts: Mutex<SortedMap<JobReceipt, Arc<Answering>>>,
     pub(crate) shortages: Mutex<Shortages>,
     pub(crate) expiry_reports: Mutex<Reports>,
 }
@@ -48,7 +48,7 @@ pub(crate) struct Answering {
 /// The waits of a process that the group has refused, from the oldest to the latest.
 #[derive(Default)]
 pub(crate) struct Shortages {
-    pub(crate) all: BTreeMap<u64, Shortage>,
+    pub(crate) all: SortedMap<u64, Shortage>,
     pub(crate) last_id: u64,
 }
 

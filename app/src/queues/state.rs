@@ -1,10 +1,11 @@
 //! The tasks that wait for the values of each queue. `consumers.rs` pops for them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
 use hamok::Failure;
 use hamok::embedding::Reply;
+use hamok::internal::SortedMap;
 use hamok::operating::Index;
 
 use crate::calls::pops::{PopCount, PopPermit};
@@ -14,7 +15,7 @@ use crate::support::watch::Watch;
 #[derive(Default)]
 pub(crate) struct QueueState {
     /// A wait queue is listed while it has a task, a wait or a value.
-    pub(crate) wait_queues: Mutex<BTreeMap<Key, Arc<Watch<WaitQueue>>>>,
+    pub(crate) wait_queues: Mutex<SortedMap<Key, Arc<Watch<WaitQueue>>>>,
     /// The popped values that handlers have not finished.
     pub(crate) handlings: Arc<PopCount>,
 }
@@ -26,7 +27,7 @@ pub(crate) type Key = (String, &'static str);
 #[derive(Default)]
 pub(crate) struct WaitQueue {
     /// The waits without a result, by their numbers.
-    pub(crate) waits: BTreeMap<u64, Waiter>,
+    pub(crate) waits: SortedMap<u64, Waiter>,
     pub(crate) last_wait: u64,
     /// The values whose waits were dropped, in the order of their pops.
     pub(crate) spare: VecDeque<Popped>,

@@ -1,11 +1,9 @@
 //! Passes the events of a node to the streams that they concern.
 
-use std::collections::BTreeSet;
-
 use hamok::JobId;
 use hamok::clients::{ClientEvent, Coverage, Goodbye};
 use hamok::events::{Change, Emission, Event};
-use hamok::internal::KeySpan;
+use hamok::internal::{KeySpan, SortedSet};
 
 use super::feed::{Capacity, Feed, Gap};
 use super::topics::{Reader, Topics};
@@ -25,7 +23,7 @@ pub(crate) struct Subscribers {
     /// Why the servers refuse this client, while they do.
     refusal: Option<Goodbye>,
     /// The collections that are closed on this member.
-    closed: BTreeSet<String>,
+    closed: SortedSet<String>,
 }
 
 impl Subscribers {

@@ -1,18 +1,17 @@
 //! The feeds of one kind of stream, by the name of their collection and by their keys.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::mem;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};
 
-use hamok::internal::{KeySpan, SpanSet};
+use hamok::internal::{KeySpan, SortedMap, SpanSet};
 
 use super::feed::{Capacity, Feed};
 use crate::support::watch::locked;
 
 pub(crate) struct Topics<T> {
-    by_name: BTreeMap<String, SpanSet<Subscriber<T>>>,
+    by_name: SortedMap<String, SpanSet<Subscriber<T>>>,
     /// Where the readers leave their subscriptions. They cannot lock the topics, because the waker of a feed runs
     /// under that lock, and may drop its task.
     dropped: Dropped<T>,
@@ -102,7 +101,12 @@ impl<T> Topics<T> {
 
 impl<T> Default for Topics<T> {
     fn default() -> Self {
-        Self { by_name: BTreeMap::new(), dropped: Arc::default(), last_number: 0, is_closed: false }
+        Self {
+            by_name: SortedMap::new(),
+            dropped: Arc::default(),
+            last_number: 0,
+            is_closed: false,
+        }
     }
 }
 

@@ -1,17 +1,18 @@
 //! Timers on the clock of the node.
 
-use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Waker;
 use std::time::Duration;
+
+use hamok::internal::SortedMap;
 
 use super::panics::{Contained, contained};
 use super::watch::locked;
 
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    wakers: Mutex<BTreeMap<(Duration, u64), Contained<Waker>>>,
+    wakers: Mutex<SortedMap<(Duration, u64), Contained<Waker>>>,
     count: AtomicU64,
 }
 
@@ -27,14 +28,13 @@ impl Timers {
     }
 
     pub(crate) fn next(&self) -> Option<Duration> {
-        locked(&self.wakers).first_key_value().map(|((end, _), _)| *end)
+        locked(&self.wakers).first().map(|((end, _), _)| *end)
     }
 
     /// Wakes the tasks whose time has passed.
     pub(crate) fn fire(&self, now: Duration) {
-        let due =
-            || Some(locked(&self.wakers).first_entry().filter(|it| it.key().0 <= now)?.remove());
-        for waker in std::iter::from_fn(due) {
+        let due = || locked(&self.wakers).pop_first_if(|(end, _)| *end <= now);
+        for (_, waker) in std::iter::from_fn(due) {
             waker.wake();
         }
     }

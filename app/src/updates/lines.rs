@@ -1,13 +1,12 @@
 //! The updates that wait for each key.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 
 use event_listener::Event;
 use futures_channel::oneshot;
 use hamok::embedding::Outcome;
-use hamok::internal::SentResult;
 use hamok::internal::update_parts::{Batch, LineId, Queue as Turns, Subject};
+use hamok::internal::{SentResult, SortedMap};
 use hamok::{Failure, NotExecuted, Unknown};
 
 use super::warnings::{Key, Warnings};
@@ -24,9 +23,9 @@ pub(crate) struct Updates {
 
 #[derive(Default)]
 struct Listed {
-    lines: BTreeMap<Key, Arc<Line>>,
+    lines: SortedMap<Key, Arc<Line>>,
     /// The lines that have asked for a turn, by the name of their queue.
-    watching: BTreeMap<String, BTreeMap<Key, Arc<Line>>>,
+    watching: SortedMap<String, SortedMap<Key, Arc<Line>>>,
     last_id: Option<LineId>,
     /// The updates whose callers wait, in all lines.
     waiting: usize,
@@ -44,7 +43,7 @@ pub(super) struct Line {
 #[derive(Default)]
 pub(super) struct Queue {
     /// The updates without an ending, by their numbers.
-    pub(super) updates: BTreeMap<u64, Waiting>,
+    pub(super) updates: SortedMap<u64, Waiting>,
     pub(super) last_number: u64,
     /// The updates up to this number may have an effect.
     pub(super) sent_through: u64,
@@ -171,7 +170,7 @@ impl Updates {
     pub(crate) fn on_change(&self, collection: &str) {
         if collection.starts_with(Turns::PREFIX) {
             let listed = locked(&self.listed);
-            let lines = listed.watching.get(collection).into_iter().flat_map(BTreeMap::values);
+            let lines = listed.watching.get(collection).into_iter().flat_map(SortedMap::values);
             lines.for_each(|line| line.queue.wake());
         }
     }

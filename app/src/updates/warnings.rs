@@ -1,8 +1,8 @@
 //! Counts the conflicts of a process, and reports the lines that keep losing them.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok::internal::update_parts::line::Cause;
 use hamok::operating::{Problem, ProblemKind, Status};
 
@@ -14,7 +14,7 @@ pub(super) type Key = (String, Vec<u8>);
 #[derive(Default)]
 pub(crate) struct Warnings {
     pub(super) conflicts: u64,
-    current: BTreeMap<Key, Problem>,
+    current: SortedMap<Key, Problem>,
     reports: Reports,
 }
 

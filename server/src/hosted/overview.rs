@@ -1,12 +1,12 @@
 //! What a server shares with its handles.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::Waker;
 use std::time::Duration;
 
 use event_listener::Event;
 use futures_channel::oneshot;
+use hamok::internal::SortedMap;
 use hamok::operating::Status;
 use hamok::views::NodeView;
 use hamok::{Failure, NodeId};
@@ -41,7 +41,7 @@ pub(crate) struct State {
     /// What the last survey has found.
     pub(crate) problem: SurveyProblem,
     /// The addresses of this server and the members.
-    pub(crate) addresses: BTreeMap<NodeId, String>,
+    pub(crate) addresses: SortedMap<NodeId, String>,
     /// The addresses for an invitation.
     pub(crate) addresses_of_lobby: Vec<String>,
     pub(crate) lobby: LobbyStatus,

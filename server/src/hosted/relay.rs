@@ -4,11 +4,11 @@
 //! appears as a server without a disk. Envelopes between a server and its pages use no connection, since
 //! many networks drop the packets that a machine sends to its own public address.
 
-use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
 use hamok::embedding::{Envelope, Peer};
+use hamok::internal::SortedMap;
 use hamok::{NodeId, Ticks};
 use hamok_app::Platform;
 
@@ -26,7 +26,7 @@ pub struct Relay {
     pub server: Server,
     /// Whether to emit [`GuestOutput::Copy`].
     pub copies_envelopes: bool,
-    pages: BTreeMap<u64, Page>,
+    pages: SortedMap<u64, Page>,
     outputs: Vec<GuestOutput>,
     /// When the members were last checked.
     checked_at: Option<Duration>,
@@ -60,7 +60,7 @@ impl Relay {
         Self {
             server,
             copies_envelopes: false,
-            pages: BTreeMap::new(),
+            pages: SortedMap::new(),
             outputs: Vec::new(),
             checked_at: None,
         }
@@ -165,7 +165,7 @@ impl Relay {
 
         let now = self.server.overview().now();
         let servers = self.check_members(now);
-        for (number, page) in &mut self.pages {
+        for (number, page) in self.pages.iter_mut() {
             let of_server = &mut self.server.machine.endpoint.network;
             wait = wait.min(page.step(*number, now, of_server, &servers, &mut self.outputs));
         }

@@ -1,6 +1,5 @@
 //! The machine with a clock, and with the application layer.
 
-use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Waker;
@@ -10,6 +9,7 @@ use std::{fmt, mem};
 use hamok::NodeId;
 use hamok::clients::GatewayStatus;
 use hamok::embedding::{Envelope, RequestId};
+use hamok::internal::SortedMap;
 use hamok_app::internal::panics::shield;
 use hamok_app::{Platform, Runner};
 
@@ -44,7 +44,7 @@ pub struct Server {
     /// During a recovery: the overview of the former node, whose handles wait for the next one.
     former: Option<Arc<Overview>>,
     /// The calls on the lobby that the machine has got, and the number of all so far.
-    lobby_callers: BTreeMap<RequestId, LobbyCaller>,
+    lobby_callers: SortedMap<RequestId, LobbyCaller>,
     lobby_calls: u64,
     /// The mutex only makes the server `Sync`.
     observer: Mutex<Option<Observer>>,
@@ -75,7 +75,7 @@ impl Server {
             outputs: Vec::new(),
             press: None,
             former: None,
-            lobby_callers: BTreeMap::new(),
+            lobby_callers: SortedMap::new(),
             lobby_calls: 0,
             observer: Mutex::new(None),
         })

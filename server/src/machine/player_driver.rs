@@ -1,11 +1,10 @@
 //! Connects the [`Player`] of a lobby to the node and the network: builds its view, and carries out its actions.
 
-use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
 use hamok::embedding::{Input, Outcome, Peer, Reply, RequestId, Stored};
-use hamok::internal::LobbyPolicy;
+use hamok::internal::{LobbyPolicy, SortedMap};
 use hamok::operating::{Index, MemberRole, Problem, Status};
 use hamok::{Config, Failure, Ticks, Unknown};
 
@@ -61,7 +60,7 @@ pub(crate) struct PlayerDriver {
     /// The rules in the settings of a host. They hold until others are stored.
     first_rules: Rules,
     /// The requests of the player that have had no reply yet.
-    requests: BTreeMap<RequestId, RequestNumber>,
+    requests: SortedMap<RequestId, RequestNumber>,
     /// The policy that the node has.
     policy: Option<LobbyPolicy>,
 }
@@ -122,7 +121,7 @@ impl PlayerDriver {
             connections: 0,
             applied: None,
             first_rules,
-            requests: BTreeMap::new(),
+            requests: SortedMap::new(),
             policy: None,
         }
     }

@@ -52,7 +52,7 @@ enum Stage {
     Waiting(Duration),
     Surveying(Box<Round>),
     /// The claim has succeeded, and the folder is being changed to fit it.
-    Storing(Survey),
+    Storing(Box<Survey>),
 }
 
 /// What a data folder contains.
@@ -262,7 +262,7 @@ impl Claim {
         if self.stored_id != Some(self.config.id) {
             folder.storage.submit(&mut folder.network.context, Job::StoreId(self.config.id));
         }
-        Ok(Stage::Storing(survey))
+        Ok(Stage::Storing(Box::new(survey)))
     }
 }
 

@@ -3,14 +3,13 @@
 //! Such a node has proposed nothing. So if its group is [abandoned](super::identity::founding::is_abandoned), the next
 //! node can execute the requests, and each still runs at most once.
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::{Output, Request, RequestId};
+use hamok::internal::SortedMap;
 use hamok::{Config, Ticks};
 
 /// The limits of the node bound its size, since the node replies at once to a request that exceeds them.
 pub(crate) struct Unsent {
-    pending: BTreeMap<RequestId, Pending>,
+    pending: SortedMap<RequestId, Pending>,
     /// The number of requests so far.
     count: u64,
     default_timeout: Ticks,
@@ -26,7 +25,7 @@ struct Pending {
 
 impl Unsent {
     pub(crate) fn new(config: &Config) -> Self {
-        Self { pending: BTreeMap::new(), count: 0, default_timeout: config.request_timeout }
+        Self { pending: SortedMap::new(), count: 0, default_timeout: config.request_timeout }
     }
 
     /// Records the requests and the replies of a step, after which the node has this uptime.

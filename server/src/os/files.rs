@@ -1,10 +1,11 @@
 //! Performs file operations with the standard library.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::thread;
+
+use hamok::internal::SortedMap;
 
 use super::access::{create_folder, explain, inherit, open_lock, private};
 use super::names::{recognize_held, recognize_held_name, rename};
@@ -15,7 +16,7 @@ use crate::disk::{File, Operation, Reply};
 #[derive(Debug, Default)]
 pub(super) struct Handles {
     path: PathBuf,
-    files: BTreeMap<File, fs::File>,
+    files: SortedMap<File, fs::File>,
     /// `None` on systems that cannot sync a folder.
     folder: Option<fs::File>,
     /// The operating system unlocks it when the process ends, however it ends.

@@ -81,7 +81,7 @@ fn words(line: &str) -> String {
 const RECORDINGS: usize = 8;
 
 const USUAL_CAUSES: &str = "\
-the order of a HashMap or a HashSet: use a BTreeMap or a BTreeSet
+the order of a HashMap or a HashSet: use a SortedMap or a SortedSet
 a real clock, such as Instant or SystemTime: use the time of the simulator
 a static, or other state that runs share: create it in the function that `check` calls
 random numbers or UUIDs: take them from the simulator

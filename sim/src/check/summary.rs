@@ -1,7 +1,8 @@
 //! What the seeds of a test have done together. A pass means little if they have done nothing.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
+
+use hamok::internal::SortedMap;
 
 use crate::reports::{counted, labelled, outcomes};
 use crate::simulation::{Report, Work};
@@ -15,7 +16,7 @@ pub(super) struct Summary {
     /// Only an application or an adapter has it.
     work: Option<Work>,
     /// Whether any run has reached each [stated](crate::Application::sometimes) situation.
-    situations: BTreeMap<String, bool>,
+    situations: SortedMap<String, bool>,
 }
 
 impl Summary {

@@ -1,11 +1,9 @@
 //! The requests of administrators that a leader may still execute.
 
-use std::collections::BTreeSet;
-
 use hamok::NodeId;
 use hamok::embedding::{Envelope, Identity, Peer};
 use hamok::events::{Diagnostic, Event};
-use hamok::internal::AdminRequest;
+use hamok::internal::{AdminRequest, SortedSet};
 use hamok::operating::{MemberChange, MemberRole};
 
 use super::steps::{envelopes, events, is_quorum};
@@ -16,11 +14,11 @@ pub(super) struct Waiting {
     /// The latest requests of the other nodes: the sender, the number and, until the answer, the text.
     received: Vec<(Identity, u64, String)>,
     /// Those that the leader has certainly accepted.
-    accepted: BTreeSet<(Identity, u64)>,
+    accepted: SortedSet<(Identity, u64)>,
     /// The leader's own requests that have ended with an unknown outcome.
     pub(super) abandoned: Vec<AdminRequest>,
     /// A round of heartbeats that has begun after the leader could execute them, and who has replied to it.
-    round: Option<(u64, BTreeSet<Peer>)>,
+    round: Option<(u64, SortedSet<Peer>)>,
     /// The tick at which that round was chosen.
     round_chosen_at: u64,
     /// The latest round that has begun since then.

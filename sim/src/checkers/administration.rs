@@ -3,11 +3,9 @@
 //! An answer must be true at some time between the call and the reply. A *current* leader is one whose
 //! term is not older than that of any leader that was elected before the call.
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::{Outcome, Peer, Priority, RequestId};
 use hamok::events::Event;
-use hamok::internal::AdminRequest;
+use hamok::internal::{AdminRequest, SortedMap};
 use hamok::operating::{
     AdminRefusal, ChangeRefusal, Configuration, Index, MemberChange, MemberRole, Role, Term,
 };
@@ -25,12 +23,12 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 #[derive(Debug, Default)]
 pub(super) struct Administration {
     members: CommittedMembers,
-    pending: BTreeMap<(NodeId, RequestId), Asked>,
+    pending: SortedMap<(NodeId, RequestId), Asked>,
     /// For each leader, whether it has asked the target of its transfer to campaign.
-    has_asked: BTreeMap<NodeId, bool>,
+    has_asked: SortedMap<NodeId, bool>,
     /// The latest term with a leader, and that leader.
     elected: Option<(Term, NodeId)>,
-    waiting: BTreeMap<NodeId, Waiting>,
+    waiting: SortedMap<NodeId, Waiting>,
     is_lobby: bool,
 }
 
@@ -201,7 +199,7 @@ impl Administration {
         *has_asked &= after.transfers_started == before.transfers_started;
         *has_asked |= failed == 0 && asks;
         let is_alone = self.pending.keys().filter(|(node, _)| *node == step.node).count() == 1;
-        for ((node, _), asked) in &mut self.pending {
+        for ((node, _), asked) in self.pending.iter_mut() {
             asked.may_be_declined |= is_harmless;
             asked.may_be_unknown |= is_uncertain;
             // A paused candidate may count its votes after the election of a later term.

@@ -1,10 +1,8 @@
 //! Checks whom a leader admits to the group, and in which role.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::NodeId;
 use hamok::embedding::{Admission, Bootstrap, Peer};
-use hamok::internal::AdminRequest;
+use hamok::internal::{AdminRequest, SortedMap, SortedSet};
 use hamok::operating::{MemberRole, Membership, Role};
 
 use super::committed_members::CommittedMembers;
@@ -16,11 +14,11 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 pub(super) struct Admissions {
     members: CommittedMembers,
     /// The incarnations that have asked to join, and whether as a voter.
-    asked: BTreeSet<(Peer, bool)>,
+    asked: SortedSet<(Peer, bool)>,
     /// The position of each incarnation in the order of their first starts.
-    order: BTreeMap<Peer, usize>,
+    order: SortedMap<Peer, usize>,
     /// For each leader, the latest incarnation of each node that it has admitted.
-    admitted: BTreeMap<(NodeId, NodeId), Peer>,
+    admitted: SortedMap<(NodeId, NodeId), Peer>,
 }
 
 impl Rule for Admissions {

@@ -1,8 +1,7 @@
 //! Compares what a node claims in replies and in its status with the truth at that moment.
 
-use std::collections::BTreeSet;
-
 use hamok::embedding::RequestId;
+use hamok::internal::SortedSet;
 use hamok::operating::{Index, Term};
 use hamok::{NodeId, Ticks};
 
@@ -31,7 +30,7 @@ pub(super) struct Answers {
 struct Process {
     calls: reasons::Process,
     /// The last ticks for their replies.
-    deadlines: BTreeSet<(u64, RequestId)>,
+    deadlines: SortedSet<(u64, RequestId)>,
     /// What was committed at the start, and the term of the first leader since.
     started: (Index, Option<Term>),
 }

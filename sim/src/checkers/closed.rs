@@ -1,21 +1,20 @@
 //! The collections whose changes a node does not report, because its application has closed them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::NodeId;
 use hamok::events::Event;
+use hamok::internal::{SortedMap, SortedSet};
 
 use super::steps::events;
 use crate::observation::Step;
 
 /// It must see the steps of the subjects `COLLECTIONS` and `UNUSUAL`.
 #[derive(Clone, Debug, Default, Hash)]
-pub(super) struct ClosedCollections(BTreeMap<NodeId, Closed>);
+pub(super) struct ClosedCollections(SortedMap<NodeId, Closed>);
 
 /// What one node has closed.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Closed {
-    names: BTreeSet<String>,
+    names: SortedSet<String>,
     /// A node that has stopped has closed everything.
     is_stopped: bool,
 }

@@ -1,9 +1,8 @@
 //! Checks that committed entries never change on any node (Raft §5.4.3, State Machine Safety).
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::embedding::Stored;
+use hamok::internal::SortedMap;
 use hamok::operating::{EntryId, Index, Term};
 
 use super::by_index::ByIndex;
@@ -16,7 +15,7 @@ use crate::observation::{Cluster, Invariant, Step, Subject, newly_committed, wri
 pub(super) struct CommitImmutability {
     committed: ByIndex<Committed>,
     /// The last compared entry of each node since its start.
-    compared: BTreeMap<NodeId, u64>,
+    compared: SortedMap<NodeId, u64>,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]

@@ -1,13 +1,12 @@
 //! Checks that an entry is durable on a quorum when a leader commits it, or any node as the first one. That
 //! holds on both sides of a joint configuration. The node's own copy need not be durable (Raft thesis §10.2.1).
 
-use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
 use hamok::NodeId;
 use hamok::embedding::{Peer, Stored};
 use hamok::events::Event;
-use hamok::internal::Entry;
+use hamok::internal::{Entry, SortedMap};
 use hamok::operating::{Configuration, EntryId, Index, Role};
 
 use super::committed_log::CommittedLog;
@@ -24,7 +23,7 @@ pub(super) struct CommitQuorum {
     committed_log: CommittedLog,
     /// The disk of each incarnation before its last crash. If the disk was lost since, the
     /// incarnation never votes again, so its copies still count.
-    before_crash: BTreeMap<Peer, Stored>,
+    before_crash: SortedMap<Peer, Stored>,
 }
 
 impl Hash for CommitQuorum {

@@ -1,9 +1,8 @@
 //! Checks that each term has at most one leader, and that it was elected by a quorum (Raft §5.2).
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::embedding::{Identity, Input, Peer};
+use hamok::internal::SortedMap;
 use hamok::operating::{Role, Status, Term};
 
 use super::rule::Rule;
@@ -17,8 +16,8 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 /// its term by chance.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct ElectionSafety {
-    leaders: BTreeMap<Term, Identity>,
-    votes: BTreeMap<(Peer, Term), Peer>,
+    leaders: SortedMap<Term, Identity>,
+    votes: SortedMap<(Peer, Term), Peer>,
 }
 
 impl ElectionSafety {

@@ -1,10 +1,9 @@
 //! Checks what lets a follower start or support an election, even during faults.
 
-use std::collections::BTreeSet;
-
 use hamok::NodeId;
 use hamok::embedding::{Input, Peer, Priority};
 use hamok::events::{Diagnostic, Event, VoteRefusal};
+use hamok::internal::SortedSet;
 use hamok::operating::Role;
 
 use super::rule::Rule;
@@ -23,7 +22,7 @@ struct Follower {
     contact: Option<u64>,
     /// The last vote that it has granted.
     vote: Option<u64>,
-    pre_votes: BTreeSet<Peer>,
+    pre_votes: SortedSet<Peer>,
 }
 
 impl Rule for ElectionTiming {

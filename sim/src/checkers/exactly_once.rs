@@ -1,9 +1,8 @@
 //! Checks that each request takes effect at most once and gets exactly one reply. A request with
 //! the outcome *refused* or *not executed* never takes effect.
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::RequestId;
+use hamok::internal::SortedMap;
 use hamok::operating::Membership;
 use hamok::{NodeId, Ticks};
 
@@ -21,7 +20,7 @@ use crate::setup::SimTime;
 pub(super) struct ExactlyOnce {
     changes: ReportedChanges,
     /// The requests without a reply, with the time of the request, and its timeout unless that is the default.
-    pending: BTreeMap<NodeId, BTreeMap<RequestId, (SimTime, Option<Ticks>)>>,
+    pending: SortedMap<NodeId, SortedMap<RequestId, (SimTime, Option<Ticks>)>>,
 }
 
 impl ExactlyOnce {
@@ -40,10 +39,11 @@ impl ExactlyOnce {
                 return Err(format!("a reply without a pending request: {reply}"));
             }
             // A command without a timeout waits for all earlier ones, which a busy group answers slowly.
-            let later = pending
-                .range_mut(reply.id()..)
-                .filter(|(_, (_, timeout))| *timeout == Some(Ticks::FOREVER));
-            later.for_each(|(_, (since, _))| *since = step.moment.at);
+            for (id, (since, timeout)) in pending.iter_mut() {
+                if *id > reply.id() && *timeout == Some(Ticks::FOREVER) {
+                    *since = step.moment.at;
+                }
+            }
         }
         let load = &step.after.load;
         let reported = load.pending_requests + load.pending_remote_requests + load.pending_events;
@@ -139,13 +139,13 @@ impl Rule for ExactlyOnce {
 }
 
 /// The call that wrote each value of each collection, or `None` if several did.
-type Writers<'a> = BTreeMap<((Kind, &'a str), &'a str), Option<&'a Call<'a>>>;
+type Writers<'a> = SortedMap<((Kind, &'a str), &'a str), Option<&'a Call<'a>>>;
 
 /// Checks that each written value belongs to one call, and each call wrote at one log position.
 fn check_writers(changes: &[ReportedChange], history: &History) -> Result<(), String> {
     let calls = history.calls();
     let writers = writers(&calls);
-    let mut effects: BTreeMap<CallId, u64> = BTreeMap::new();
+    let mut effects: SortedMap<CallId, u64> = SortedMap::new();
     for ReportedChange { index, kind, name, change, .. } in changes {
         let Some(value) = change.written() else { continue };
         let Some(writer) = writers.get(&((*kind, name), value)) else {
@@ -240,7 +240,7 @@ mod tests {
             disagreement: String::new(),
         };
         let mut checker = ExactlyOnce::default();
-        let requests = BTreeMap::from([(RequestId::new(7), (SimTime::ZERO, timeout))]);
+        let requests = SortedMap::from([(RequestId::new(7), (SimTime::ZERO, timeout))]);
         checker.pending.insert(step.node, requests);
 
         let moment = crate::workloads::Moment { at: SimTime::from_secs(seconds), step: 1 };

@@ -1,8 +1,7 @@
 //! Checks the fences of leaders: each leader has at most one per term, and those of later terms are
 //! later. Resources outside the group depend on this to reject former leaders.
 
-use std::collections::BTreeMap;
-
+use hamok::internal::SortedMap;
 use hamok::operating::{GroupId, Role, Status, Term};
 use hamok::{Fence, FenceCheck};
 
@@ -12,7 +11,7 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 /// Remembers the fence of each term.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct FenceOrder {
-    fences: BTreeMap<GroupId, BTreeMap<Term, Fence>>,
+    fences: SortedMap<GroupId, SortedMap<Term, Fence>>,
 }
 
 impl FenceOrder {

@@ -2,11 +2,9 @@
 //! round for linearizable reads that were requested since the previous one. The answer to an admin
 //! request may need a round, too.
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::embedding::Envelope;
-use hamok::internal::AdminRequest;
+use hamok::internal::{AdminRequest, SortedMap};
 use hamok::operating::{Role, Term};
 
 use super::rule::Rule;
@@ -16,7 +14,7 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 /// Counts the rounds of heartbeats of each leader, and the reasons for them.
 #[derive(Debug, Default)]
 pub(super) struct HeartbeatRate {
-    leaders: BTreeMap<NodeId, Rounds>,
+    leaders: SortedMap<NodeId, Rounds>,
 }
 
 /// The rounds of heartbeats in one term.

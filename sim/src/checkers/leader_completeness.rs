@@ -1,10 +1,8 @@
 //! Checks that a new leader has all committed entries (Raft §5.4), and that no node votes for a
 //! candidate whose log is less up to date than its own (Raft §5.4.1).
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::embedding::Peer;
-use hamok::internal::DurabilityClaim;
+use hamok::internal::{DurabilityClaim, SortedMap, SortedSet};
 use hamok::operating::{EntryId, Term};
 
 use super::committed_log::CommittedLog;
@@ -21,8 +19,8 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 pub(super) struct LeaderCompleteness {
     committed_log: CommittedLog,
     /// The end of each candidate's log when it requested votes.
-    candidates: BTreeMap<(Peer, Term), EntryId>,
-    voted: BTreeSet<(Peer, Term)>,
+    candidates: SortedMap<(Peer, Term), EntryId>,
+    voted: SortedSet<(Peer, Term)>,
 }
 
 impl LeaderCompleteness {

@@ -1,11 +1,9 @@
 //! Checks that two logs with an entry of the same index and term are equal up to this entry, in
 //! memory and on disk (Raft §5.3).
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::embedding::Stored;
-use hamok::internal::Entry;
+use hamok::internal::{Entry, SortedMap};
 use hamok::operating::{EntryId, GroupId, Index, Term};
 
 use super::rule::Rule;
@@ -19,9 +17,9 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 /// founds another one.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct LogMatching {
-    entries: BTreeMap<Key, Known>,
+    entries: SortedMap<Key, Known>,
     /// The examined part of each log.
-    logs: BTreeMap<NodeId, ExaminedLog>,
+    logs: SortedMap<NodeId, ExaminedLog>,
 }
 
 /// The index comes first, since it decides most comparisons.
@@ -87,7 +85,7 @@ impl LogMatching {
     }
 
     fn compare(
-        known: &mut BTreeMap<Key, Known>,
+        known: &mut SortedMap<Key, Known>,
         (group, node): (Option<GroupId>, NodeId),
         entry: &Entry,
         previous: Term,
@@ -168,7 +166,7 @@ mod tests {
     fn a_different_predecessor_is_reported() {
         let image = Recording::correct().last_image(NodeId::new(1));
         let entry = image.entries().last().expect("the log is not empty");
-        let mut known = BTreeMap::new();
+        let mut known = SortedMap::new();
         let mut compare = |group, previous| {
             let log = (group, NodeId::new(1));
             LogMatching::compare(&mut known, log, entry, Term::new(previous))

@@ -5,12 +5,10 @@
 //! - An unknown result has a cause.
 //! - Each member reports a gap for an unknown result, and for an adoption.
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::embedding::{Input, Output};
 use hamok::events::{Diagnostic, Event};
-use hamok::internal::Entry;
+use hamok::internal::{Entry, SortedMap};
 use hamok::operating::{Index, Term};
 use hamok::stores::{RemoteAnswer, RemoteCall, RemoteCallId, RemoteOutcome, RemoteResult};
 
@@ -25,13 +23,13 @@ use crate::observation::{Cluster, Invariant, Step, Subject, newly_committed};
 pub(super) struct RemoteOutcomes {
     /// The last entry that was read.
     committed: Index,
-    changes: BTreeMap<Index, Change>,
+    changes: SortedMap<Index, Change>,
     /// The first change of each call without a result.
-    calls: BTreeMap<(NodeId, RemoteCallId), Index>,
+    calls: SortedMap<(NodeId, RemoteCallId), Index>,
     /// The last `give_up` of each map.
-    give_ups: BTreeMap<String, Index>,
+    give_ups: SortedMap<String, Index>,
     /// The entries for which streams need a gap, and their maps.
-    gaps: BTreeMap<Index, String>,
+    gaps: SortedMap<Index, String>,
     closed: ClosedCollections,
 }
 

@@ -1,9 +1,8 @@
 //! The changes of the collections in the history, as nodes reported them. Two checkers compare them
 //! with the history.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::events::Event;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::Index;
 
 use super::steps::{events, stops};
@@ -57,7 +56,8 @@ impl ReportedChanges {
         let used = used_names(history);
         let mut changes = Vec::new();
         for (applied_at, reported) in &self.changes {
-            let Some((name, kinds)) = used.get_key_value(reported.collection()) else { continue };
+            let name = reported.collection();
+            let Some(kinds) = used.get(name) else { continue };
             let read = |kind: &Kind| Some((*kind, kind.report(reported)?));
             let (kind, change) = match kinds.iter().find_map(read) {
                 Some((kind, Report::Change(change))) => (kind, change),
@@ -97,8 +97,8 @@ impl ReportedChanges {
 }
 
 /// Returns the kinds of the collections that clients use under each name.
-fn used_names(history: &History) -> BTreeMap<&str, BTreeSet<Kind>> {
-    let mut used: BTreeMap<&str, BTreeSet<Kind>> = BTreeMap::new();
+fn used_names(history: &History) -> SortedMap<&str, SortedSet<Kind>> {
+    let mut used: SortedMap<&str, SortedSet<Kind>> = SortedMap::new();
     for event in history.events() {
         if let HistoryEvent::Invoke { name, operation, .. } = event {
             used.entry(name).or_default().insert(operation.kind());

@@ -12,10 +12,10 @@
 //! hostile runs do not check it.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use hamok::clients::Gateway;
 use hamok::embedding::{MAX_ENVELOPE_BYTES, Output, RequestId};
+use hamok::internal::SortedMap;
 use hamok::operating::Load;
 use hamok::{Config, NodeId};
 
@@ -28,8 +28,8 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 pub(super) struct ResourceLimits {
     hostile: bool,
     /// The size of each pending request that a gateway has made.
-    of_clients: BTreeMap<NodeId, BTreeMap<RequestId, u64>>,
-    logs: BTreeMap<NodeId, LogSize>,
+    of_clients: SortedMap<NodeId, SortedMap<RequestId, u64>>,
+    logs: SortedMap<NodeId, LogSize>,
 }
 
 /// The bytes of a node's log.

@@ -1,10 +1,8 @@
 //! Checks the decisions of a leader that depend on which members respond.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::embedding::{Identity, Output, Peer, Priority};
 use hamok::events::Event;
-use hamok::internal::{AdminRequest, EntryContent};
+use hamok::internal::{AdminRequest, EntryContent, SortedMap, SortedSet};
 use hamok::operating::MemberRole::{Incoming, Learner, Outgoing, Voter};
 use hamok::operating::{Configuration, Counters, NextRole, Role};
 use hamok::{Config, NodeId, Ticks};
@@ -18,14 +16,14 @@ use crate::observation::{Cluster, Invariant, Step, Subject, replaceable};
 pub(super) struct SilentMembers {
     contacts: Contacts,
     /// The format and the schema version of each process run.
-    versions: BTreeMap<Identity, (u8, u32)>,
+    versions: SortedMap<Identity, (u8, u32)>,
     /// The process runs that have started, or from which a node has received a message. The checkers of a group do
     /// not see the start of a server that has ended before it stored the group.
-    runs: BTreeSet<Identity>,
+    runs: SortedSet<Identity>,
     /// The nodes that an administrator has named as the next leader.
-    named: BTreeSet<NodeId>,
+    named: SortedSet<NodeId>,
     /// The members that each server has marked as replaceable.
-    marks: BTreeMap<NodeId, Vec<(Peer, Ticks)>>,
+    marks: SortedMap<NodeId, Vec<(Peer, Ticks)>>,
     is_lobby: bool,
 }
 
@@ -65,7 +63,7 @@ impl Rule for SilentMembers {
         self.runs.extend(step.received().map(|envelope| envelope.from()));
         for (_, request) in requests(step) {
             if let Some(AdminRequest::Transfer(to)) = request.administration() {
-                self.named.extend(to);
+                self.named.extend(*to);
             }
         }
         if let Some(leader) = self.contacts.resigned(cluster, step) {
@@ -290,7 +288,7 @@ impl Decision<'_> {
         (silence > limit?.get()).then(|| format!("{peer} keeps its role after {silence} ticks"))
     }
 
-    fn early_upgrade(&self, versions: &BTreeMap<Identity, (u8, u32)>) -> Option<String> {
+    fn early_upgrade(&self, versions: &SortedMap<Identity, (u8, u32)>) -> Option<String> {
         let [old, new] = [self.step.before, self.step.after]
             .map(|status| (status.configuration.version(), status.configuration.schema_version()));
         let suffices = |own: &(u8, u32)| own.0.max(old.0) >= new.0 && own.1.max(old.1) >= new.1;
@@ -307,7 +305,7 @@ impl Decision<'_> {
         Some(format!("the versions were raised to {new:?}, but {peer} is silent or older"))
     }
 
-    fn worse_successor(&self, cluster: &Cluster<'_>, named: &BTreeSet<NodeId>) -> Option<String> {
+    fn worse_successor(&self, cluster: &Cluster<'_>, named: &SortedSet<NodeId>) -> Option<String> {
         let to = self.step.after.transferring_to.filter(|to| !named.contains(to))?;
         let is_voter =
             |peer: &Peer| self.step.after.configuration.new_voters().any(|it| it == *peer);
@@ -331,7 +329,7 @@ impl Decision<'_> {
         ))
     }
 
-    fn early_end(&self, ended: &[Identity], runs: &BTreeSet<Identity>) -> Option<String> {
+    fn early_end(&self, ended: &[Identity], runs: &SortedSet<Identity>) -> Option<String> {
         let is_last =
             |it: &&Identity| !runs.iter().any(|run| run.peer == it.peer && run.life > it.life);
         let mut silences =

@@ -1,12 +1,10 @@
 //! Checks that a snapshot equals the result of applying the log up to its last entry: the state, by
 //! its digest, and the configuration (Raft §7).
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::embedding::Stored;
 use hamok::events::{Diagnostic, Event};
-use hamok::internal::SnapshotHead;
+use hamok::internal::{SnapshotHead, SortedMap};
 use hamok::operating::{Configuration, EntryId, Index};
 
 use super::by_index::ByIndex;
@@ -23,9 +21,9 @@ pub(super) struct SnapshotCorrectness {
     digests: ByIndex<u64>,
     /// The index of the last committed entry.
     committed: u64,
-    configurations: BTreeMap<Index, Configuration>,
+    configurations: SortedMap<Index, Configuration>,
     /// The last entry in the snapshot of each node.
-    snapshots: BTreeMap<NodeId, EntryId>,
+    snapshots: SortedMap<NodeId, EntryId>,
 }
 
 impl SnapshotCorrectness {

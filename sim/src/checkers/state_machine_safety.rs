@@ -1,12 +1,12 @@
 //! Checks that all nodes apply the same entries in order and once per process run, with the same
 //! states, results and events. A snapshot replaces the entries that it covers (Raft §5.4.3, §7).
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use hamok::NodeId;
 use hamok::embedding::Stored;
 use hamok::events::{Diagnostic, Event};
+use hamok::internal::SortedMap;
 use hamok::operating::{EntryId, Index, Status};
 
 use super::by_index::ByIndex;
@@ -20,7 +20,7 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 pub(super) struct StateMachineSafety {
     applied: ByIndex<Applied>,
     /// The last entry that each node has applied since its start.
-    positions: BTreeMap<NodeId, Index>,
+    positions: SortedMap<NodeId, Index>,
     closed: ClosedCollections,
 }
 

@@ -2,9 +2,8 @@
 //!
 //! All times are ticks of the node that reports the problem.
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::{Input, Output, RequestId, WaitsFor};
+use hamok::internal::SortedMap;
 use hamok::operating::{Index, ProblemKind, Role};
 use hamok::stores::{RemoteCallId, RemoteResult};
 use hamok::{Config, NodeId};
@@ -21,20 +20,20 @@ pub(super) struct StoreProblems {
     /// The last entry that was read.
     committed: Index,
     /// The changes that a leader has reported, and the entries of those reports.
-    stalls: BTreeMap<Index, Index>,
+    stalls: SortedMap<Index, Index>,
     /// The changes that have ended, and the entries of their ends.
-    ends: BTreeMap<Index, Index>,
+    ends: SortedMap<Index, Index>,
     nodes: FastMap<NodeId, Process>,
 }
 
 #[derive(Debug, Default)]
 struct Process {
     /// The changes for which it has called the store in this term, and has got no outcome.
-    waits: BTreeMap<Index, Wait>,
+    waits: SortedMap<Index, Wait>,
     /// Since when it has had queued changes.
     queued_since: Option<u64>,
     /// The pending reads of remote maps, and when they began.
-    reads: BTreeMap<RequestId, u64>,
+    reads: SortedMap<RequestId, u64>,
     /// When it has last had a slow read.
     slow_read_at: Option<u64>,
 }

@@ -1,10 +1,9 @@
 //! Checks that the durable term never decreases, and that the durable vote never changes within a
 //! term (Raft Figure 2, persistent state).
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::embedding::{Peer, Stored};
+use hamok::internal::SortedMap;
 use hamok::operating::Term;
 
 use super::rule::Rule;
@@ -14,7 +13,7 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 /// from nothing.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct TermMonotonicity {
-    durable: BTreeMap<NodeId, DurableVote>,
+    durable: SortedMap<NodeId, DurableVote>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,11 +1,10 @@
 //! Checks that nodes accept all inputs of the simulator, which are valid. Only confirmations of writes
 //! that a node issued before it restarted are ignored.
 
-use std::collections::BTreeSet;
-
 use hamok::NodeId;
 use hamok::embedding::Input;
 use hamok::events::{Diagnostic, DropReason, Event};
+use hamok::internal::SortedSet;
 
 use super::rule::Rule;
 use super::steps::events;
@@ -16,7 +15,7 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 pub(super) struct UnexpectedErrors {
     /// The nodes that have run with a later schema version. If that is undone while their last reply is on its
     /// way, the group may still change to it, and they halt.
-    upgraded: BTreeSet<NodeId>,
+    upgraded: SortedSet<NodeId>,
 }
 
 impl Rule for UnexpectedErrors {

@@ -1,9 +1,7 @@
 //! Checks that a node votes for at most one candidate per term, also over a crash (Raft §5.2).
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::Peer;
-use hamok::internal::DurabilityClaim;
+use hamok::internal::{DurabilityClaim, SortedMap};
 use hamok::operating::Term;
 
 use super::rule::Rule;
@@ -13,7 +11,7 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 /// Remembers every vote. A request for votes implies a vote for the sender.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct VoteUniqueness {
-    votes: BTreeMap<(Peer, Term), Peer>,
+    votes: SortedMap<(Peer, Term), Peer>,
 }
 
 impl Rule for VoteUniqueness {

@@ -4,10 +4,11 @@
 //! While the group writes, a distant learner always lacks the entries that are on their way. So it may lag by an
 //! election timeout, as in the Raft thesis §4.2.1.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hamok::NodeId;
 use hamok::embedding::Peer;
+use hamok::internal::SortedMap;
 use hamok::operating::{Index, MemberRole, Role};
 
 use super::rule::Rule;
@@ -17,7 +18,7 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 /// Remembers the commit indexes at the heartbeats of each leader, from the last one that is an election timeout old.
 #[derive(Debug, Default)]
 pub(super) struct VoterCaughtUp {
-    committed: BTreeMap<NodeId, VecDeque<Heartbeat>>,
+    committed: SortedMap<NodeId, VecDeque<Heartbeat>>,
 }
 
 #[derive(Debug)]

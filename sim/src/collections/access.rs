@@ -1,6 +1,6 @@
 //! What an operation does, in terms that all kinds of collections share.
 
-use std::collections::BTreeMap;
+use hamok::internal::SortedMap;
 
 use super::result::CallResult;
 use super::state::Change;
@@ -69,7 +69,7 @@ impl<'a> Access<'a> {
     /// Executes it on the sequential model of a map or a record. Reports each change, in order.
     pub(super) fn apply(
         &self,
-        entries: &mut BTreeMap<&'a str, &'a str>,
+        entries: &mut SortedMap<&'a str, &'a str>,
         mut on_change: impl FnMut(Change<&'a str>),
     ) -> CallResult {
         if self.expected.iter().any(|(key, value)| entries.get(key) != Some(value)) {

@@ -4,9 +4,8 @@
 //! The rule keeps its own records. It does not look at the rows that the store keeps for this
 //! purpose.
 
-use std::collections::BTreeMap;
-
 use hamok::events::Change;
+use hamok::internal::SortedMap;
 use hamok::operating::{GroupId, Index, Term};
 use hamok::stores::{RemoteAction, RemoteCall, RemoteFence, RemoteOutcome, RemoteResult};
 
@@ -15,7 +14,7 @@ use super::rule::CollectionRule;
 /// The executed operations of each remote map.
 #[derive(Debug, Default)]
 pub(crate) struct ExecutionOrder {
-    maps: BTreeMap<String, ExecutedOperations>,
+    maps: SortedMap<String, ExecutedOperations>,
 }
 
 #[derive(Debug, Default)]
@@ -23,7 +22,7 @@ struct ExecutedOperations {
     group: Option<GroupId>,
     /// The highest term of an accepted call.
     highest_term: Term,
-    outcomes: BTreeMap<Index, RemoteOutcome>,
+    outcomes: SortedMap<Index, RemoteOutcome>,
 }
 
 impl CollectionRule for ExecutionOrder {
@@ -106,7 +105,7 @@ impl ExecutedOperations {
             return Ok(());
         }
 
-        let last = self.outcomes.last_key_value().map_or(Index::ZERO, |(index, _)| *index);
+        let last = self.outcomes.last().map_or(Index::ZERO, |(index, _)| *index);
         if fence.index <= last {
             return Err(format!("the later operation {last} was executed before"));
         }

@@ -1,8 +1,7 @@
 //! Draws the operations that clients send.
 
-use std::collections::BTreeMap;
-
 use hamok::Node;
+use hamok::internal::SortedMap;
 
 use super::call::ClientCall;
 use crate::setup::{Knobs, Load, Rng};
@@ -31,7 +30,7 @@ pub(crate) struct Drawn<O> {
 /// The last value that clients saw under each key. It gives conditional operations a chance to
 /// match.
 #[derive(Debug, Default)]
-pub(crate) struct LastValues(BTreeMap<(&'static str, String), String>);
+pub(crate) struct LastValues(SortedMap<(&'static str, String), String>);
 
 impl Generator<'_> {
     /// Returns a value that no other call writes. `part` distinguishes the values of one call.

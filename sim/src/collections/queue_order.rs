@@ -1,9 +1,10 @@
 //! Checks that queues are first in, first out, and that each value leaves once.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use hamok::Queue;
 use hamok::events::{Change, QueueEvent};
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{CollectionKind, Index};
 
 use super::rule::CollectionRule;
@@ -16,13 +17,13 @@ pub(crate) const QUEUE_ORDER: &str = "QO";
 #[derive(Debug, Default)]
 pub(crate) struct QueueOrder {
     /// `None` for a queue that does not contain text.
-    queues: BTreeMap<String, Option<Contents>>,
+    queues: SortedMap<String, Option<Contents>>,
 }
 
 #[derive(Debug, Default)]
 struct Contents {
     values: VecDeque<String>,
-    removed: BTreeSet<String>,
+    removed: SortedSet<String>,
     /// Whether `NotEmpty` was reported, and `Empty` not since.
     is_announced: bool,
     /// The log entry of the last event.

@@ -1,7 +1,9 @@
 //! The state of a collection, and its changes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::{fmt, mem};
+
+use hamok::internal::SortedMap;
 
 use super::text::{list, table};
 
@@ -9,7 +11,7 @@ use super::text::{list, table};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum State<T> {
     /// The values of a map or a remote map by key, or those of a record by field.
-    Entries(BTreeMap<T, T>),
+    Entries(SortedMap<T, T>),
     /// The values of a queue, from front to back.
     Queue(VecDeque<T>),
 }

@@ -1,12 +1,12 @@
 //! The arguments of the command line.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, RangedI64ValueParser, TypedValueParser};
 use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser, Subcommand, ValueEnum, value_parser};
+use hamok::internal::SortedSet;
 use hamok_sim::checkers::invariants;
 use hamok_sim::collections::Kind;
 use hamok_sim::internal::deployments::{self, ServerProfile};
@@ -491,7 +491,7 @@ impl Omitted {
     fn all() -> impl Iterator<Item = Self> {
         let of_servers = ServerProfile::ALL.into_iter().flat_map(deployments::invariants);
         let all = invariants().into_iter().chain(of_servers);
-        let codes: BTreeSet<&str> = all.map(|invariant| invariant.code).collect();
+        let codes: SortedSet<&str> = all.map(|invariant| invariant.code).collect();
         Fault::ALL.map(Self::Fault).into_iter().chain(codes.into_iter().map(Self::Invariant))
     }
 

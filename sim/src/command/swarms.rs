@@ -2,11 +2,11 @@
 //!
 //! Other threads simulate. The main thread prints and saves their results, so it can give a summary at any time.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok_sim::internal::deployments::{mixed_swarm, observed_swarm};
 use hamok_sim::reports::SwarmResult;
 use hamok_sim::searches::{SeedResult, Shrunk, Stopwatch, Swarm, SwarmReport};
@@ -53,7 +53,7 @@ struct Campaign<'a> {
     folder: &'a Path,
     report: SwarmReport,
     /// The saved files, by seed.
-    files: BTreeMap<u64, Vec<String>>,
+    files: SortedMap<u64, Vec<String>>,
     /// A smaller run with the first failure.
     shrunk: Option<Shrunk>,
     /// Why a schedule could not be saved. The swarm continues, since its log has the seeds.
@@ -63,7 +63,7 @@ struct Campaign<'a> {
 impl<'a> Campaign<'a> {
     fn new(folder: &'a Path) -> Self {
         let report = SwarmReport::default();
-        Self { folder, report, files: BTreeMap::new(), shrunk: None, error: None }
+        Self { folder, report, files: SortedMap::new(), shrunk: None, error: None }
     }
 
     /// Runs the seeds. Returns the real time in microseconds.

@@ -1,10 +1,9 @@
 //! Recognises situations from the steps and crashes of nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::NodeId;
 use hamok::embedding::{Output, Stored};
 use hamok::events::{Diagnostic, Event, VoteRefusal};
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{Index, Membership, Role, Status};
 
 use super::mark::{Coverage, Mark};
@@ -15,13 +14,13 @@ use crate::observation::{NodeState, Step, Subject};
 pub(crate) struct Observer {
     coverage: Coverage,
     /// The leader that appended the joint configuration at each index.
-    joint: BTreeMap<Index, NodeId>,
+    joint: SortedMap<Index, NodeId>,
     /// The leader that last sent a snapshot to each node.
-    snapshots: BTreeMap<NodeId, NodeId>,
+    snapshots: SortedMap<NodeId, NodeId>,
     /// The nodes that were removed and are not members again.
-    removed: BTreeSet<NodeId>,
+    removed: SortedSet<NodeId>,
     /// The nodes whose file was damaged and that have not joined again.
-    damaged: BTreeSet<NodeId>,
+    damaged: SortedSet<NodeId>,
 }
 
 impl Observer {

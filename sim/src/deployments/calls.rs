@@ -3,13 +3,13 @@
 //! Members and clients make them through the application layer. They are those of the world of nodes.
 
 use std::cell::{Ref, RefCell};
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use hamok::embedding::{Outcome, Reply, Request};
+use hamok::internal::SortedMap;
 use hamok::operating::GroupId;
 use hamok::{Failure, Ticks};
 use hamok_app::AppNode;
@@ -29,7 +29,7 @@ pub(super) struct Calls {
 
 #[derive(Debug, Default)]
 struct Records {
-    histories: BTreeMap<GroupId, History>,
+    histories: SortedMap<GroupId, History>,
     /// The group of the first call.
     first_group: Option<GroupId>,
     /// The events of all histories, in order.
@@ -64,7 +64,7 @@ impl Calls {
         Self { is_recorded: false, ..self.clone() }
     }
 
-    pub(super) fn histories(&self) -> Ref<'_, BTreeMap<GroupId, History>> {
+    pub(super) fn histories(&self) -> Ref<'_, SortedMap<GroupId, History>> {
         Ref::map(self.records.borrow(), |records| &records.histories)
     }
 

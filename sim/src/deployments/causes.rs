@@ -1,9 +1,9 @@
 //! The problems that servers log about themselves, and the causes that explain them.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok::operating::{Problem, ProblemKind};
 use hamok_server::Level;
 
@@ -35,7 +35,7 @@ pub(super) enum Cause {
 
 /// The causes, and until when each explains a problem.
 #[derive(Debug, Default)]
-pub(super) struct Causes(BTreeMap<Cause, Duration>);
+pub(super) struct Causes(SortedMap<Cause, Duration>);
 
 /// A server remembers a handshake for eight seconds, and confirms a problem two seconds later.
 const MEMORY: Duration = Duration::from_secs(10);

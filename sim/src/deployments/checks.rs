@@ -1,10 +1,10 @@
 //! The rules of a deployment, and the checks of those that hold after every step.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use hamok::NodeId;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{GroupId, Problem};
 use hamok_server::{Handle, Level, Server};
 
@@ -46,7 +46,7 @@ pub(super) struct Checks {
     /// The number of connections that all processes have opened.
     pub(super) connects: usize,
     streams: Arc<Mutex<Streams>>,
-    usage: BTreeMap<Pid, Usage>,
+    usage: SortedMap<Pid, Usage>,
 }
 
 /// A member that exists twice, since a copy has started while its original was paused.
@@ -94,7 +94,7 @@ impl Checks {
     }
 
     /// Forgets the acknowledged keys that a recovery may lose.
-    pub(super) fn keep_only(&self, surviving: &BTreeSet<u64>) {
+    pub(super) fn keep_only(&self, surviving: &SortedSet<u64>) {
         let Some(workload) = &self.workload else { return };
         workload.ledger.borrow_mut().keys.retain(|write| surviving.contains(&write.key));
     }
@@ -183,7 +183,7 @@ impl Checks {
             return Ok(());
         }
 
-        let mut holders = BTreeMap::new();
+        let mut holders = SortedMap::new();
         for (pid, held) in guards {
             if processes[pid.0].sleep.is_some() || held.guard.fence().is_none() {
                 continue;

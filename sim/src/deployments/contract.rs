@@ -1,7 +1,6 @@
 //! What a server may ask of its adapter.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use hamok::internal::{SortedMap, SortedSet};
 use hamok_server::{Connection, Input, Lookup, Output};
 
 use crate::observation::Invariant;
@@ -14,8 +13,8 @@ pub(super) const CONTRACT: Invariant = Invariant::new(
 /// What one process and its adapter have reported to each other.
 #[derive(Debug, Default)]
 pub(super) struct Contract {
-    connections: BTreeMap<Connection, State>,
-    lookups: BTreeSet<Lookup>,
+    connections: SortedMap<Connection, State>,
+    lookups: SortedSet<Lookup>,
     has_stopped: bool,
 }
 

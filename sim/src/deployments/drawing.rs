@@ -1,11 +1,11 @@
 //! Passes what servers, clients and their callers do to the [`Recorder`].
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hamok::NodeId;
 use hamok::embedding::{Input, Output, Write};
 use hamok::events::Event;
+use hamok::internal::SortedMap;
 use hamok_server::machine::{NodeStart, NodeStep};
 
 use super::pid::Pid;
@@ -22,13 +22,13 @@ pub(super) struct Drawing {
     recorder: Recorder,
     names: ShortNames,
     /// The last node of each process, also after its end.
-    nodes: BTreeMap<Pid, Node>,
+    nodes: SortedMap<Pid, Node>,
     /// The pauses and outages that have not ended.
     open_periods: Vec<OpenPeriod>,
     /// The number of events of calls that were added.
     pub(super) added_calls: usize,
     /// The lane of the application in each process of a test.
-    pub(super) applications: BTreeMap<Pid, Place>,
+    pub(super) applications: SortedMap<Pid, Place>,
     /// What that application has changed.
     pub(super) commits: Commits,
 }
@@ -117,7 +117,7 @@ impl Drawing {
         }
         node.follow(step);
 
-        let no_requesters = BTreeMap::new();
+        let no_requesters = SortedMap::new();
         for input in &step.inputs {
             if let Input::Request(id, request) = input {
                 self.recorder.note(Topic::Calls, format!("request {id}: {request}"));

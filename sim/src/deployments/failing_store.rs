@@ -2,11 +2,11 @@
 //! follows them.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::codecs::{Codec, Postcard};
+use hamok::internal::SortedMap;
 use hamok::operating::{Problem, ProblemKind};
 use hamok::{Collection, Failure, RemoteMap, Ticks, Unknown};
 use hamok_app::Missed;
@@ -60,7 +60,7 @@ impl Deployment<'_> {
             }
         }
 
-        let results = Rc::new(RefCell::new(BTreeMap::new()));
+        let results = Rc::new(RefCell::new(SortedMap::new()));
         for key in 0..KEYS {
             let call = map.set(key, key).with_timeout(Ticks::FOREVER);
             let results = Rc::clone(&results);

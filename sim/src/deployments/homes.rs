@@ -1,6 +1,6 @@
 //! Homes: private networks behind routers that translate addresses.
 
-use std::collections::BTreeMap;
+use hamok::internal::SortedMap;
 
 use crate::setup::Rng;
 
@@ -8,9 +8,9 @@ use crate::setup::Rng;
 pub(super) struct Homes {
     homes: Vec<Home>,
     /// The home of each host that has one.
-    of_hosts: BTreeMap<usize, HomeId>,
+    of_hosts: SortedMap<usize, HomeId>,
     /// The public addresses of the routers.
-    ports: BTreeMap<String, Port>,
+    ports: SortedMap<String, Port>,
 }
 
 /// Identifies a home of a world.
@@ -60,7 +60,7 @@ pub(super) enum Route {
 struct Home {
     router: Router,
     /// The host at each private address.
-    hosts: BTreeMap<String, usize>,
+    hosts: SortedMap<String, usize>,
 }
 
 #[derive(Debug)]
@@ -72,7 +72,7 @@ struct Port {
 
 impl Homes {
     pub(super) fn add(&mut self, router: Router) -> HomeId {
-        self.homes.push(Home { router, hosts: BTreeMap::new() });
+        self.homes.push(Home { router, hosts: SortedMap::new() });
         HomeId(self.homes.len() - 1)
     }
 

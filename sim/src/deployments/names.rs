@@ -1,18 +1,18 @@
 //! Names and load balancers.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok_server::Cause;
 
 #[derive(Debug, Default)]
 pub struct Names {
-    names: BTreeMap<String, Targets>,
+    names: SortedMap<String, Targets>,
     /// The targets of each load balancer. The first one gets the next connection.
-    balancers: BTreeMap<String, Vec<String>>,
+    balancers: SortedMap<String, Vec<String>>,
     /// The socket address of each host that is known by its name.
-    sockets: BTreeMap<String, String>,
+    sockets: SortedMap<String, String>,
     pub(super) fails_until: Duration,
     pub(super) is_stale_until: Duration,
 }

@@ -1,10 +1,11 @@
 //! Hosts, and the connections between them.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+use std::collections::{BinaryHeap, VecDeque};
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok_server::{Access, Bytes, Cause, Connection, Input};
 
 use super::homes::{Homes, Route};
@@ -30,8 +31,8 @@ pub(super) struct Network {
     /// The processes that have something new to read.
     pub(super) woken: Vec<Pid>,
     /// When the last bytes of each process have arrived on a connection that it had closed.
-    pub(super) late_arrivals: BTreeMap<Pid, Duration>,
-    host_ids: BTreeMap<String, usize>,
+    pub(super) late_arrivals: SortedMap<Pid, Duration>,
+    host_ids: SortedMap<String, usize>,
     ends: Vec<End>,
     /// When the first segment of each end is due.
     due: BinaryHeap<Reverse<Due>>,
@@ -105,8 +106,8 @@ impl Network {
             outages: Vec::new(),
             has_timeouts: false,
             woken: Vec::new(),
-            late_arrivals: BTreeMap::new(),
-            host_ids: BTreeMap::new(),
+            late_arrivals: SortedMap::new(),
+            host_ids: SortedMap::new(),
             ends: Vec::new(),
             due: BinaryHeap::new(),
             rng,

@@ -1,16 +1,17 @@
 //! A server's port for the clients that run on hosts of the network.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hamok::clients::GatewayInput;
+use hamok::internal::SortedMap;
 use hamok_server::{Bytes, Connection, Input};
 
 /// Translates between the bytes of connections and the frames of a gateway.
 #[derive(Default)]
 pub(super) struct Port {
-    connections: BTreeMap<Connection, PortConnection>,
+    connections: SortedMap<Connection, PortConnection>,
     /// The tokens that wait for their check, by the number of their connection.
-    pub(super) tokens: BTreeMap<u64, String>,
+    pub(super) tokens: SortedMap<u64, String>,
 }
 
 #[derive(Default)]

@@ -1,7 +1,6 @@
 //! A server, its clock, and the tasks of its application.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -10,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok::operating::{Counters, Term};
 use hamok_app::{Platform, Runtime};
 use hamok_server::{Connection, Error, Handle, Input, Output, Server};
@@ -37,7 +37,7 @@ pub(super) struct Process {
     pub(super) new_nodes: Option<Vec<Handle>>,
     /// The result that the server has reported.
     pub(super) stopped: Option<Result<(), Error>>,
-    pub(super) sockets: BTreeMap<Connection, EndId>,
+    pub(super) sockets: SortedMap<Connection, EndId>,
     pub(super) inputs: Vec<Input>,
     pub(super) lookups: Vec<PendingLookup>,
     pub(super) paused_until: Duration,
@@ -138,7 +138,7 @@ impl Process {
             is_copy: false,
             handle: None,
             new_nodes: None,
-            sockets: BTreeMap::new(),
+            sockets: SortedMap::new(),
             inputs: Vec::new(),
             lookups: Vec::new(),
             paused_until: now,

@@ -1,8 +1,8 @@
 //! How an operator recovers a group that has lost its majority, and how players recover a lobby.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use hamok::internal::SortedSet;
 use hamok::operating::ProblemKind;
 
 use super::causes::Cause;
@@ -138,8 +138,8 @@ impl Deployment<'_> {
     }
 
     /// Returns the keys that any of these processes has applied.
-    fn applied_keys(&self, pids: &[Pid]) -> BTreeSet<u64> {
-        let mut keys = BTreeSet::new();
+    fn applied_keys(&self, pids: &[Pid]) -> SortedSet<u64> {
+        let mut keys = SortedSet::new();
         for pid in pids {
             self.world.node(*pid).read(|view| keys.extend(view.map(&KEYS).keys().flatten()));
         }

@@ -1,9 +1,8 @@
 //! Checks that a process receives each envelope at most once, and in order.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::NodeId;
 use hamok::embedding::{Envelope, Identity};
+use hamok::internal::{SortedMap, SortedSet};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::pid::Pid;
@@ -11,13 +10,13 @@ use super::pid::Pid;
 #[derive(Debug, Default)]
 pub(super) struct Streams {
     /// The hashes of the envelopes for each receiver, in order.
-    sent: BTreeMap<(Identity, NodeId), Vec<u64>>,
+    sent: SortedMap<(Identity, NodeId), Vec<u64>>,
     /// What each process has received of each sender.
-    received: BTreeMap<(Pid, Identity), Progress>,
+    received: SortedMap<(Pid, Identity), Progress>,
     /// The envelopes since the network is known to lose none.
     watched: Option<Vec<Watched>>,
     /// The receivers for which a proxy has swallowed frames, with the senders that they had then.
-    miscounted: BTreeSet<(Pid, Identity)>,
+    miscounted: SortedSet<(Pid, Identity)>,
     faults: Vec<Fault>,
 }
 
@@ -41,7 +40,7 @@ struct Progress {
     /// The position after the last envelope that must not overtake.
     next: usize,
     /// The later positions of envelopes that have overtaken.
-    ahead: BTreeSet<usize>,
+    ahead: SortedSet<usize>,
 }
 
 impl Streams {
@@ -117,7 +116,7 @@ impl Streams {
 
     /// Returns which of the first envelopes to these nodes was lost, or has repeated the large value.
     pub(super) fn end_watch(&mut self, count: usize, running: &[NodeId]) -> Option<String> {
-        let mut links_with_value = BTreeSet::new();
+        let mut links_with_value = SortedSet::new();
         for Watched { envelope, has_arrived } in self.watched.take()?.into_iter().take(count) {
             if !running.contains(&envelope.to()) {
                 continue;

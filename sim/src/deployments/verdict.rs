@@ -1,8 +1,8 @@
 //! What must hold once the faults of a random deployment have ended.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use hamok::internal::SortedSet;
 use hamok::operating::{Configuration, Problem, ProblemKind};
 
 use super::causes::Cause;
@@ -213,7 +213,7 @@ impl Deployment<'_> {
         for &pid in pids {
             // After its own write, a server has applied all earlier ones.
             self.world.write(pid, 0);
-            let stored: BTreeSet<u64> =
+            let stored: SortedSet<u64> =
                 self.world.node(pid).read(|view| view.map(&KEYS).keys().flatten().collect());
 
             if let Some(lost) = acknowledged.iter().find(|write| !stored.contains(&write.key)) {
@@ -234,6 +234,6 @@ impl Deployment<'_> {
 
     fn groups(&self) -> usize {
         let groups = self.pids().into_iter().filter_map(|pid| self.world.status(pid).group);
-        groups.collect::<BTreeSet<_>>().len()
+        groups.collect::<SortedSet<_>>().len()
     }
 }

@@ -1,10 +1,10 @@
 //! The application of each server: it writes keys, takes turns at a lock, and makes other [calls](super::calls).
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok::operating::GroupId;
 use hamok::{Lock, Map, NodeId};
 use hamok_app::LockGuard;
@@ -27,7 +27,7 @@ pub(super) struct Ledger {
     /// The keys of all writes, in the order of their calls.
     pub(super) begun: Vec<u64>,
     /// The guard that each process has.
-    pub(super) guards: BTreeMap<Pid, HeldLock>,
+    pub(super) guards: SortedMap<Pid, HeldLock>,
 }
 
 #[derive(Clone, Copy, Debug)]

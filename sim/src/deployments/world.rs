@@ -1,7 +1,6 @@
 //! Runs processes, their folders and the network in simulated time.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::hash::Hasher;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -9,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use hamok::clients::GatewayOutput;
+use hamok::internal::SortedMap;
 use hamok::operating::GroupId;
 use hamok::stores::RemoteCall;
 use hamok_server::address::NO_ADDRESS;
@@ -50,7 +50,7 @@ pub struct World {
     /// Decides which of the drawn faults and actions happen.
     pub(super) draws: Draws,
     /// How many faults or actions of each kind were drawn.
-    pub(super) drawn_events: BTreeMap<(Stream, u64), u64>,
+    pub(super) drawn_events: SortedMap<(Stream, u64), u64>,
     /// The run ends after this number of steps of nodes.
     pub(super) step_limit: Option<u64>,
 
@@ -150,7 +150,7 @@ impl World {
             surveyed: None,
             rng: draws.rng(Stream::NodeSeed, 0, 0),
             draws,
-            drawn_events: BTreeMap::new(),
+            drawn_events: SortedMap::new(),
             step_limit: None,
             checks: Checks::default(),
             audit: Audit::default(),

@@ -1,11 +1,10 @@
 //! The states of single nodes, and the steps between them.
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::{
     Bootstrap, Envelope, Incarnation, Input, Output, Preceding, RequestId, Stored, Write,
 };
 use hamok::events::Event;
+use hamok::internal::SortedMap;
 use hamok::operating::{Role, Status};
 use hamok::{Config, Map, Node, NodeId, Ticks};
 
@@ -200,7 +199,7 @@ impl Nodes {
                 view.confirmed.apply(&write).expect("writes are confirmed in order");
             }
         }
-        let mut sent: BTreeMap<NodeId, Vec<Envelope>> = BTreeMap::new();
+        let mut sent: SortedMap<NodeId, Vec<Envelope>> = SortedMap::new();
         for output in &outputs {
             match output {
                 Output::Persist(write) => {

@@ -182,8 +182,8 @@ impl Search {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
 
+    use hamok::internal::SortedSet;
     use hamok::operating::Role;
 
     use super::*;
@@ -202,11 +202,11 @@ mod tests {
 
     /// Returns everything that checkers and clients can see in any state: the nodes, the packets in
     /// transit and what may still happen.
-    fn visible(bounds: Bounds, merging: Merging) -> (usize, BTreeSet<u64>) {
+    fn visible(bounds: Bounds, merging: Merging) -> (usize, SortedSet<u64>) {
         let model = Model::new(bounds, for_exploration(), Nodes::new(merging));
         let (model, first) = model.unwrap_or_else(|violation| panic!("{violation}"));
         let mut search = Search::new(model, first);
-        let (mut seen, mut states) = (BTreeSet::new(), 0);
+        let (mut seen, mut states) = (SortedSet::new(), 0);
         while let Some((depth, state)) = search.next.pop_front() {
             states += 1;
             let packet = |it: &super::super::state::InTransit| {

@@ -2,11 +2,11 @@
 //!
 //! No request leaves the group without a majority, even if nodes crash before it takes effect.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hamok::NodeId;
 use hamok::embedding::{Incarnation, Peer, Request};
+use hamok::internal::SortedSet;
 use hamok::operating::{
     MemberChange, Membership, Role, Status, change_members, join, leave, transfer_leadership,
 };
@@ -94,7 +94,7 @@ fn removal(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeId
         *rng.pick(&voters)
     };
     let second = rng.chance(250_000).then(|| *rng.pick(&voters));
-    let leaving: BTreeSet<NodeId> = [first].into_iter().chain(second).collect();
+    let leaving: SortedSet<NodeId> = [first].into_iter().chain(second).collect();
     if !can_remove(world, &voters, &leaving) {
         return None;
     }
@@ -117,13 +117,13 @@ fn removal(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeId
 }
 
 /// Returns whether enough voters remain if some leave, and those that were asked to leave before.
-fn can_remove(world: &World, voters: &[NodeId], leaving: &BTreeSet<NodeId>) -> bool {
+fn can_remove(world: &World, voters: &[NodeId], leaving: &SortedSet<NodeId>) -> bool {
     let mut all_leaving = world.group.pending_removals(world.now);
-    all_leaving.extend(leaving);
+    all_leaving.extend(leaving.iter().copied());
     let staying = voters.iter().filter(|id| !all_leaving.contains(id)).count() as u64;
     let fewest =
         if world.plan.options.any_removal && !world.plan.diskless { 1 } else { FEWEST_VOTERS };
-    staying >= world.plan.nodes.min(fewest) && world.keeps_majority(&BTreeSet::new(), leaving)
+    staying >= world.plan.nodes.min(fewest) && world.keeps_majority(&SortedSet::new(), leaving)
 }
 
 /// Asks the leader to remove itself. Returns false if too few voters would remain.
@@ -212,7 +212,7 @@ mod tests {
         let ids = |numbers: &[u64]| numbers.iter().map(|&it| NodeId::new(it)).collect();
 
         let world = voters(5);
-        assert!(world.keeps_majority(&BTreeSet::new(), &ids(&[1, 2])));
+        assert!(world.keeps_majority(&SortedSet::new(), &ids(&[1, 2])));
         assert!(!world.keeps_majority(&ids(&[3, 4]), &ids(&[1])));
         for count in [3, 5, 7] {
             let mut world = voters(count);

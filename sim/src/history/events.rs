@@ -1,8 +1,8 @@
 //! The events of a history.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use hamok::internal::{SortedMap, SortedSet};
 use serde::{Deserialize, Serialize};
 
 use super::call::{Call, CallId, CallOutcome};
@@ -14,8 +14,8 @@ use crate::setup::{Moment, SimTime};
 pub struct History {
     events: Vec<HistoryEvent>,
     /// The started calls, with the position of their start in `events`.
-    started: BTreeMap<CallId, usize>,
-    completed: BTreeSet<CallId>,
+    started: SortedMap<CallId, usize>,
+    completed: SortedSet<CallId>,
 }
 
 /// One event of a history.
@@ -90,7 +90,7 @@ impl History {
     #[must_use]
     pub fn calls(&self) -> Vec<Call<'_>> {
         let mut calls: Vec<Call<'_>> = Vec::with_capacity(self.started.len());
-        let mut place = BTreeMap::new();
+        let mut place = SortedMap::new();
         for (position, event) in self.events.iter().enumerate() {
             match event {
                 HistoryEvent::Invoke { call, at, name, operation } => {

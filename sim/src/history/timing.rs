@@ -1,7 +1,8 @@
 //! How long calls take, and for how long writes stall. All times are in microseconds.
 
-use std::collections::BTreeMap;
 use std::ops::{AddAssign, Range};
+
+use hamok::internal::SortedMap;
 
 use super::call::CallOutcome;
 use super::events::HistoryEvent;
@@ -46,12 +47,12 @@ pub(crate) struct Timing {
 
 /// How often each time has occurred. A time has three significant digits, so a long swarm needs little memory.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Times(BTreeMap<u64, u64>);
+pub(crate) struct Times(SortedMap<u64, u64>);
 
 impl Timeline {
     pub(crate) fn of(events: &[HistoryEvent]) -> Self {
         let mut calls = Vec::new();
-        let mut positions = BTreeMap::new();
+        let mut positions = SortedMap::new();
         for event in events {
             match event {
                 HistoryEvent::Invoke { call, at, operation, .. } => {

@@ -1,8 +1,7 @@
 //! The contents with which the collections of a recovered group begin.
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::{Bootstrap, Input, Stored};
+use hamok::internal::SortedMap;
 use hamok::{Config, Node, Ticks};
 
 use crate::collections::{Kind, Operation, State};
@@ -36,8 +35,8 @@ impl Inherited {
     }
 
     /// Returns the first state of each collection.
-    pub(crate) fn states(&self) -> BTreeMap<(Kind, &str), State<&str>> {
-        let mut states = BTreeMap::new();
+    pub(crate) fn states(&self) -> SortedMap<(Kind, &str), State<&str>> {
+        let mut states = SortedMap::new();
         for (name, operation) in &self.0 {
             let mut state = operation.kind().empty();
             state.apply(operation, |_| {});

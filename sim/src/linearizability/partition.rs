@@ -5,7 +5,7 @@
 //! A call on several of them joins them into one object, and a call on all of them joins the whole
 //! collection. A queue is one object.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hamok::internal::{SortedMap, SortedSet};
 
 use crate::collections::{CallResult, Kind, Operation};
 use crate::history::{Call, CallOutcome};
@@ -24,7 +24,7 @@ pub(super) struct SearchCall<'a> {
 /// Divides a history into parts without common keys, fields or queues. The calls in each part are
 /// ordered by their start. Calls without effect and result are left out.
 pub(super) fn partitions<'a>(calls: &[Call<'a>]) -> Vec<Vec<SearchCall<'a>>> {
-    let mut collections: BTreeMap<(Kind, &str), Vec<SearchCall<'a>>> = BTreeMap::new();
+    let mut collections: SortedMap<(Kind, &str), Vec<SearchCall<'a>>> = SortedMap::new();
     for call in calls {
         let result = match call.outcome {
             CallOutcome::Done { result, .. } => Some(result),
@@ -50,7 +50,7 @@ fn by_key(calls: Vec<SearchCall<'_>>) -> Vec<Vec<SearchCall<'_>>> {
             groups.join(keys[0], key);
         }
     }
-    let mut parts: BTreeMap<Option<usize>, Vec<SearchCall<'_>>> = BTreeMap::new();
+    let mut parts: SortedMap<Option<usize>, Vec<SearchCall<'_>>> = SortedMap::new();
     for call in calls {
         let keys = call.recorded.operation.keys().unwrap_or_default();
         let group = keys.first().map(|key| groups.group(key));
@@ -62,7 +62,7 @@ fn by_key(calls: Vec<SearchCall<'_>>) -> Vec<Vec<SearchCall<'_>>> {
 /// Groups of joined keys: a disjoint-set forest.
 #[derive(Default)]
 struct Groups<'a> {
-    names: BTreeMap<&'a str, usize>,
+    names: SortedMap<&'a str, usize>,
     parents: Vec<usize>,
 }
 
@@ -98,7 +98,7 @@ impl<'a> Groups<'a> {
 /// Recorded results only contain observed values, so a result matches if and only if `h` of it
 /// matches. In a queue, equal placeholders still count as separate values.
 fn hide_unobserved_values(part: &mut [SearchCall<'_>]) {
-    let mut observed: BTreeSet<String> = BTreeSet::new();
+    let mut observed: SortedSet<String> = SortedSet::new();
     for call in &*part {
         let returned = call.result.map(CallResult::values).unwrap_or_default();
         observed.extend(call.operation.expected().into_iter().chain(returned).map(str::to_owned));

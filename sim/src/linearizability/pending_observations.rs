@@ -4,7 +4,7 @@
 //! before all calls that observed it are in the order. [`PushOrder`] contains more rules for
 //! queues.
 
-use std::collections::BTreeMap;
+use hamok::internal::SortedMap;
 
 use super::partition::SearchCall;
 use super::push_order::PushOrder;
@@ -15,7 +15,7 @@ use crate::collections::{Change, State};
 pub(super) struct PendingObservations<'a> {
     /// The number of pending observations of each entry. Only entries with a single writer are
     /// counted.
-    pending: BTreeMap<(&'a str, &'a str), usize>,
+    pending: SortedMap<(&'a str, &'a str), usize>,
     /// The entries that each call observed.
     observed: Vec<Vec<(&'a str, &'a str)>>,
     push_order: PushOrder<'a>,
@@ -23,7 +23,7 @@ pub(super) struct PendingObservations<'a> {
 
 impl<'a> PendingObservations<'a> {
     pub(super) fn new(calls: &'a [SearchCall<'a>]) -> Self {
-        let mut writers: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+        let mut writers: SortedMap<(&str, &str), usize> = SortedMap::new();
         for entry in calls.iter().flat_map(|call| call.operation.written()) {
             *writers.entry(entry).or_default() += 1;
         }
@@ -34,7 +34,7 @@ impl<'a> PendingObservations<'a> {
         };
         let observed = calls.iter().map(observed).collect();
         let push_order = PushOrder::new(calls);
-        let mut new = Self { pending: BTreeMap::new(), observed, push_order };
+        let mut new = Self { pending: SortedMap::new(), observed, push_order };
         (0..calls.len()).for_each(|index| new.put_back(index));
         new
     }

@@ -13,7 +13,7 @@
 //! Without these rules, the search would only notice a wrong push when the value is popped, after
 //! trying all pushes in between.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hamok::internal::{SortedMap, SortedSet};
 
 use super::partition::SearchCall;
 use crate::collections::{CallResult, Change, Operation, QueueOperation};
@@ -23,15 +23,15 @@ use crate::collections::{CallResult, Change, Operation, QueueOperation};
 #[derive(Debug, Default)]
 pub(super) struct PushOrder<'a> {
     /// For each value that is pushed once: the start of the last call that observes it.
-    last_observed: BTreeMap<&'a str, usize>,
+    last_observed: SortedMap<&'a str, usize>,
     /// For each value that is pushed once: the pushers of the values that one call removed directly
     /// before it.
-    previous: BTreeMap<&'a str, BTreeSet<usize>>,
+    previous: SortedMap<&'a str, SortedSet<usize>>,
     /// For each call: the ends of the calls that observe its values, and its own end if it leaves
     /// the queue empty.
     ends: Vec<Vec<usize>>,
     /// The ends of all calls that are not in the order, each with its call.
-    pending: BTreeSet<(usize, usize)>,
+    pending: SortedSet<(usize, usize)>,
 }
 
 impl<'a> PushOrder<'a> {
@@ -94,11 +94,12 @@ impl<'a> PushOrder<'a> {
 }
 
 /// Returns the pusher of each value that is pushed once.
-fn pushers<'a>(calls: &'a [SearchCall<'a>]) -> BTreeMap<&'a str, usize> {
-    let mut pushers: BTreeMap<&str, Option<usize>> = BTreeMap::new();
+fn pushers<'a>(calls: &'a [SearchCall<'a>]) -> SortedMap<&'a str, usize> {
+    let mut pushers: SortedMap<&str, Option<usize>> = SortedMap::new();
     for (index, call) in calls.iter().enumerate() {
         for value in call.operation.values() {
-            pushers.entry(value).and_modify(|pusher| *pusher = None).or_insert(Some(index));
+            let is_first = !pushers.contains_key(value);
+            pushers.insert(value, is_first.then_some(index));
         }
     }
     pushers.into_iter().filter_map(|(value, pusher)| Some((value, pusher?))).collect()

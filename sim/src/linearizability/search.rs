@@ -26,9 +26,9 @@
 //! data. The cache contains fingerprints of 128 bits. A collision is less likely than a hardware
 //! error.
 
-use std::collections::BTreeSet;
 use std::hash::Hash;
 
+use hamok::internal::SortedSet;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::partition::{SearchCall, partitions};
@@ -72,12 +72,12 @@ struct Search<'a> {
     /// One bit for each call: whether it is in the order.
     taken: Vec<u64>,
     /// The other calls, sorted by their start.
-    left: BTreeSet<usize>,
+    left: SortedSet<usize>,
     pending: PendingObservations<'a>,
     path: Vec<Frame<'a>>,
     /// The number of completed calls that are not in the order.
     missing: usize,
-    tried: BTreeSet<u128>,
+    tried: SortedSet<u128>,
     deepest: Option<Deepest<'a>>,
 }
 
@@ -105,7 +105,7 @@ impl<'a> Search<'a> {
             pending: PendingObservations::new(calls),
             path: Vec::new(),
             missing: calls.iter().filter(|call| call.result.is_some()).count(),
-            tried: BTreeSet::new(),
+            tried: SortedSet::new(),
             deepest: None,
         };
         let kind = calls.first().expect("a part has at least one call").operation.kind();

@@ -14,7 +14,7 @@
 //! position. Changes without a known call must belong to calls with unknown outcomes, at most one
 //! position for each call.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hamok::internal::{SortedMap, SortedSet};
 
 use crate::collections::{Change, Kind, State};
 use crate::history::{Call, CallOutcome, History};
@@ -24,11 +24,11 @@ use crate::setup::SimTime;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Effects<'a> {
     /// By log position.
-    pub(crate) at: BTreeMap<u64, Effect<'a>>,
+    pub(crate) at: SortedMap<u64, Effect<'a>>,
     /// The last log position that any node has applied.
     pub(crate) applied: u64,
     /// The collections before the first change. The others begin empty.
-    pub(crate) inherited: BTreeMap<(Kind, &'a str), State<&'a str>>,
+    pub(crate) inherited: SortedMap<(Kind, &'a str), State<&'a str>>,
 }
 
 /// The changes of one log entry. They all concern one collection.
@@ -53,7 +53,7 @@ pub(crate) fn witness(history: &History, effects: &Effects<'_>) -> Result<(), St
     let states = effects.inherited.clone();
     let mut replay = Replay { calls: &calls, floors: &floors, states, unexplained: vec![] };
     let mut reads = reads_by_position(&calls)?.into_iter().peekable();
-    let positions: BTreeSet<u64> = writes.keys().chain(effects.at.keys()).copied().collect();
+    let positions: SortedSet<u64> = writes.keys().chain(effects.at.keys()).copied().collect();
     for position in positions {
         while let Some((_, read)) = reads.next_if(|(saw, _)| *saw < position) {
             replay.call(read, &[])?;
@@ -111,7 +111,7 @@ pub(crate) fn check_order(calls: &[Call<'_>]) -> Result<Vec<u64>, String> {
 struct Highest<'a> {
     of_all: Option<(u64, usize)>,
     /// By the map's name.
-    of_remote: BTreeMap<&'a str, (u64, usize)>,
+    of_remote: SortedMap<&'a str, (u64, usize)>,
 }
 
 impl<'a> Highest<'a> {
@@ -149,8 +149,8 @@ fn position(call: &Call<'_>) -> Option<u64> {
 fn writes_by_position<'a>(
     calls: &'a [Call<'a>],
     effects: &Effects<'_>,
-) -> Result<BTreeMap<u64, &'a Call<'a>>, String> {
-    let mut writes: BTreeMap<u64, &Call<'_>> = BTreeMap::new();
+) -> Result<SortedMap<u64, &'a Call<'a>>, String> {
+    let mut writes: SortedMap<u64, &Call<'_>> = SortedMap::new();
     for call in calls.iter().filter(|call| !call.operation.is_read()) {
         let position = match call.outcome {
             CallOutcome::Done { index, .. } => index.ok_or_else(|| lacks_position(call))?,
@@ -198,7 +198,7 @@ struct Replay<'a> {
     calls: &'a [Call<'a>],
     /// For each call, the highest position of the calls that must come before it.
     floors: &'a [u64],
-    states: BTreeMap<(Kind, &'a str), State<&'a str>>,
+    states: SortedMap<(Kind, &'a str), State<&'a str>>,
     /// The effects without a known call.
     unexplained: Vec<Unexplained>,
 }
@@ -256,7 +256,7 @@ impl<'a> Replay<'a> {
     /// Assigns a different call to each effect without a known call: a maximum matching by
     /// augmenting paths.
     fn attribute(&self) -> Result<(), String> {
-        let mut effect_of: BTreeMap<usize, usize> = BTreeMap::new();
+        let mut effect_of: SortedMap<usize, usize> = SortedMap::new();
         for (index, effect) in self.unexplained.iter().enumerate() {
             let mut visited = vec![false; self.calls.len()];
             if !self.assign(index, &mut effect_of, &mut visited) {
@@ -274,7 +274,7 @@ impl<'a> Replay<'a> {
     fn assign(
         &self,
         effect: usize,
-        effect_of: &mut BTreeMap<usize, usize>,
+        effect_of: &mut SortedMap<usize, usize>,
         visited: &mut [bool],
     ) -> bool {
         for &call in &self.unexplained[effect].suspects {

@@ -1,7 +1,8 @@
 //! Adds rows to a finished recording, and removes rows from it.
 
-use std::collections::BTreeMap;
 use std::mem::take;
+
+use hamok::internal::SortedMap;
 
 use super::rows::{Recording, Row};
 use super::topic::Topic;
@@ -36,8 +37,8 @@ impl Recording {
         let start = first.saturating_sub(window / 10).min(self.rows.len().saturating_sub(window));
 
         let mut thinned = self.clone();
-        let mut roles = BTreeMap::new();
-        let mut states = BTreeMap::new();
+        let mut roles = SortedMap::new();
+        let mut states = SortedMap::new();
         let mut positions = Vec::new();
         for (number, mut row) in take(&mut thinned.rows).into_iter().enumerate() {
             let mut is_kept = (start..start + window).contains(&number)

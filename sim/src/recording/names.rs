@@ -1,18 +1,17 @@
 //! Short names for the nodes of whole servers, whose ids and incarnations are random numbers.
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::embedding::Peer;
+use hamok::internal::SortedMap;
 
 use super::place::Place;
 
 /// Numbers nodes from 1 on, and keeps the first digits of incarnations.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ShortNames {
-    pub(super) nodes: BTreeMap<NodeId, NodeId>,
+    pub(super) nodes: SortedMap<NodeId, NodeId>,
     /// The replacement of each long word.
-    words: BTreeMap<String, String>,
+    words: SortedMap<String, String>,
 }
 
 impl ShortNames {

@@ -5,8 +5,8 @@
 //! shared generator, so removing one fault from a run leaves all other decisions unchanged.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 
+use hamok::internal::{SortedMap, SortedSet};
 use serde::{Deserialize, Serialize};
 
 use super::fast_map::FastMap;
@@ -16,9 +16,9 @@ use super::fast_map::FastMap;
 pub(crate) struct Draws {
     /// The hash of the seed.
     seed: u64,
-    overridden: BTreeMap<(u64, u64, u64), u64>,
+    overridden: SortedMap<(u64, u64, u64), u64>,
     /// The events that can happen. `None` if each happens by chance.
-    chosen: Option<BTreeSet<RandomEvent>>,
+    chosen: Option<SortedSet<RandomEvent>>,
     /// The events so far. Some are repeated.
     happened: RefCell<Vec<RandomEvent>>,
     /// The decisions of the run so far, if they are recorded.

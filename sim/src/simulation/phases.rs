@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 
 use hamok::embedding::{Bootstrap, Input};
-use hamok::internal::{Entry, EntryContent};
+use hamok::internal::{Entry, EntryContent, SortedSet};
 use hamok::operating::{Index, Membership, Role};
 use hamok::{Map, NodeId, Ticks};
 
@@ -317,7 +317,7 @@ fn restart(world: &mut World, lost: Option<NodeId>) -> BTreeSet<NodeId> {
     let max_down = rng.between(0, world.plan.nodes);
     let max_down = if rng.chance(MINORITY_STAYS_DOWN) { max_down } else { 0 };
     let mut healthy = BTreeSet::new();
-    let mut down = BTreeSet::new();
+    let mut down = SortedSet::new();
     for id in world.plan.node_ids() {
         let machine = world.machine(id);
         let start = machine.starts;

@@ -11,9 +11,9 @@
 //! It works for nodes and for whole servers. The events of the latter are faults and the actions of the
 //! operator.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
+use hamok::internal::SortedSet;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -111,7 +111,7 @@ struct Search<'a> {
     /// The number of steps that may still be simulated.
     steps: u64,
     /// The hashes of the runs that were tried and not kept.
-    rejected: BTreeSet<u64>,
+    rejected: SortedSet<u64>,
 }
 
 /// What failures of the same kind have in common.
@@ -147,7 +147,7 @@ impl<'a> Search<'a> {
             keeps_operations: false,
             best: report.clone(),
             steps,
-            rejected: BTreeSet::new(),
+            rejected: SortedSet::new(),
         })
     }
 

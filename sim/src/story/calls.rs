@@ -126,17 +126,16 @@ impl Narrator<'_> {
     /// Searches the log for a command whose caller has no outcome.
     fn find_effect(&mut self, position: usize) {
         let line = &mut self.lines[position];
-        let mut unclaimed = self
-            .effects
-            .values()
-            .filter(|effect| !effect.has_caller && effect.commit.at >= line.at);
+        let mut unclaimed = Vec::from_iter(self.effects.values());
+        unclaimed.retain(|effect| !effect.has_caller && effect.commit.at >= line.at);
         let Some(effect) = unclaimed
-            .clone()
+            .iter()
             .find(|effect| effect.call.as_ref().is_some_and(|call| call.text == line.text))
         else {
             // The node splits a large call, so the text of its parts differs.
             let may_have_parts = line.keys.len() > 1
                 && unclaimed
+                    .iter()
                     .any(|effect| effect.call.as_ref().is_some_and(|call| call.keys.len() > 1));
             if line.suspicion.is_some() && !may_have_parts {
                 line.remarks.push("in fact, it changed nothing".to_owned());

@@ -1,11 +1,10 @@
 //! What the group has changed, as the first node has applied it.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hamok::embedding::{Identity, Stored};
 use hamok::events::Change;
-use hamok::internal::Entry;
+use hamok::internal::{Entry, SortedSet};
 use hamok::operating::{CollectionKind, Index};
 
 /// In the order of the log.
@@ -53,7 +52,7 @@ impl Commits {
     }
 
     /// Returns the names of the queues of values and of jobs.
-    pub(super) fn queues(&self) -> BTreeSet<&str> {
+    pub(super) fn queues(&self) -> SortedSet<&str> {
         let changes = self.0.iter().flat_map(|commit| &commit.changes);
         let is_of_queue = |change: &&Change| {
             matches!(change.kind(), CollectionKind::Queue | CollectionKind::Jobs)

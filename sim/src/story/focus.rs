@@ -1,9 +1,8 @@
 //! Follows the data back from a failure: to the calls that wrote what the failed task has read, then to what the
 //! tasks of those calls had read, and so on.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::internal::describe::Key;
+use hamok::internal::{SortedMap, SortedSet};
 
 use super::commits::Commits;
 use super::line::{Kind, Line, Suspicion, overlap};
@@ -16,17 +15,17 @@ pub(super) struct Focus {
     /// How close each line is to the failure, up to [`EXACT`]. 0 if no data leads from it to the failure.
     pub(super) relevance: Vec<u32>,
     /// The keys that the message of the failure names.
-    named: BTreeSet<Key>,
+    named: SortedSet<Key>,
 }
 
 /// The relevance of keys, by their collection.
 #[derive(Default)]
-struct Keys<'a>(BTreeMap<&'a str, BTreeMap<&'a Key, u32>>);
+struct Keys<'a>(SortedMap<&'a str, SortedMap<&'a Key, u32>>);
 
 impl Focus {
     pub(super) fn of(trail: &Trail, commits: &Commits, lines: &Lines, message: &str) -> Self {
         let relevance = vec![0; lines.all.len()];
-        let mut focus = Self { last_lines: Vec::new(), relevance, named: BTreeSet::new() };
+        let mut focus = Self { last_lines: Vec::new(), relevance, named: SortedSet::new() };
         let mut keys = Keys::default();
         for task in trail.failed_tasks() {
             let last = lines.all.iter().rposition(|line| line.stamp.task == Some(task));
@@ -46,7 +45,7 @@ impl Focus {
         // A check often reads a whole collection. Its message may name the entry that is wrong.
         let words = named_words(message);
         let has_read = !keys.0.is_empty();
-        let mut named = BTreeSet::new();
+        let mut named = SortedSet::new();
         for key in lines.all.iter().flat_map(|line| &line.keys) {
             if is_named(key, &words) && (!has_read || keys.relevance(key) >= READ) {
                 named.insert(key);
@@ -71,7 +70,7 @@ impl Focus {
     /// Returns whether the message names two keys of one collection. One of them is often a count or a value, so
     /// whatever leads to them may have nothing to do with the failure.
     fn is_ambiguous(&self) -> bool {
-        let collections = BTreeSet::from_iter(self.named.iter().map(|key| &key.collection));
+        let collections = SortedSet::from_iter(self.named.iter().map(|key| &key.collection));
         collections.len() < self.named.len()
     }
 
@@ -89,11 +88,11 @@ impl Focus {
     /// unless its message names it.
     fn without_coincidences<'a>(
         &self,
-        mut named: BTreeSet<&'a Key>,
-        words: &BTreeSet<&str>,
+        mut named: SortedSet<&'a Key>,
+        words: &SortedSet<&str>,
         commits: &Commits,
         lines: &Lines,
-    ) -> BTreeSet<&'a Key> {
+    ) -> SortedSet<&'a Key> {
         let is_candidate = |used: &&Key| named.iter().any(|key| key.collection == used.collection);
         let last =
             self.last_lines.iter().flat_map(|last| &lines.all[*last].keys).find(is_candidate);
@@ -165,8 +164,8 @@ fn is_source(line: &Line) -> bool {
 }
 
 /// Returns the words of a message, without its place in the code, the numbers of machines, and what tasks wait for.
-fn named_words(message: &str) -> BTreeSet<&str> {
-    let mut named = BTreeSet::new();
+fn named_words(message: &str) -> SortedSet<&str> {
+    let mut named = SortedSet::new();
     let mut previous = "";
     for part in message.lines().next().unwrap_or_default().split_whitespace() {
         if !part.contains(".rs:") && !matches!(previous, "(server" | "(client") {
@@ -177,11 +176,11 @@ fn named_words(message: &str) -> BTreeSet<&str> {
     named
 }
 
-fn is_named(key: &Key, named: &BTreeSet<&str>) -> bool {
+fn is_named(key: &Key, named: &SortedSet<&str>) -> bool {
     !key.is_prefix && has_all_words(&key.text, named)
 }
 
-fn has_all_words(text: &str, named: &BTreeSet<&str>) -> bool {
+fn has_all_words(text: &str, named: &SortedSet<&str>) -> bool {
     let mut own = words(text).peekable();
     own.peek().is_some() && own.all(|word| named.contains(word))
 }

@@ -1,9 +1,9 @@
 //! Receives the lines that an application logs with `tracing`, and the spans around them.
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
+use hamok::internal::SortedMap;
 use tracing_core::span::{Attributes, Current, Id, Record};
 use tracing_core::subscriber::NoSubscriber;
 use tracing_core::{Dispatch, Event, Field, Interest, Level, Metadata, Subscriber, dispatcher};
@@ -21,9 +21,9 @@ struct Tee {
 /// A span keeps the id that the subscriber of the test gives it. Those that it does not want get ids from the top.
 #[derive(Default)]
 struct Spans {
-    open: BTreeMap<u64, Span>,
+    open: SortedMap<u64, Span>,
     /// The entered spans of each task. All machines share this thread, but no span.
-    entered: BTreeMap<usize, Vec<u64>>,
+    entered: SortedMap<usize, Vec<u64>>,
     task: usize,
     own_ids: u64,
 }

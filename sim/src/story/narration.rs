@@ -1,7 +1,6 @@
 //! Turns a trail into lines, in the order in which they took effect.
 
-use std::collections::BTreeMap;
-
+use hamok::internal::SortedMap;
 use hamok::internal::describe::{Edit, Key};
 use hamok::operating::{CollectionKind, Index};
 use hamok_app::internal::observation::{Activity, Progress};
@@ -15,8 +14,8 @@ use super::trail::{Act, FINAL_CHECK, Mention, Stamp};
 #[derive(Default)]
 struct Holdings {
     /// The entry that has ended each.
-    ends: BTreeMap<Key, Index>,
-    values: BTreeMap<Key, String>,
+    ends: SortedMap<Key, Index>,
+    values: SortedMap<Key, String>,
 }
 
 impl Narrator<'_> {

@@ -1,9 +1,9 @@
 //! The state with which a trail becomes lines.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hamok::codecs::Shape;
+use hamok::internal::SortedMap;
 use hamok::internal::describe::{Catalog, Description, Key};
 use hamok::operating::Index;
 use hamok_app::internal::observation::Activity;
@@ -16,9 +16,9 @@ use crate::recording::TimedEdit;
 pub(super) struct Narrator<'a> {
     pub(super) trail: &'a Trail,
     pub(super) catalog: Catalog,
-    pub(super) effects: BTreeMap<Index, Effect<'a>>,
+    pub(super) effects: SortedMap<Index, Effect<'a>>,
     /// The last shape that each collection has stored.
-    pub(super) shapes: BTreeMap<&'a str, &'a Shape>,
+    pub(super) shapes: SortedMap<&'a str, &'a Shape>,
     pub(super) lines: Vec<Line>,
     pub(super) edits: Vec<TimedEdit>,
 }
@@ -38,8 +38,8 @@ impl<'a> Narrator<'a> {
         let mut narrator = Self {
             trail,
             catalog: Catalog::default(),
-            effects: BTreeMap::new(),
-            shapes: BTreeMap::new(),
+            effects: SortedMap::new(),
+            shapes: SortedMap::new(),
             lines: Vec::new(),
             edits: Vec::new(),
         };

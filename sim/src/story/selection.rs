@@ -1,8 +1,9 @@
 //! Selects the lines that fit on one screen, and explain a failure best.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use hamok::internal::{SortedMap, SortedSet};
 
 use super::focus::{Focus, READ};
 use super::line::{Kind, Suspicion};
@@ -11,9 +12,9 @@ use super::trail::{Mention, SECOND_RELEASE};
 
 pub(super) struct Selection<'a> {
     lines: &'a Lines,
-    pub(super) shown: BTreeSet<usize>,
+    pub(super) shown: SortedSet<usize>,
     /// The likely causes among them.
-    pub(super) causes: BTreeSet<usize>,
+    pub(super) causes: SortedSet<usize>,
     /// The number of printed rows, which includes remarks.
     rows: usize,
 }
@@ -21,7 +22,7 @@ pub(super) struct Selection<'a> {
 impl<'a> Selection<'a> {
     pub(super) fn of(lines: &'a Lines, focus: &Focus) -> Self {
         let mut selection =
-            Self { lines, shown: BTreeSet::new(), causes: BTreeSet::new(), rows: 0 };
+            Self { lines, shown: SortedSet::new(), causes: SortedSet::new(), rows: 0 };
         for &position in focus.last_lines.iter().take(LAST_LINES) {
             selection.show(lines.all[position].folded_into.unwrap_or(position));
         }
@@ -73,7 +74,7 @@ impl<'a> Selection<'a> {
 
         let Some(&(Reverse(best), ..)) = suspects.first() else { return };
         let least = Suspicion::Unknown.weight() + u32::from(has_focus);
-        let mut examples = BTreeMap::<Suspicion, usize>::new();
+        let mut examples = SortedMap::<Suspicion, usize>::new();
         for (Reverse(score), Reverse(position), suspicion) in suspects {
             let count = examples.entry(suspicion).or_default();
             // A second example of a pattern is only useful if it is as likely as the best.

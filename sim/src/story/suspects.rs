@@ -2,9 +2,8 @@
 //!
 //! A remark states a fact of the run. Whether that fact has caused the failure is only a guess.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::internal::describe::Key;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::Index;
 
 use super::folding::fold;
@@ -15,15 +14,15 @@ use super::trail::{FINAL_CHECK, Mention, SECOND_RELEASE, TaskId, Trail};
 pub(super) struct Lines {
     pub(super) all: Vec<Line>,
     /// Those of each piece of work.
-    works: BTreeMap<u64, Vec<usize>>,
+    works: SortedMap<u64, Vec<usize>>,
     /// Those that show the changes of each log entry.
-    effects: BTreeMap<Index, Vec<usize>>,
+    effects: SortedMap<Index, Vec<usize>>,
 }
 
 impl Lines {
     pub(super) fn new(all: Vec<Line>, trail: &Trail) -> Self {
-        let mut works = BTreeMap::<_, Vec<_>>::new();
-        let mut effects = BTreeMap::<_, Vec<_>>::new();
+        let mut works = SortedMap::<_, Vec<_>>::new();
+        let mut effects = SortedMap::<_, Vec<_>>::new();
         for (position, line) in all.iter().enumerate() {
             if line.stamp.task.is_some() && line.kind != Kind::Mention(Mention::Round) {
                 works.entry(line.stamp.work).or_default().push(position);
@@ -291,7 +290,7 @@ impl Lines {
             |position: usize| Some(self.all[position].changed.first()?.collection.as_str());
         let successor = |position| self.after(position).take(NEAR).find_map(collection);
 
-        let mut successors = BTreeMap::<&str, Vec<Option<&str>>>::new();
+        let mut successors = SortedMap::<&str, Vec<Option<&str>>>::new();
         let mut troubled = Vec::new();
         for position in 0..self.all.len() {
             let Some(name) = collection(position) else { continue };
@@ -326,7 +325,7 @@ impl Lines {
 
     /// Finds what tasks do with a guard whose lock they have lost, and waits that never end.
     fn follow_locks(&mut self) {
-        let mut guards = BTreeMap::<Option<TaskId>, Vec<usize>>::new();
+        let mut guards = SortedMap::<Option<TaskId>, Vec<usize>>::new();
         for position in 0..self.all.len() {
             let line = &self.all[position];
             let own = guards.entry(line.stamp.task).or_default();
@@ -401,7 +400,7 @@ impl Lines {
 
     /// Finds jobs that begin again, and the writes that they repeat.
     fn follow_jobs(&mut self) {
-        let mut attempts = BTreeMap::<Key, Vec<usize>>::new();
+        let mut attempts = SortedMap::<Key, Vec<usize>>::new();
         for position in 0..self.all.len() {
             let line = &self.all[position];
             if line.suspicion == Some(Suspicion::GivenUp)
@@ -443,8 +442,8 @@ impl Lines {
     ///
     /// A published event is no suspect, since a reader often has a good reason not to receive it.
     fn follow_streams(&mut self) {
-        let mut gaps = BTreeMap::<Reader, Vec<usize>>::new();
-        let mut received = BTreeSet::new();
+        let mut gaps = SortedMap::<Reader, Vec<usize>>::new();
+        let mut received = SortedSet::new();
         for (position, line) in self.all.iter().enumerate() {
             let Some(key) = line.keys.last() else { continue };
             if line.kind == Kind::Gap {

@@ -1,12 +1,12 @@
 //! What the tasks of an application have done, as data.
 
-use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use hamok::JobId;
+use hamok::internal::SortedMap;
 use hamok::internal::describe::LocalRead;
 use hamok::operating::Index;
 use hamok_app::internal::observation::{Activity, Progress};
@@ -21,7 +21,7 @@ pub(crate) struct Trail {
     /// The time of the world in nanoseconds.
     pub(super) time: Arc<AtomicU64>,
     pub(super) tasks: Vec<Task>,
-    pub(super) acts: BTreeMap<u64, Act>,
+    pub(super) acts: SortedMap<u64, Act>,
     pub(super) reads: Vec<Read>,
     pub(super) notes: Vec<Note>,
     pub(super) last_polled: Option<TaskId>,

@@ -1,8 +1,8 @@
 //! What a task waits for. The text is the same whether the run is recorded or not.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use hamok::internal::SortedSet;
 use hamok::internal::describe::Catalog;
 use hamok_app::internal::observation::Activity;
 
@@ -86,7 +86,7 @@ impl Trail {
     }
 
     /// Returns the tasks that wait for a lock whose holders all wait like that. A standby waits for a holder that does not.
-    fn deadlocked(&self, open: &[&Act], end: Duration) -> BTreeSet<TaskId> {
+    fn deadlocked(&self, open: &[&Act], end: Duration) -> SortedSet<TaskId> {
         let mut waits = Vec::new();
         for act in open {
             if let Activity::Lock(name, _) = &act.activity
@@ -98,7 +98,7 @@ impl Trail {
         }
 
         loop {
-            let blocked = BTreeSet::from_iter(waits.iter().map(|(task, _)| *task));
+            let blocked = SortedSet::from_iter(waits.iter().map(|(task, _)| *task));
             let count = waits.len();
             waits.retain(|(_, holders)| {
                 !holders.is_empty() && holders.iter().all(|holder| blocked.contains(holder))

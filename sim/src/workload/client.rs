@@ -1,8 +1,7 @@
 //! The session and the running call of one of the [clients](super::clients).
 
-use std::collections::BTreeSet;
-
 use hamok::embedding::{Sequence, SessionId, Ticket};
+use hamok::internal::SortedSet;
 use hamok::{Failure, NotExecuted, Refusal, Unknown};
 
 use crate::collections::ClientOperation;
@@ -38,7 +37,7 @@ pub(super) struct RunningCall {
     /// The token of the last request, or [`NO_REQUEST`] before a retry.
     pub(super) last_request: u64,
     /// The requests that may have an effect.
-    pub(super) uncertain: BTreeSet<u64>,
+    pub(super) uncertain: SortedSet<u64>,
     /// An attempt has ended with an unknown outcome.
     pub(super) unknown: bool,
     pub(super) last_failure: Option<Failure>,

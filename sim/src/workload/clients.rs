@@ -3,11 +3,10 @@
 //! Each client executes one operation at a time. Most operations belong to the client's session and
 //! can therefore be retried through any node. The others are sent once.
 
-use std::collections::BTreeSet;
-
 use hamok::NodeId;
 use hamok::embedding::{Outcome, Reply, Sequence, open_session};
 use hamok::events::Event;
+use hamok::internal::SortedSet;
 
 use super::api::Workload;
 use super::application::Application;
@@ -97,7 +96,7 @@ impl Clients {
             in_session,
             attempts: 0,
             last_request: NO_REQUEST,
-            uncertain: BTreeSet::new(),
+            uncertain: SortedSet::new(),
             unknown: false,
             last_failure: None,
         }));

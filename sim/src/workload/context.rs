@@ -1,9 +1,7 @@
 //! What a workload can see and do.
 
-use std::collections::BTreeSet;
-
 use hamok::embedding::{Identity, Request};
-use hamok::internal::Entry;
+use hamok::internal::{Entry, SortedSet};
 use hamok::operating::{Membership, Status};
 use hamok::{Config, Node, NodeId};
 
@@ -153,7 +151,7 @@ impl<'a> Context<'a> {
     /// [`history`]: super::Workload::history
     #[must_use = "nothing happens after the faults have ended"]
     pub fn lose(&mut self, ids: impl IntoIterator<Item = NodeId>, downtime: u64) -> bool {
-        let ids: BTreeSet<NodeId> = ids.into_iter().collect();
+        let ids: SortedSet<NodeId> = ids.into_iter().collect();
         ids.iter().for_each(|&id| self.assert_exists(id));
         self.world.lose(&ids, downtime)
     }

@@ -3,10 +3,9 @@
 //! The tasks run in the processes of their nodes, like applications. Their requests do not cross
 //! the network and therefore reach the node in order.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::embedding::{Identity, Reply, Request};
 use hamok::events::Event;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::{Failure, NodeId};
 
 use super::context::Context;
@@ -24,7 +23,7 @@ pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Emit);
 /// The tasks of all nodes.
 #[derive(Debug, Default)]
 pub(super) struct EmitterTasks {
-    tasks: BTreeMap<NodeId, Task>,
+    tasks: SortedMap<NodeId, Task>,
     deliveries: Deliveries,
     /// The time when the group recovered from the faults.
     settled: Option<SimTime>,
@@ -36,18 +35,18 @@ struct Task {
     /// The process that has got the last request.
     publisher: Option<Identity>,
     /// The requests without a reply, by token.
-    pending: BTreeMap<u64, PendingRequest>,
+    pending: SortedMap<u64, PendingRequest>,
     /// The number of requests.
     requests: u64,
     /// The number of pauses.
     pauses: u64,
     /// The subscribers that must still receive a published event, by event. Set when the group has
     /// recovered.
-    unreached: BTreeMap<&'static str, BTreeSet<NodeId>>,
+    unreached: SortedMap<&'static str, SortedSet<NodeId>>,
     /// The subscribers that a published event has reached since, and that must still get a notification.
     notifications: Notifications,
     /// The metadata that this node last stored with each subscription, as far as the task knows.
-    metadata: BTreeMap<&'static str, String>,
+    metadata: SortedMap<&'static str, String>,
 }
 
 impl rounds::Task for EmitterTasks {
@@ -130,7 +129,7 @@ impl rounds::Task for EmitterTasks {
             return;
         }
         self.settled = Some(context.now());
-        for (&node, task) in &mut self.tasks {
+        for (&node, task) in self.tasks.iter_mut() {
             let unreached =
                 NAMES.into_iter().map(|it| (it, running_subscribers(context, node, it)));
             task.unreached = unreached.filter(|(_, nodes)| !nodes.is_empty()).collect();
@@ -170,7 +169,7 @@ impl rounds::Task for EmitterTasks {
             let Some(node) = context.node(id) else { continue };
             let status = node.status();
             let subscriptions = node.emitter(&EVENTS).subscriptions().filter_map(Result::ok);
-            let subscribers: BTreeSet<NodeId> = subscriptions.map(|(_, node, _)| node).collect();
+            let subscribers: SortedSet<NodeId> = subscriptions.map(|(_, node, _)| node).collect();
             let is_member = |id: &NodeId| status.configuration.incarnations(*id).next().is_some();
             let removed = subscribers.into_iter().find(|id| !is_member(id));
             // The node may not have applied the latest configuration yet.
@@ -270,7 +269,7 @@ impl EmitterTasks {
         let number = task.requests;
         if let PendingRequest::Publish { .. } | PendingRequest::Notify(_) = &pending {
             let acknowledged = matches!(pending, PendingRequest::Publish { .. });
-            let received = BTreeSet::new();
+            let received = SortedSet::new();
             let sent = SentEvent { publisher, event, number, acknowledged, received };
             self.deliveries.send(payload, sent);
         }
@@ -283,7 +282,7 @@ impl EmitterTasks {
     }
 
     /// Removes the receivers of a published event from the unreached subscribers. They must get a notification next.
-    fn mark_reached(&mut self, node: NodeId, event: &'static str, received: &BTreeSet<NodeId>) {
+    fn mark_reached(&mut self, node: NodeId, event: &'static str, received: &SortedSet<NodeId>) {
         let task = self.tasks.get_mut(&node).expect("each node has a task");
         if let Some(unreached) = task.unreached.get_mut(event) {
             for subscriber in unreached.intersection(received) {
@@ -303,7 +302,7 @@ impl EmitterTasks {
             return Ok(());
         }
         let unreached = self.tasks.iter().find_map(|(node, task)| {
-            let (event, subscribers) = task.unreached.first_key_value()?;
+            let (event, subscribers) = task.unreached.first()?;
             Some((*node, event, subscribers))
         });
         let Some((node, event, subscribers)) = unreached else { return Ok(()) };
@@ -333,9 +332,9 @@ impl EmitterTasks {
 
 /// Returns the members that run and are subscribed to an event, according to one node. Returns
 /// nothing if that node is not a member.
-fn running_subscribers(context: &Context<'_>, node: NodeId, event: &str) -> BTreeSet<NodeId> {
+fn running_subscribers(context: &Context<'_>, node: NodeId, event: &str) -> SortedSet<NodeId> {
     let (Some(status), Some(node)) = (context.status(node), context.member(node)) else {
-        return BTreeSet::new();
+        return SortedSet::new();
     };
     let is_running = |id: &NodeId| {
         let peer = context.status(*id).map(|status| status.identity.peer);
@@ -379,7 +378,7 @@ mod tests {
     fn a_late_answer_to_a_publish_is_reported() {
         let mut tasks = EmitterTasks::default();
         let (_, request) = publish("tick", "n1.5".to_owned());
-        let pending = BTreeMap::from([(5, request)]);
+        let pending = SortedMap::from([(5, request)]);
         tasks.tasks.insert(NodeId::new(1), Task { pending, ..Task::default() });
         tasks.check_answered(NodeId::new(1), 4);
         assert_eq!(tasks.violation, None);
@@ -394,14 +393,14 @@ mod tests {
         let (settled, late) = (SimTime::from_secs(70), SimTime::from_secs(130));
         tasks.settled = Some(settled);
         let [publisher, second, third] = [1, 2, 3].map(NodeId::new);
-        let unreached = BTreeMap::from([("tick", BTreeSet::from([second, third]))]);
+        let unreached = SortedMap::from([("tick", SortedSet::from([second, third]))]);
         tasks.tasks.insert(publisher, Task { unreached, ..Task::default() });
         assert!(!tasks.is_idle());
-        tasks.mark_reached(publisher, "tick", &BTreeSet::from([second]));
+        tasks.mark_reached(publisher, "tick", &SortedSet::from([second]));
         assert_eq!(tasks.check_unreached(settled.plus(1)), Ok(()), "it may take a while");
         let violation = tasks.check_unreached(late).expect_err("node 3 is not reached");
         assert!(violation.text.contains("subscribers n3 within"), "{violation}");
-        tasks.mark_reached(publisher, "tick", &BTreeSet::from([third]));
+        tasks.mark_reached(publisher, "tick", &SortedSet::from([third]));
         assert_eq!(tasks.check_unreached(late), Ok(()));
         assert!(!tasks.is_idle(), "notifications follow");
     }

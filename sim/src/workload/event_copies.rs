@@ -4,10 +4,9 @@
 //! Applications keep such copies. They must stay correct when a snapshot replaces many changes and
 //! the node only reports the difference.
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::events::{Change, Event};
+use hamok::internal::SortedMap;
 
 use super::context::Context;
 use crate::collections::{Kind, Report, State};
@@ -16,7 +15,7 @@ use crate::observation::{Invariant, Violation};
 /// The copies for all nodes.
 #[derive(Debug, Default)]
 pub(super) struct EventCopies {
-    nodes: BTreeMap<NodeId, NodeCopy>,
+    nodes: SortedMap<NodeId, NodeCopy>,
     violation: Option<Violation>,
 }
 
@@ -25,7 +24,7 @@ pub(super) struct EventCopies {
 struct NodeCopy {
     /// The number of the start.
     start: u64,
-    collections: BTreeMap<&'static str, (Kind, State<String>)>,
+    collections: SortedMap<&'static str, (Kind, State<String>)>,
 }
 
 impl EventCopies {
@@ -38,7 +37,7 @@ impl EventCopies {
         let start = context.starts(node);
         let copy = self.nodes.entry(node).or_default();
         if copy.start != start {
-            *copy = NodeCopy { start, collections: BTreeMap::new() };
+            *copy = NodeCopy { start, collections: SortedMap::new() };
         }
         if let Err(text) = copy.apply(change) {
             self.violation.get_or_insert_with(|| EVENTS_COMPLETE.violated(Some(node), text));

@@ -3,10 +3,9 @@
 //! Two nodes must never both report the lock as held. The clocks of the run are at most 30 % too fast
 //! or too slow, as the library requires.
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::Reply;
 use hamok::events::{Event, LockEvent};
+use hamok::internal::SortedMap;
 use hamok::results::LockRequest;
 use hamok::{Fence, FenceCheck, Lock, NodeId};
 
@@ -24,7 +23,7 @@ const LOCK: Lock<()> = Lock::new("lock");
 /// The tasks of all nodes.
 #[derive(Default)]
 pub(super) struct Locks {
-    tasks: BTreeMap<NodeId, Task>,
+    tasks: SortedMap<NodeId, Task>,
     /// The time when the group recovered from the faults.
     settled: Option<SimTime>,
     /// Whether since then the lock was free, or its holder reported that it holds the lock.

@@ -4,11 +4,11 @@
 //! different timeouts, and some are cancelled, so they leave gaps. The task also checks that `sync` on a
 //! remote map waits for the operations that are queued.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use hamok::embedding::{Outcome, Reply, RequestId, Ticket, cancel};
 use hamok::events::{Event, MapEvent};
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::Index;
 use hamok::{Collection, Failure, Map, NodeId, RemoteMap, Ticks};
 
@@ -30,22 +30,22 @@ const FAR: RemoteMap<String, String> = RemoteMap::new("far-keys");
 /// The tasks of all nodes.
 #[derive(Debug, Default)]
 pub(super) struct Order {
-    rounds: BTreeMap<NodeId, u64>,
-    processes: BTreeMap<(u64, u64), Process>,
+    rounds: SortedMap<NodeId, u64>,
+    processes: SortedMap<(u64, u64), Process>,
     /// The number of the last call of any task. It is the token of the call, and the value that it sets.
     last: u64,
 }
 
 #[derive(Debug, Default)]
 struct Process {
-    pending: BTreeMap<u64, Pending>,
-    applied: BTreeSet<u64>,
-    succeeded: BTreeSet<u64>,
-    not_executed: BTreeSet<u64>,
+    pending: SortedMap<u64, Pending>,
+    applied: SortedSet<u64>,
+    succeeded: SortedSet<u64>,
+    not_executed: SortedSet<u64>,
     /// For each read that has not seen all earlier calls, the calls from the first missed one to the read.
     missed: Vec<Range<u64>>,
     /// What was committed at each pending call of `sync`, and at the last one that has succeeded.
-    syncs: BTreeMap<u64, Index>,
+    syncs: SortedMap<u64, Index>,
     synced: Index,
 }
 
@@ -128,8 +128,7 @@ impl Order {
     fn call(&mut self, context: &mut Context<'_>, node: NodeId, round: u64, rng: &mut Rng) {
         let (client, key) = (ROUNDS.client_of(node), (node.get(), context.starts(node)));
         let (process, mut uses) = (self.processes.entry(key).or_default(), Vec::new());
-        if let Some((&token, _)) = process.pending.last_key_value().filter(|_| rng.chance(100_000))
-        {
+        if let Some(&(token, _)) = process.pending.last().filter(|_| rng.chance(100_000)) {
             let (request, _) = parts_of(counted!(uses, cancel(RequestId::new(token))));
             context.request_here(client, 0, node, request);
         }

@@ -1,10 +1,9 @@
 //! The interface and the rounds of the tasks beside the nodes.
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::embedding::Reply;
 use hamok::events::Event;
+use hamok::internal::SortedMap;
 
 use super::context::Context;
 use crate::history::Tally;
@@ -70,7 +69,7 @@ impl Rounds {
     }
 
     /// Creates the tasks. Each begins after a random time.
-    pub(super) fn start<T: Default>(self, context: &mut Context<'_>) -> BTreeMap<NodeId, T> {
+    pub(super) fn start<T: Default>(self, context: &mut Context<'_>) -> SortedMap<NodeId, T> {
         let nodes: Vec<NodeId> = context.plan().node_ids().collect();
         for &node in &nodes {
             let first = context.rng(self.stream, node.get(), 0).between(0, FIRST_PAUSE);

@@ -6,10 +6,11 @@
 //! The stores may refuse some of the keys. Like an operator, the task gives up a change if a problem of its node names the
 //! map. LV requires that all changes end.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hamok::codecs::{Codec, Postcard};
 use hamok::embedding::{Reply, Request};
+use hamok::internal::SortedMap;
 use hamok::operating::ProblemKind;
 use hamok::{Call, Collection, Failure, NodeId, RemoteMap};
 
@@ -38,7 +39,7 @@ const TWIN: u64 = 1 << 32;
 
 #[derive(Default)]
 pub(super) struct StoreCalls {
-    nodes: BTreeMap<NodeId, Caller>,
+    nodes: SortedMap<NodeId, Caller>,
     last_key: u64,
 }
 

@@ -1,6 +1,6 @@
 //! Links that are cut, and how the picture of a run describes them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hamok::internal::{SortedMap, SortedSet};
 
 use super::link::{Endpoint, Link};
 use super::state::World;
@@ -31,11 +31,11 @@ impl World {
 }
 
 /// Describes links that are cut, by a few places that all of them begin or end at.
-fn describe(links: &[Link]) -> BTreeMap<Place, String> {
-    let mut rest: BTreeSet<Link> = links.iter().copied().collect();
-    let mut described = BTreeMap::new();
+fn describe(links: &[Link]) -> SortedMap<Place, String> {
+    let mut rest: SortedSet<Link> = links.iter().copied().collect();
+    let mut described = SortedMap::new();
     while !rest.is_empty() {
-        let mut counts: BTreeMap<Endpoint, usize> = BTreeMap::new();
+        let mut counts: SortedMap<Endpoint, usize> = SortedMap::new();
         for link in &rest {
             *counts.entry(link.from).or_default() += 1;
             *counts.entry(link.to).or_default() += 1;
@@ -43,12 +43,12 @@ fn describe(links: &[Link]) -> BTreeMap<Place, String> {
         let most = counts.values().max().copied();
         let busiest = counts.iter().find(|(_, count)| Some(**count) == most);
         let (&end, _) = busiest.expect("each link has two ends");
-        let to: BTreeSet<Endpoint> =
+        let to: SortedSet<Endpoint> =
             rest.iter().filter(|link| link.from == end).map(|link| link.to).collect();
-        let from: BTreeSet<Endpoint> =
+        let from: SortedSet<Endpoint> =
             rest.iter().filter(|link| link.to == end).map(|link| link.from).collect();
         rest.retain(|link| link.from != end && link.to != end);
-        let both: BTreeSet<Endpoint> = to.intersection(&from).copied().collect();
+        let both: SortedSet<Endpoint> = to.intersection(&from).copied().collect();
         let parts = [
             ("is cut off from", both),
             ("cannot send to", to.difference(&from).copied().collect()),
@@ -62,7 +62,7 @@ fn describe(links: &[Link]) -> BTreeMap<Place, String> {
     described
 }
 
-fn list(ends: &BTreeSet<Endpoint>) -> String {
+fn list(ends: &SortedSet<Endpoint>) -> String {
     let names: Vec<String> = ends.iter().map(|end| end.place().to_string()).collect();
     names.join(" ")
 }

@@ -1,8 +1,9 @@
 //! The disk of one node: when writes become durable, and what a crash leaves.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use hamok::embedding::{Preceding, RestoreError, Stored, Write, WriteId};
+use hamok::internal::SortedSet;
 
 use super::sectors::{Order, SECTOR, lose_sectors};
 use crate::setup::{Draws, Fault, Plan, Rng, SimTime, Stream};
@@ -13,7 +14,7 @@ pub(crate) struct Disk {
     /// The durable writes that make up the file.
     file: Vec<Write>,
     /// The positions of those that shared their sync with the write before them.
-    batched: BTreeSet<usize>,
+    batched: SortedSet<usize>,
     /// The part of an interrupted write after them. It stays until the next file replaces this one.
     torn: Vec<u8>,
     pending: VecDeque<Write>,

@@ -6,10 +6,9 @@
 //! A call continues when its node crashes or loses the leadership. The store may execute only the beginning of a batch.
 //! `store_faults.rs` has the faults that last.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::NodeId;
 use hamok::codecs::Bytes;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{GroupId, Index, Term};
 use hamok::stores::{
     PlainError, RemoteAction, RemoteAnswer, RemoteBatch, RemoteCall, RemoteFence, RemoteOperation,
@@ -29,24 +28,24 @@ pub(crate) const FOREIGN: &str = "foreign";
 /// The external store.
 #[derive(Debug, Default)]
 pub(crate) struct ExternalStore {
-    tables: BTreeMap<String, Table>,
+    tables: SortedMap<String, Table>,
     /// Earlier states of the tables.
-    replica: BTreeMap<String, Table>,
+    replica: SortedMap<String, Table>,
     pub(crate) plain: PlainTable,
     /// Whether all maps are in the plain store.
     pub(crate) is_plain: bool,
     pub(crate) faults: StoreFaults,
     /// The operations with an unreadable key.
-    unreadable: BTreeSet<Index>,
+    unreadable: SortedSet<Index>,
     /// The operations that have had a call without a change: adoptions, and those that were given up.
-    emptied: BTreeSet<Index>,
+    emptied: SortedSet<Index>,
     calls: u64,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Table {
     row: Option<RemoteRow>,
-    entries: BTreeMap<Bytes, Bytes>,
+    entries: SortedMap<Bytes, Bytes>,
     /// How a store that is built on `StagedEntries` would have differed.
     difference: Option<String>,
 }

@@ -1,9 +1,7 @@
 //! How nodes start, stop, crash and pause.
 
-use std::collections::BTreeSet;
-
 use hamok::embedding::{Input, Stored, Write, stop};
-use hamok::internal::{Entry, SnapshotHead};
+use hamok::internal::{Entry, SnapshotHead, SortedSet};
 use hamok::{Node, NodeId, Ticks};
 
 use super::disk::{DiskError, content_of};
@@ -95,7 +93,7 @@ impl World {
 
     /// Crashes nodes and erases their disks, even if the group cannot recover. They restart after
     /// `downtime` as in their first start. Returns false once the faults have ended.
-    pub(crate) fn lose(&mut self, ids: &BTreeSet<NodeId>, downtime: u64) -> bool {
+    pub(crate) fn lose(&mut self, ids: &SortedSet<NodeId>, downtime: u64) -> bool {
         if self.healed {
             return false;
         }

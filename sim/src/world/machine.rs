@@ -1,9 +1,10 @@
 //! A machine: a node with its clock and its disk.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::ops::{Index, IndexMut};
 
 use hamok::embedding::{Envelope, Input, Output, Request, RequestId};
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::{Node, NodeId, Ticks};
 
 use super::clock::Clock;
@@ -32,9 +33,9 @@ pub(crate) struct Machine {
     /// The time of its next [`Wake`](super::events::SimEvent::Wake).
     pub(crate) wake: Option<SimTime>,
     /// The requests of this process run that have no reply.
-    pub(crate) pending: BTreeMap<RequestId, Requester>,
+    pub(crate) pending: SortedMap<RequestId, Requester>,
     /// Those with which the workload administers the group.
-    pub(super) administering: BTreeSet<RequestId>,
+    pub(super) administering: SortedSet<RequestId>,
     requests: u64,
     /// What happened in earlier runs.
     pub(crate) past: PastRuns,

@@ -1,10 +1,10 @@
 //! What the simulator knows about the members of the group over time.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hamok::NodeId;
 use hamok::embedding::{Peer, RequestId};
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{Configuration, GroupId, Index, Role, Status, Term};
 
 use crate::observation::{Invariant, Violation};
@@ -15,15 +15,15 @@ use crate::setup::SimTime;
 pub(crate) struct GroupHistory {
     removals: Vec<Removal>,
     /// The members, with the time when they were last added.
-    added: BTreeMap<NodeId, SimTime>,
+    added: SortedMap<NodeId, SimTime>,
     /// The latest committed configuration that any node had, and its index.
     latest: Option<(GroupId, Index, Arc<Configuration>)>,
     /// All incarnations that were members in a committed configuration, and the index of the last one.
-    members: BTreeMap<Peer, Index>,
+    members: SortedMap<Peer, Index>,
     /// The last configuration that the leader of each term has appended, and its index.
-    appended: BTreeMap<Term, (Index, Arc<Configuration>)>,
+    appended: SortedMap<Term, (Index, Arc<Configuration>)>,
     /// The incarnations that were asked to leave by themselves. They need not have succeeded.
-    leavers: BTreeSet<Peer>,
+    leavers: SortedSet<Peer>,
     /// The highest format version of the group.
     version: u8,
 }
@@ -100,7 +100,7 @@ impl GroupHistory {
             !remaining.any(|other| other.id == peer.id) && !self.leavers.contains(peer)
         };
         let gone = previous.into_iter().flat_map(|(.., previous)| previous.peers());
-        let gone: BTreeSet<NodeId> = gone.filter(is_removed).map(|peer| peer.id).collect();
+        let gone: SortedSet<NodeId> = gone.filter(is_removed).map(|peer| peer.id).collect();
         self.latest = Some((group, index, Arc::clone(configuration)));
         gone.into_iter().find(|id| {
             let added = self.added.remove(id).unwrap_or_default();
@@ -165,7 +165,7 @@ impl GroupHistory {
     }
 
     /// Returns the voters whose removal may still be pending.
-    pub(crate) fn pending_removals(&self, now: SimTime) -> BTreeSet<NodeId> {
+    pub(crate) fn pending_removals(&self, now: SimTime) -> SortedSet<NodeId> {
         let since = SimTime::from_micros(now.micros().saturating_sub(REMOVAL_TAKES));
         self.removals.iter().filter(|removal| removal.at >= since).map(|it| it.id).collect()
     }

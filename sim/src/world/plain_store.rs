@@ -3,11 +3,11 @@
 //! It checks that an operation runs twice or out of order only after an abandoned call, and records the keys of late
 //! runs. `workload/stores.rs` checks that they affect no other key.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard};
 
 use futures_util::FutureExt;
 use hamok::codecs::Bytes;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{Index, Term};
 use hamok::stores::{
     MemoryStore, PlainError, PlainPage, PlainStore, RemoteCall, RemoteOperation, RemoteResult,
@@ -25,10 +25,10 @@ pub(crate) const PLAIN_RUNS: Invariant =
 pub(crate) struct PlainTable {
     store: Mutex<MemoryStore>,
     /// The operations that have run, and the terms in which their leaders have received an outcome.
-    answered: BTreeMap<Index, BTreeSet<Term>>,
+    answered: SortedMap<Index, SortedSet<Term>>,
     highest_term: Term,
-    given_up: BTreeSet<Index>,
-    disturbed: BTreeSet<Bytes>,
+    given_up: SortedSet<Index>,
+    disturbed: SortedSet<Bytes>,
 }
 
 /// What the leader learns about a run of its call.
@@ -79,7 +79,7 @@ impl PlainTable {
         if fence.previous != Index::ZERO && !self.answered.contains_key(&fence.previous) {
             return Err(format!("the previous operation has not run: {call}"));
         }
-        let is_late = self.answered.last_key_value().is_some_and(|(last, _)| *last > fence.index);
+        let is_late = self.answered.last().is_some_and(|(last, _)| *last > fence.index);
         if is_late && !is_deposed && !is_abandoned {
             return Err(format!("the current leader repeats an earlier operation: {call}"));
         }

@@ -5,10 +5,9 @@
 //! into force. A voter that was recently asked to leave can disappear at any time, so it does not
 //! count.
 
-use std::collections::BTreeSet;
-
 use hamok::NodeId;
 use hamok::embedding::{Peer, Stored};
+use hamok::internal::SortedSet;
 use hamok::operating::{Configuration, Index};
 
 use super::state::World;
@@ -16,23 +15,23 @@ use crate::observation::NodeState;
 
 impl World {
     /// Returns whether the group can continue if these nodes lose their disks.
-    pub(crate) fn can_lose(&self, lost: &BTreeSet<NodeId>) -> bool {
+    pub(crate) fn can_lose(&self, lost: &SortedSet<NodeId>) -> bool {
         let founded = self.plan.founders().all(|id| {
             let has_log = |node: &NodeState| node.confirmed.last().index > Index::ZERO;
             self.machines[id].past.wiped || has_log(&self.nodes[&id])
         });
-        founded && self.keeps_majority(lost, &BTreeSet::new())
+        founded && self.keeps_majority(lost, &SortedSet::new())
     }
 
     /// Returns whether a majority of voters remains if some nodes lose their disks and others are
     /// asked to leave.
     pub(crate) fn keeps_majority(
         &self,
-        lost: &BTreeSet<NodeId>,
-        removed: &BTreeSet<NodeId>,
+        lost: &SortedSet<NodeId>,
+        removed: &SortedSet<NodeId>,
     ) -> bool {
         let mut leaving = self.group.pending_removals(self.now);
-        leaving.extend(removed);
+        leaving.extend(removed.iter().copied());
         let remains = |peer: &Peer| {
             let disk = self.nodes.get(&peer.id).map(|node| &node.confirmed);
             disk.is_some_and(|disk| disk.peer() == Some(*peer)) && !lost.contains(&peer.id)
@@ -101,7 +100,7 @@ mod tests {
     use crate::world::members::REMOVAL_TAKES;
     use crate::world::testing::{voters, world_of};
 
-    fn ids(numbers: &[u64]) -> BTreeSet<NodeId> {
+    fn ids(numbers: &[u64]) -> SortedSet<NodeId> {
         numbers.iter().map(|&number| NodeId::new(number)).collect()
     }
 

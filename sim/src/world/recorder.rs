@@ -1,11 +1,9 @@
 //! Records what happens in the world, to show it.
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::embedding::{Envelope, Input, Output, Reply, Request, RequestId};
 use hamok::events::Event;
-use hamok::internal::{DurabilityClaim, LogPart};
+use hamok::internal::{DurabilityClaim, LogPart, SortedMap};
 
 use super::events::Requester;
 use super::network::Delivery;
@@ -22,10 +20,10 @@ use crate::setup::{Moment, SimTime};
 pub(crate) struct Recorder {
     recording: Recording,
     /// The messages that no one has received, by receiver.
-    in_transit: BTreeMap<Place, Vec<usize>>,
-    states: BTreeMap<NodeId, Summary>,
+    in_transit: SortedMap<Place, Vec<usize>>,
+    states: SortedMap<NodeId, Summary>,
     /// The running call of each client, as text and with its keys.
-    calls: BTreeMap<u64, (String, Vec<String>)>,
+    calls: SortedMap<u64, (String, Vec<String>)>,
     /// The number of events of the history that were added.
     added_history: usize,
 }
@@ -61,7 +59,7 @@ impl Recorder {
     }
 
     /// Adds the inputs of a step. `pending` contains the requests of this node without a reply.
-    pub(crate) fn inputs(&mut self, inputs: &[Input], pending: &BTreeMap<RequestId, Requester>) {
+    pub(crate) fn inputs(&mut self, inputs: &[Input], pending: &SortedMap<RequestId, Requester>) {
         for input in inputs {
             match input {
                 Input::Tick(_) | Input::Resumed | Input::PeerEnded(_) => {}
@@ -87,7 +85,7 @@ impl Recorder {
     }
 
     /// Adds an output of a step, unless it is sent over the network.
-    pub(crate) fn output(&mut self, output: &Output, pending: &BTreeMap<RequestId, Requester>) {
+    pub(crate) fn output(&mut self, output: &Output, pending: &SortedMap<RequestId, Requester>) {
         match output {
             Output::Send(_) => {}
             Output::Persist(write) => self.note(Topic::Disk, format!("begins write {write}")),

@@ -1,8 +1,7 @@
 //! Executes each batch of the external store a second time, as a store for SQL does: on [`StagedEntries`].
 
-use std::collections::BTreeMap;
-
 use hamok::codecs::Bytes;
+use hamok::internal::SortedMap;
 use hamok::stores::{RemoteAnswer, RemoteOperation, StagedChanges, StagedEntries};
 
 use crate::observation::Invariant;
@@ -10,7 +9,7 @@ use crate::observation::Invariant;
 pub(super) const STAGED: Invariant =
     Invariant::new("RM", "after a staged batch, the store has what its results say");
 
-type Entries = BTreeMap<Bytes, Bytes>;
+type Entries = SortedMap<Bytes, Bytes>;
 
 /// Describes how the staged execution differs from one that has led from `stored` to `expected`, with these answers.
 pub(super) fn difference(

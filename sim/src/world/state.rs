@@ -1,10 +1,10 @@
 //! The state of the world, and how messages and requests travel through it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use hamok::embedding::{Bundle, Envelope, Input, Outcome, Output, Reply, Request, Stored};
 use hamok::events::Event;
-use hamok::internal::AdminRequest;
+use hamok::internal::{AdminRequest, SortedMap, SortedSet};
 use hamok::operating::Membership::{Learner, Voter};
 use hamok::operating::{Role, Status};
 use hamok::{Node, NodeId};
@@ -40,9 +40,9 @@ pub(crate) struct World {
     /// Whether the rule PG still has calls to try after the recovery.
     pub(crate) has_pending_trials: bool,
     /// When the application beside each node was last shutting down.
-    pub(crate) last_shutdowns: BTreeMap<NodeId, SimTime>,
+    pub(crate) last_shutdowns: SortedMap<NodeId, SimTime>,
     /// The remote maps that such a workload has dropped and written again, and not adopted yet.
-    pub(crate) unadopted_maps: BTreeSet<String>,
+    pub(crate) unadopted_maps: SortedSet<String>,
     /// Whether such a workload has asked to change the members.
     pub(super) workload_changes_members: bool,
     pub(crate) usage: Usage,
@@ -82,7 +82,7 @@ pub(crate) struct World {
     pub(crate) served: Served,
     pub(crate) steady_load: SteadyLoad,
     /// Copies of messages to leaders. They are delivered when their receiver leads again.
-    pub(super) kept_for_leader: BTreeMap<NodeId, VecDeque<Message>>,
+    pub(super) kept_for_leader: SortedMap<NodeId, VecDeque<Message>>,
     /// See [`Step::exchanged`](crate::observation::Step::exchanged).
     pub(crate) exchanged: u64,
     /// See [`Step::sent`](crate::observation::Step::sent).
@@ -132,7 +132,7 @@ pub(crate) enum StopReason {
 }
 
 /// The open bundles with their envelopes: by sender, and then by receiver and whether they may overtake.
-type Bundles = BTreeMap<(NodeId, Option<(NodeId, bool)>), (Bundle, Vec<Envelope>)>;
+type Bundles = SortedMap<(NodeId, Option<(NodeId, bool)>), (Bundle, Vec<Envelope>)>;
 
 impl World {
     /// Returns a world in which no node has started.
@@ -152,9 +152,9 @@ impl World {
             options,
             has_own_clients: false,
             has_pending_trials: false,
-            last_shutdowns: BTreeMap::new(),
+            last_shutdowns: SortedMap::new(),
             workload_changes_members: false,
-            unadopted_maps: BTreeSet::new(),
+            unadopted_maps: SortedSet::new(),
             usage: Usage::default(),
             applied: AppliedLog::default(),
             late_messages: 0,
@@ -182,7 +182,7 @@ impl World {
             client_gate: ClientGate::Open,
             served: Served::default(),
             steady_load: SteadyLoad::default(),
-            kept_for_leader: BTreeMap::new(),
+            kept_for_leader: SortedMap::new(),
             exchanged: 0,
             sent: None,
             isolates_departing_leader: false,

@@ -1,8 +1,7 @@
 //! A load of writes without pauses, sent by the run itself while it examines a healthy group.
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::{Outcome, Reply};
+use hamok::internal::SortedMap;
 use hamok::{Map, NodeId, Ticks, Unknown};
 
 use super::events::{Requester, SimEvent};
@@ -19,7 +18,7 @@ pub(crate) struct SteadyLoad {
     /// The number of writes that are pending at a time, on all nodes.
     writers: u64,
     /// The writes without a reply: the times when they were sent.
-    pending: BTreeMap<u64, SimTime>,
+    pending: SortedMap<u64, SimTime>,
     is_stopped: bool,
     /// The timeout of the calls, if every second one is a read.
     mixed: Option<Ticks>,

@@ -1,8 +1,7 @@
 //! The faults of an external store that last: limits, refused keys and outages.
 
-use std::collections::BTreeMap;
-
 use hamok::codecs::Bytes;
+use hamok::internal::SortedMap;
 use hamok::stores::{PlainError, RemoteAction, RemoteCall, RemoteOperation, StoreError};
 
 /// How the store of a remote map [refuses a key](crate::Application::refuse_keys), for good.
@@ -34,7 +33,7 @@ pub(crate) struct StoreFaults {
     /// The most operations in a batch.
     pub(crate) batch_limit: Option<usize>,
     pub(crate) outage: Option<StoreOutage>,
-    keys: BTreeMap<String, BTreeMap<Bytes, KeyFault>>,
+    keys: SortedMap<String, SortedMap<Bytes, KeyFault>>,
 }
 
 impl KeyFault {

@@ -65,14 +65,14 @@ impl Comparison {
             if let Some(entry) = mirror.entry(&name, &key) {
                 self.add_stored(&name, entry);
             } else if !has_one_form && !mirror.covers(&name, &key) {
-                let (_, keys) = missing.get_or_insert_with(name, || (kind, SortedSet::new()));
+                let (_, keys) = missing.entry(name).or_insert_with(|| (kind, SortedSet::new()));
                 keys.insert(key);
             }
         }
 
         let mut queries = Vec::new();
         for (name, (kind, keys)) in missing {
-            let keys = keys.into_keys().collect();
+            let keys = keys.into_iter().collect();
             queries.push(if kind == CollectionKind::Record {
                 Query::Record { name, query: RecordQuery::Get(keys) }
             } else {

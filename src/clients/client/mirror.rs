@@ -238,7 +238,7 @@ impl Mirror {
     }
 
     fn change_holders(&mut self, name: &Name, change: LockChange, index: Index) {
-        let holders = self.holders.get_or_insert_with(name.clone(), SortedMap::new);
+        let holders = self.holders.entry(name.clone()).or_default();
         let request = match change {
             LockChange::Acquired { request, owner, value } => {
                 holders.insert(request, Holder { request, owner, value, granted_at: index });

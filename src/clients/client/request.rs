@@ -101,7 +101,7 @@ impl Shapes {
     }
 
     fn describe(&mut self, types: HandleTypes) -> Option<Shape> {
-        self.0.get_or_insert_with(types.shape as usize, types.shape).clone()
+        self.0.entry(types.shape as usize).or_insert_with(types.shape).clone()
     }
 }
 

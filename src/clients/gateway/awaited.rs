@@ -3,7 +3,6 @@
 //! Such a read is confirmed, and takes none of the node's pending requests. It waits once, and is then answered from
 //! the state of that moment.
 
-use alloc::vec::Vec;
 use core::mem::{replace, take};
 use core::time::Duration;
 
@@ -37,7 +36,7 @@ impl Gateway {
             unreachable!("only this read waits");
         };
         let wait = duration(replace(&mut query.wait, Ticks::ZERO), self.tick);
-        let waiting = self.awaited.get_or_insert_with((name.clone(), query.ticket.job), Vec::new);
+        let waiting = self.awaited.entry((name.clone(), query.ticket.job)).or_default();
         waiting.push(WaitingRead {
             connection: id,
             read,
@@ -56,7 +55,7 @@ impl Gateway {
         for (job, all) in take(&mut self.awaited) {
             for waiting in all {
                 if waiting.until > self.now && self.connections.contains_key(&waiting.connection) {
-                    self.awaited.get_or_insert_with(job.clone(), Vec::new).push(waiting);
+                    self.awaited.entry(job.clone()).or_default().push(waiting);
                 } else {
                     self.end_wait(waiting);
                 }

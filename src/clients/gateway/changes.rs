@@ -96,7 +96,7 @@ impl Gateway {
 
     fn reload_followers(&mut self, name: &Name) {
         let followers: SortedSet<_> = self.routes.find(name, None).into_iter().collect();
-        for id in followers.into_keys() {
+        for id in followers {
             self.add(id, Turn::WithBatch, |connection| connection.reload(name));
         }
     }

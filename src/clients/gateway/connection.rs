@@ -163,7 +163,7 @@ impl Connection {
         self.reloads.retain(|follow| follow.name != *name);
 
         let first = Follow::of_prefix(name.clone(), Bytes::default());
-        let follows = self.follows.iter_from(&first).take_while(|follow| follow.name == *name);
+        let follows = self.follows.range(&first..).take_while(|follow| follow.name == *name);
         self.reloads.extend(follows.cloned());
     }
 }

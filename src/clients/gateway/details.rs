@@ -80,7 +80,7 @@ impl Connection {
         }
 
         let mut with_lifetimes = SortedSet::new();
-        for follow in self.follows.clone().into_keys() {
+        for follow in self.follows.clone() {
             if !follow.is_whole() || self.reloads.contains(&follow) {
                 continue;
             }

@@ -119,7 +119,7 @@ impl Holdings {
 
         for HoldingEdit { name, holding } in edited {
             let known =
-                suspects.get_or_insert_with(name.clone(), || Suspects::Edited(SortedSet::new()));
+                suspects.entry(name.clone()).or_insert_with(|| Suspects::Edited(SortedSet::new()));
             match (&mut *known, holding) {
                 (Suspects::Edited(indexes), Some(index)) => drop(indexes.insert(*index)),
                 (Suspects::All, _) | (_, None) => *known = Suspects::All,

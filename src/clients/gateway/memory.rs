@@ -44,7 +44,7 @@ impl Gateway {
 
         let mut by_user: SortedMap<Bytes, u64> = SortedMap::new();
         for holder in &holders {
-            *by_user.get_or_insert_with(holder.user.clone(), || 0) += holder.bytes;
+            *by_user.entry(holder.user.clone()).or_default() += holder.bytes;
         }
         holders.sort_by_key(|holder| Reverse((by_user.get(&holder.user).copied(), holder.bytes)));
 

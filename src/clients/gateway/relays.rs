@@ -31,7 +31,7 @@ impl Gateway {
             return false;
         }
 
-        let relay = self.relays.by_emitter.get_or_insert_with(emitter.clone(), || {
+        let relay = self.relays.by_emitter.entry(emitter.clone()).or_insert_with(|| {
             self.relays.due.push(emitter.clone());
             Relay { state: RelayState::Subscribing, used_at: self.now }
         });
@@ -145,7 +145,7 @@ impl Gateway {
             }
         }
         if table.pending == 0 && node.leader.is_some() && !self.is_unavailable {
-            table.due.extend(unused.into_keys());
+            table.due.extend(unused);
         }
 
         if table.by_emitter.len() < count {
@@ -154,7 +154,7 @@ impl Gateway {
     }
 
     fn wake_relay_waiters(&mut self) {
-        for id in take(&mut self.relays.waiters).into_keys() {
+        for id in take(&mut self.relays.waiters) {
             self.wake(id, Turn::AtOnce);
         }
     }

@@ -49,7 +49,7 @@ impl Routes {
     }
 
     pub(super) fn add(&mut self, follow: &Follow, id: ConnectionId) {
-        let followers = self.followers.get_or_insert_with(follow.name.clone(), Followers::default);
+        let followers = self.followers.entry(follow.name.clone()).or_default();
         let is_new = if follow.is_whole() {
             followers.of_whole.insert(id)
         } else {

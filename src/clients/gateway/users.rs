@@ -73,7 +73,7 @@ impl Users {
         name: &Bytes,
         limits: UserLimits,
     ) -> Result<(), Denial> {
-        let user = self.by_name.get_or_insert_with(name.clone(), User::default);
+        let user = self.by_name.entry(name.clone()).or_default();
         user.limits = limits;
 
         if user.connections >= limits.connections {

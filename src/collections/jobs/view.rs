@@ -83,7 +83,7 @@ impl<'a, T, C> JobsView<'a, T, C> {
         });
 
         // A member and a client store them in different orders.
-        claims.map(JobClaim::index).collect::<SortedSet<_>>().into_keys().map(JobClaim)
+        claims.map(JobClaim::index).collect::<SortedSet<_>>().into_iter().map(JobClaim)
     }
 
     /// Returns the first attempt of a claim that has not ended, and its remaining time. Decodes no value.

@@ -53,7 +53,8 @@ impl QueuedOperations {
 
     /// Returns the first operation after `after`, and its map.
     pub(crate) fn next(&self, after: Index) -> Option<(Index, &Name)> {
-        let mut later = self.maps.iter_from(core::ops::Bound::Excluded(&after));
+        let mut later =
+            self.maps.range((core::ops::Bound::Excluded(&after), core::ops::Bound::Unbounded));
         later.next().map(|(operation, map)| (*operation, map))
     }
 

@@ -1,8 +1,8 @@
 //! When a case is logged. `problems.rs` decides that for the problem in the status of the node.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok::operating::{ProblemKind, Severity};
 
 use super::facts::Case;
@@ -11,9 +11,9 @@ use crate::machine::io::{Level, Output};
 #[derive(Debug, Default)]
 pub(super) struct Log {
     /// When each current case was first found.
-    since: BTreeMap<Key, Duration>,
+    since: SortedMap<Key, Duration>,
     /// When each case was last logged.
-    logged: BTreeMap<Key, Duration>,
+    logged: SortedMap<Key, Duration>,
 }
 
 /// Identifies a case over time.

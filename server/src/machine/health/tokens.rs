@@ -1,7 +1,6 @@
 //! Members that accept different tokens of clients.
 
-use std::collections::BTreeMap;
-
+use hamok::internal::SortedMap;
 use hamok::operating::ProblemKind;
 
 use super::facts::Case;
@@ -9,7 +8,7 @@ use crate::machine::members::MemberReport;
 
 /// Compares the members that report a digest. The text has no digest, since that would help to guess a token.
 pub(super) fn case(members: &[MemberReport]) -> Option<Case> {
-    let mut by_digest: BTreeMap<u32, Vec<&str>> = BTreeMap::new();
+    let mut by_digest: SortedMap<u32, Vec<&str>> = SortedMap::new();
     for member in members {
         if let (Some(digest), Some(address)) = (member.token_digest, &member.address) {
             by_digest.entry(digest).or_default().push(address);

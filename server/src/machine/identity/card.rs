@@ -1,9 +1,9 @@
 //! How a server describes itself in a handshake.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use hamok::embedding::{Incarnation, Peer};
+use hamok::internal::SortedSet;
 use hamok::operating::GroupId;
 use hamok::{Config, NodeId};
 use serde::{Deserialize, Serialize};
@@ -46,9 +46,9 @@ pub(crate) struct Profile {
     pub(crate) has_leader: bool,
     pub(crate) has_lost_majority: bool,
     /// The [`fingerprint`]s of its seeds.
-    pub(crate) seeds: BTreeSet<u64>,
+    pub(crate) seeds: SortedSet<u64>,
     /// The servers with which it would found a group.
-    pub(crate) founders: BTreeSet<NodeId>,
+    pub(crate) founders: SortedSet<NodeId>,
     /// The addresses of servers that have recently connected, and may not be members.
     pub(crate) contacts: Vec<String>,
     /// Whether other members have a disk.

@@ -4,10 +4,9 @@
 //! may found a group once all of them publish the same list. So servers whose seeds only overlap still
 //! found one group, and a server that no seed leads to joins later.
 
-use std::collections::BTreeSet;
-
 use hamok::NodeId;
 use hamok::embedding::Peer;
+use hamok::internal::SortedSet;
 use hamok::operating::{Problem, ProblemKind, Status};
 
 use super::card::Card;
@@ -19,7 +18,7 @@ pub(crate) fn founders(
     me: &Card,
     survey: &Survey,
     max_servers: Option<usize>,
-) -> Result<BTreeSet<NodeId>, Problem> {
+) -> Result<SortedSet<NodeId>, Problem> {
     require_all_seeds(me, survey)?;
     // One name may lead to new servers, and to old ones with a group.
     if let Some(problem) = survey.old_release() {
@@ -45,7 +44,7 @@ pub(crate) fn founders(
         direct.iter().any(|card| card.id == *id || card.profile.founders.contains(id))
     };
     let others = survey.cards().filter(|card| !card.has_group).map(|card| card.id).filter(is_named);
-    let founders: BTreeSet<NodeId> = others.chain([me.id]).collect();
+    let founders: SortedSet<NodeId> = others.chain([me.id]).collect();
 
     let found = founders.len();
     let needed = max_servers.map_or(2, |most| most / 2 + 1);
@@ -81,7 +80,7 @@ pub(crate) fn is_abandoned(me: &Card, status: &Status, survey: &Survey) -> bool 
 
 /// Fails unless all founders have published this list.
 pub(crate) fn require_agreement(
-    founders: &BTreeSet<NodeId>,
+    founders: &SortedSet<NodeId>,
     survey: &Survey,
 ) -> Result<(), Problem> {
     let differs = |card: &&Card| founders.contains(&card.id) && card.profile.founders != *founders;

@@ -1,10 +1,11 @@
 //! The identity of this process, and the servers that have connected to it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use hamok::NodeId;
 use hamok::embedding::Peer;
+use hamok::internal::SortedMap;
 use hamok::operating::Configuration;
 
 use super::card::{Card, Condition, Profile};
@@ -25,10 +26,10 @@ pub(crate) struct Own {
     /// The last survey that it has made as a member of a group.
     pub(crate) survey: Survey,
     /// The members that have not replied, and the first survey without them.
-    pub(crate) missing_since: BTreeMap<Peer, Duration>,
+    pub(crate) missing_since: SortedMap<Peer, Duration>,
     /// The addresses of the servers that have replied to that survey without being members, and for how
     /// long they have done so.
-    pub(crate) outsiders: BTreeMap<String, Duration>,
+    pub(crate) outsiders: SortedMap<String, Duration>,
     surveyed_at: Duration,
     /// When the node has started, or has last lost its leader.
     pub(crate) leaderless_since: Duration,
@@ -56,8 +57,8 @@ impl Own {
             condition: None,
             history: None,
             survey: Survey::default(),
-            missing_since: BTreeMap::new(),
-            outsiders: BTreeMap::new(),
+            missing_since: SortedMap::new(),
+            outsiders: SortedMap::new(),
             surveyed_at: Duration::ZERO,
             leaderless_since: Duration::ZERO,
             visitors: VecDeque::new(),
@@ -73,7 +74,7 @@ impl Own {
     ) {
         let related = || survey.cards().filter(|card| !card.is_foreign_to(me));
 
-        let mut missing_since = BTreeMap::new();
+        let mut missing_since = SortedMap::new();
         for peer in members.peers() {
             if !related().any(|card| card.is_of(peer)) {
                 missing_since.insert(peer, self.missing_since.get(&peer).copied().unwrap_or(now));
@@ -81,7 +82,7 @@ impl Own {
         }
         self.missing_since = missing_since;
 
-        let mut outsiders = BTreeMap::new();
+        let mut outsiders = SortedMap::new();
         for card in related() {
             if card.is_running() && !members.peers().any(|peer| card.is_of(peer)) {
                 let before = self.outsiders.get(&card.address);

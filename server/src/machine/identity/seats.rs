@@ -2,9 +2,8 @@
 //!
 //! The leader's core gives free seats to new voters. See [`hamok::Node::set_replaceable`].
 
-use std::collections::BTreeSet;
-
 use hamok::embedding::{Admission, Peer};
+use hamok::internal::SortedSet;
 use hamok::operating::Configuration;
 use hamok::{Config, NodeId, Ticks};
 
@@ -79,7 +78,7 @@ pub(crate) fn is_replaced(voter: Peer, members: &Configuration) -> bool {
 #[derive(Debug)]
 pub(crate) struct Vacancies {
     /// The members whose addresses have refused a connection.
-    ended: BTreeSet<Peer>,
+    ended: SortedSet<Peer>,
     lock_timeout: Ticks,
 }
 
@@ -97,7 +96,7 @@ const PATIENCE: u64 = 12;
 
 impl Vacancies {
     pub(crate) fn new(config: &Config) -> Self {
-        Self { ended: BTreeSet::new(), lock_timeout: config.lock_timeout }
+        Self { ended: SortedSet::new(), lock_timeout: config.lock_timeout }
     }
 
     pub(crate) fn on_peer_ended(&mut self, id: NodeId, configuration: &Configuration) {
@@ -181,7 +180,7 @@ mod tests {
         ] {
             let status = status_of(voters);
             let members = &status.configuration;
-            let mut vacancies = Vacancies { ended: BTreeSet::new(), lock_timeout: Ticks::new(10) };
+            let mut vacancies = Vacancies { ended: SortedSet::new(), lock_timeout: Ticks::new(10) };
             vacancies.on_peer_ended(id(ended), members);
 
             assert_eq!(vacancies.expiry(status.identity.peer, vacancy, members).get(), expected);

@@ -1,9 +1,9 @@
 //! The replies to one round of questions to the seeds and the members.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hamok::NodeId;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{Problem, ProblemKind};
 
 use super::card::Card;
@@ -12,17 +12,17 @@ use super::card::Card;
 pub(crate) struct Survey {
     pub(crate) seeds: Vec<String>,
     /// The number of targets to which each address was resolved.
-    pub(crate) targets: BTreeMap<String, usize>,
+    pub(crate) targets: SortedMap<String, usize>,
     pub(crate) replies: Vec<Reply>,
     /// The duration of the handshake with each server that replied.
-    pub(crate) round_trips: BTreeMap<NodeId, Duration>,
+    pub(crate) round_trips: SortedMap<NodeId, Duration>,
     /// The addresses at which this process replied.
-    pub(crate) own: BTreeSet<String>,
-    pub(crate) failures: BTreeMap<String, Failure>,
+    pub(crate) own: SortedSet<String>,
+    pub(crate) failures: SortedMap<String, Failure>,
     /// The servers that have recently connected to this one.
     pub(crate) visitors: Vec<Card>,
     /// In a lobby: the members at whose place this player now reaches one that has no group.
-    pub(crate) displaced: BTreeSet<NodeId>,
+    pub(crate) displaced: SortedSet<NodeId>,
 }
 
 /// Another process that has replied.
@@ -30,7 +30,7 @@ pub(crate) struct Survey {
 pub(crate) struct Reply {
     pub(crate) card: Card,
     /// The addresses at which it has replied.
-    pub(crate) at: BTreeSet<String>,
+    pub(crate) at: SortedSet<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -60,7 +60,7 @@ impl Survey {
             return;
         }
 
-        self.replies.push(Reply { card, at: BTreeSet::from([address]) });
+        self.replies.push(Reply { card, at: SortedSet::from([address]) });
         // Messages must not depend on who replies first.
         self.replies.sort_by(|one, other| one.card.address.cmp(&other.card.address));
     }

@@ -1,8 +1,7 @@
 //! Which group a player without one joins, and what it reports until then.
 
-use std::collections::BTreeSet;
-
 use hamok::NodeId;
+use hamok::internal::SortedSet;
 use hamok::operating::{GroupId, Problem, ProblemKind};
 
 use super::sides::{Side, has_leader, sides};
@@ -30,7 +29,7 @@ pub(crate) fn group_to_join<'a>(
 ///
 /// The member that has replied checks the seat of the player, and reports a [rival](Card::rival). The player waits
 /// only for the addresses at which it could detect a further conflict.
-pub(crate) fn may_ignore(me: &Card, survey: &Survey, silent: &BTreeSet<&str>) -> bool {
+pub(crate) fn may_ignore(me: &Card, survey: &Survey, silent: &SortedSet<&str>) -> bool {
     let is_led = |card: &&Card| has_leader(card) && !card.is_foreign_to(me);
     let Some(member) = survey.cards().find(is_led) else { return false };
 
@@ -119,7 +118,7 @@ mod tests {
             ("c address=x", "b group=1 led members=bc", false),
         ] {
             let survey = survey("bc", results);
-            let silent = BTreeSet::from(["c"]);
+            let silent = SortedSet::from(["c"]);
             assert_eq!(may_ignore(&card(me), &survey, &silent), expected, "{me}: {results}");
         }
     }

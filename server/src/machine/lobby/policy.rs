@@ -1,9 +1,7 @@
 //! Who gets a vote and a seat, and who can take over.
 
-use std::collections::BTreeSet;
-
 use hamok::NodeId;
-use hamok::internal::LobbyPolicy;
+use hamok::internal::{LobbyPolicy, SortedSet};
 use hamok::operating::{ChangeRefusal, Index};
 
 use super::connectivity::Reach;
@@ -119,7 +117,7 @@ pub(super) fn successors(view: &View) -> Vec<NodeId> {
 /// Returns the reply to a player without a seat, unless it is admitted.
 fn refusal(view: &View, has_ended: bool) -> Option<ChangeRefusal> {
     let members = view.members.iter().map(|member| member.peer.id);
-    let seats: BTreeSet<NodeId> = members.chain(view.absent.iter().copied()).collect();
+    let seats: SortedSet<NodeId> = members.chain(view.absent.iter().copied()).collect();
 
     if has_ended {
         Some(refusals::ENDED)

@@ -1,9 +1,9 @@
 //! Whether a lobby has lost its majority or has split, and how a player continues. `sides.rs` has the rule.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hamok::NodeId;
+use hamok::internal::SortedSet;
 use hamok::operating::{GroupId, Membership, Problem, ProblemKind, Status};
 
 use super::connectivity::Reach;
@@ -33,7 +33,7 @@ pub(super) struct Observer {
     /// Whether it has chosen its own match, whose group only lacks a majority because this player is muted.
     stays: bool,
     /// The groups that it only joins after a press: they have refused it, or were seen to lack its changes.
-    pub(super) needs_press: BTreeSet<GroupId>,
+    pub(super) needs_press: SortedSet<GroupId>,
     /// The call of the program that waits for a survey.
     pub(super) press: Option<Press>,
     /// What the status showed when that call was made.
@@ -92,7 +92,7 @@ impl Observer {
             preceded_at: None,
             had_leader: false,
             stays: false,
-            needs_press: BTreeSet::new(),
+            needs_press: SortedSet::new(),
             press: None,
             offer: None,
             joins: None,

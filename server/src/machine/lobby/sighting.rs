@@ -1,10 +1,10 @@
 //! What one survey shows to a player that has a group. `recovery.rs` draws the conclusions.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hamok::NodeId;
 use hamok::embedding::Peer;
+use hamok::internal::SortedSet;
 use hamok::operating::{Problem, ProblemKind, Status};
 
 use super::joining::incompatible_seed;
@@ -26,7 +26,7 @@ pub(crate) struct Sighting {
     pub(super) majority: Majority,
     pub(super) replies: usize,
     /// The players that would join a recovery: those of this group, and those without one.
-    pub(super) survivors: BTreeSet<NodeId>,
+    pub(super) survivors: SortedSet<NodeId>,
     /// The one that would found the next group.
     pub(super) first: Survivor,
     pub(super) has_data: bool,

@@ -1,8 +1,7 @@
 //! What a player knows about its lobby.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::embedding::Peer;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{Index, Membership};
 use hamok::{NodeId, Ticks};
 
@@ -46,7 +45,7 @@ pub(crate) struct Member {
     /// Whether it has returned without its data, as another member.
     pub(crate) is_replaced: bool,
     /// The players to which it has opened a connection that responds.
-    pub(crate) dialed: BTreeSet<NodeId>,
+    pub(crate) dialed: SortedSet<NodeId>,
     /// Whether a member that is two relays away from the viewer has not dialed this one.
     pub(crate) is_missed_by_hidden_member: bool,
 }
@@ -85,7 +84,7 @@ impl View {
 
     /// A player that has returned without its data is two members for a while.
     pub(super) fn players(&self) -> Vec<LobbyPlayer> {
-        let mut seats = BTreeMap::from_iter(self.absent.iter().map(|id| (*id, false)));
+        let mut seats = SortedMap::from_iter(self.absent.iter().map(|id| (*id, false)));
         for member in &self.members {
             *seats.entry(member.peer.id).or_default() |= member.responds;
         }

@@ -1,9 +1,9 @@
 //! Where the other nodes are.
 
-use std::collections::BTreeMap;
 use std::mem;
 
 use hamok::NodeId;
+use hamok::internal::SortedMap;
 use hamok::operating::Configuration;
 
 use crate::address::{MAX_ADDRESS_BYTES, NO_ADDRESS};
@@ -13,15 +13,15 @@ use crate::machine::identity::own::Own;
 /// The addresses of nodes, from handshakes and from the group's configuration.
 #[derive(Debug, Default)]
 pub(crate) struct Addresses {
-    known: BTreeMap<NodeId, String>,
+    known: SortedMap<NodeId, String>,
     /// The members, and the addresses that they have published in the latest configuration.
-    members: BTreeMap<NodeId, Option<String>>,
+    members: SortedMap<NodeId, Option<String>>,
     /// The process that was last accepted in each seat.
-    processes: BTreeMap<NodeId, u64>,
+    processes: SortedMap<NodeId, u64>,
     /// Whether each node has a disk.
-    disks: BTreeMap<NodeId, bool>,
+    disks: SortedMap<NodeId, bool>,
     /// What each node advertises to clients, from its own handshake.
-    for_clients: BTreeMap<NodeId, Option<String>>,
+    for_clients: SortedMap<NodeId, Option<String>>,
     /// Whether the list for clients may have changed since it was last taken.
     has_news_for_clients: bool,
     /// Whether the members or an address may have changed since they were last published.
@@ -136,7 +136,7 @@ impl Addresses {
     /// Records the addresses that members have published since the last call. Those that were
     /// published before may be older than what a handshake contained.
     pub(crate) fn members_changed(&mut self, configuration: &Configuration) {
-        let members: BTreeMap<NodeId, Option<String>> = configuration
+        let members: SortedMap<NodeId, Option<String>> = configuration
             .members()
             .map(|(peer, member)| (peer.id, address(&member.metadata)))
             .collect();

@@ -1,9 +1,9 @@
 //! All connections of one node: handshakes, the gate and links. It has no node itself.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hamok::embedding::Envelope;
+use hamok::internal::SortedMap;
 use hamok::{NodeId, Ticks};
 
 use super::incoming::Incoming;
@@ -23,7 +23,7 @@ pub(crate) struct Endpoint {
     pub(crate) network: Network,
     visits: Visits,
     incoming: Incoming,
-    links: BTreeMap<NodeId, Link>,
+    links: SortedMap<NodeId, Link>,
     pub(super) trunks: Trunks,
 }
 
@@ -33,7 +33,7 @@ impl Endpoint {
             network,
             visits: Visits::default(),
             incoming: Incoming::default(),
-            links: BTreeMap::new(),
+            links: SortedMap::new(),
             trunks: Trunks::default(),
         }
     }
@@ -159,6 +159,6 @@ impl Endpoint {
         self.incoming = Incoming::default();
         self.links.clear();
         self.trunks = Trunks::default();
-        self.network.players.set_present(BTreeMap::new(), |_| true);
+        self.network.players.set_present(SortedMap::new(), |_| true);
     }
 }

@@ -1,10 +1,11 @@
 //! Receives the messages of the other nodes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use hamok::NodeId;
 use hamok::embedding::{Bundle, Envelope};
+use hamok::internal::SortedMap;
 
 use super::link::receiver::{Receiver, Stream};
 use super::old_players::OldPlayers;
@@ -16,7 +17,7 @@ use crate::machine::io::{Cause, Level};
 /// The nodes that are connected.
 #[derive(Default)]
 pub(super) struct Incoming {
-    senders: BTreeMap<NodeId, Sender>,
+    senders: SortedMap<NodeId, Sender>,
     /// The ids of the latest streams whose positions are forgotten. A sender that has received no
     /// acknowledgement would continue one from its start, and repeat its messages.
     ended: VecDeque<u64>,
@@ -62,7 +63,7 @@ impl Incoming {
     pub(super) fn poll(&mut self, network: &mut Network, deliver: &mut dyn FnMut(Envelope)) {
         self.old_players.poll(network);
 
-        for (id, sender) in &mut self.senders {
+        for (id, sender) in self.senders.iter_mut() {
             sender.poll(network, *id, deliver);
             if sender.has_ended() {
                 self.ended.truncate(MAX_CONNECTIONS);

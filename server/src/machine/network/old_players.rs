@@ -8,11 +8,11 @@
 //! A player without a leader refuses the handshake. It may be the only updated member of a running lobby, and must
 //! not send away those who join that lobby.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hamok::Ticks;
 use hamok::embedding::{Bundle, Envelope};
+use hamok::internal::SortedMap;
 
 use super::dialing::Attempt;
 use super::handshake::{HandshakeError, Purpose};
@@ -25,7 +25,7 @@ use crate::machine::io::Cause;
 
 /// The old players that are connected, by their processes.
 #[derive(Default)]
-pub(super) struct OldPlayers(BTreeMap<u64, OldPlayer>);
+pub(super) struct OldPlayers(SortedMap<u64, OldPlayer>);
 
 struct OldPlayer {
     receiver: Receiver,

@@ -1,21 +1,20 @@
 //! The players of a lobby that this one reaches through [trunks](super::trunks), and who has dialed whom.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::NodeId;
+use hamok::internal::{SortedMap, SortedSet};
 use serde::{Deserialize, Serialize};
 
 /// It is empty outside a lobby.
 #[derive(Debug, Default)]
 pub(crate) struct Players {
     /// The processes that respond, including this one.
-    present: BTreeMap<u64, Presence>,
+    present: SortedMap<u64, Presence>,
     /// Those of them with which this one has a trunk.
-    pub(super) neighbours: BTreeSet<u64>,
+    pub(super) neighbours: SortedSet<u64>,
     /// The addresses at which other players have replied to the last survey without being present.
-    pub(super) surveyed: BTreeSet<String>,
+    pub(super) surveyed: SortedSet<String>,
     /// What remains of each player after it has become silent.
-    known: BTreeMap<NodeId, Known>,
+    known: SortedMap<NodeId, Known>,
     /// It rises with each change of who is present, or has dialed whom.
     pub(crate) version: u64,
 }
@@ -28,11 +27,11 @@ pub(super) struct Presence {
     /// The first one is that of its card.
     pub(super) addresses: Vec<String>,
     /// The processes to which it has opened a trunk that responds.
-    pub(super) dialed: BTreeSet<u64>,
+    pub(super) dialed: SortedSet<u64>,
     /// The players that have opened such a trunk to it.
-    pub(super) dialed_by: BTreeSet<NodeId>,
+    pub(super) dialed_by: SortedSet<NodeId>,
     /// The players that it reaches only through a relay.
-    pub(super) distant: BTreeSet<NodeId>,
+    pub(super) distant: SortedSet<NodeId>,
 }
 
 #[derive(Debug)]
@@ -70,7 +69,8 @@ impl Players {
         target: NodeId,
         leader: NodeId,
     ) -> impl Iterator<Item = NodeId> {
-        let seen = self.in_seat(leader).flat_map(|leader| leader.distant.union(&leader.dialed_by));
+        let seen =
+            self.in_seat(leader).flat_map(|leader| leader.distant.iter().chain(&leader.dialed_by));
         seen.copied().filter(move |id| {
             !self.contains(*id) && !self.in_seat(target).any(|target| target.dialed_by.contains(id))
         })
@@ -121,7 +121,7 @@ impl Players {
     /// Replaces the processes that respond.
     pub(super) fn set_present(
         &mut self,
-        present: BTreeMap<u64, Presence>,
+        present: SortedMap<u64, Presence>,
         is_member: impl Fn(NodeId) -> bool,
     ) {
         if self.known.len() > MAX_KNOWN {

@@ -1,11 +1,12 @@
 //! Which targets of an address to try, and when.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
+
+use hamok::internal::SortedMap;
 
 /// The results of the latest lookups. An outage often includes the name server.
 #[derive(Debug, Default)]
-pub(super) struct Routes(BTreeMap<String, Route>);
+pub(super) struct Routes(SortedMap<String, Route>);
 
 /// How to reach an address.
 #[derive(Clone, Debug, Default)]

@@ -1,10 +1,10 @@
 //! Asks the seeds and the members who they are.
 
-use std::collections::BTreeSet;
 use std::mem;
 use std::time::Duration;
 
 use hamok::NodeId;
+use hamok::internal::SortedSet;
 
 use super::dialing::{Attempt, Dial, Greeted, take_ready};
 use super::handshake::{HandshakeError, Purpose};
@@ -29,7 +29,7 @@ pub(crate) struct Seeds {
 pub(crate) struct Round {
     me: Card,
     begun: Duration,
-    asked: BTreeSet<String>,
+    asked: SortedSet<String>,
     lookups: Vec<PendingLookup>,
     questions: Vec<Question>,
     /// The players that were present at the start, and those that have not replied through their tunnels yet.
@@ -91,7 +91,7 @@ impl Round {
         let mut round = Self {
             me: me.clone(),
             begun: network.context.now,
-            asked: BTreeSet::new(),
+            asked: SortedSet::new(),
             lookups: Vec::new(),
             questions: Vec::new(),
             players: Vec::new(),
@@ -167,12 +167,12 @@ impl Round {
     }
 
     /// See [`Survey::displaced`]. A private address means one computer if the same player dials it twice.
-    fn displaced_members(&self, Network { players, .. }: &Network) -> BTreeSet<NodeId> {
+    fn displaced_members(&self, Network { players, .. }: &Network) -> SortedSet<NodeId> {
         let newcomers = self.survey.cards().filter(|card| !card.has_group);
         let places: Vec<&str> =
             newcomers.filter_map(|card| players.reached_at(card.id, &card.address)).collect();
 
-        let mut displaced = BTreeSet::new();
+        let mut displaced = SortedSet::new();
         for (id, address) in &self.me.members {
             if players.reached_at(*id, address).is_some_and(|place| places.contains(&place)) {
                 displaced.insert(*id);

@@ -1,10 +1,10 @@
 //! The state that all connections of an endpoint use.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hamok::NodeId;
 use hamok::embedding::Envelope;
+use hamok::internal::SortedSet;
 use hamok::operating::Configuration;
 
 use super::addresses::Addresses;
@@ -46,11 +46,11 @@ pub(crate) struct Network {
 #[derive(Default)]
 pub(crate) struct Bypass {
     /// The nodes that get their envelopes from the copies.
-    pub(crate) local: BTreeSet<NodeId>,
+    pub(crate) local: SortedSet<NodeId>,
     /// Receives a copy of each envelope that is sent.
     pub(crate) copies: Option<Vec<Envelope>>,
     /// The addresses that regular surveys omit.
-    pub(crate) unsurveyed: BTreeSet<String>,
+    pub(crate) unsurveyed: SortedSet<String>,
 }
 
 impl Network {

@@ -5,13 +5,13 @@
 //!
 //! A socket may be a [tunnel](super::trunks). Its trunk then takes the place of the adapter.
 
-use std::collections::BTreeMap;
 use std::mem;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, BytesMut};
 use hamok::embedding::MAX_ENVELOPE_BYTES;
+use hamok::internal::SortedMap;
 
 use crate::address::NO_ADDRESS;
 use crate::machine::context::Context;
@@ -21,8 +21,8 @@ use crate::machine::io::{Access, Cause, Connection, Level, Lookup, Output};
 #[derive(Default)]
 pub(crate) struct Sockets {
     last_id: u64,
-    connections: BTreeMap<Connection, SocketState>,
-    lookups: BTreeMap<Lookup, QueryState>,
+    connections: SortedMap<Connection, SocketState>,
+    lookups: SortedMap<Lookup, QueryState>,
     /// The tunnels that have no trunk yet.
     pub(super) wanted_tunnels: Vec<WantedTunnel>,
 }
@@ -114,7 +114,7 @@ impl Sockets {
         self.lookups.retain(|_, query| query.owner.strong_count() > 0);
         self.wanted_tunnels.clear();
 
-        for (id, state) in &mut self.connections {
+        for (id, state) in self.connections.iter_mut() {
             let is_owned = state.is_owned();
             let is_stalled = state.unsent > 0 && context.now - state.sent_at > 2 * MAX_STALL;
             let is_flooded =

@@ -1,9 +1,9 @@
 //! Accepted connections, until they carry messages or end.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::mem;
 use std::time::Duration;
+
+use hamok::internal::SortedMap;
 
 use super::gate::Gate;
 use super::handshake::{self, FOR_OPERATORS, HandshakeError, Purpose};
@@ -20,7 +20,7 @@ pub(super) struct Visits {
     /// The oldest is first.
     open: Vec<Visit>,
     /// When each reason to refuse a host was logged as a warning.
-    refused: BTreeMap<Refused, Duration>,
+    refused: SortedMap<Refused, Duration>,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -185,7 +185,7 @@ fn require_member(network: &mut Network, socket: &Socket) -> Result<(), Handshak
 
 /// Logs each reason to refuse a host once as a warning, and then only for debugging.
 fn report(
-    refused: &mut BTreeMap<Refused, Duration>,
+    refused: &mut SortedMap<Refused, Duration>,
     network: &mut Network,
     error: &HandshakeError,
     from: &str,
@@ -196,11 +196,8 @@ fn report(
     let host = from.rsplit_once(':').map_or(from, |(host, _)| host);
     let key = Refused { host: host.to_owned(), reason: error.to_string() };
     let mut level = Level::Debug;
-    if error.is_refusal()
-        && refused.len() < MAX_WARNINGS
-        && let Entry::Vacant(entry) = refused.entry(key)
-    {
-        entry.insert(now);
+    if error.is_refusal() && refused.len() < MAX_WARNINGS && !refused.contains_key(&key) {
+        refused.insert(key, now);
         level = Level::Warn;
     }
     network.context.log(level, format!("refused a connection: {error} from={from}"));
@@ -260,7 +257,7 @@ mod tests {
     #[test]
     fn refusals_above_the_limit_are_no_warnings_until_earlier_ones_expire() {
         let network = &mut Network::new("a".into(), "hamok".into(), [0; 32]);
-        let mut refused = BTreeMap::new();
+        let mut refused = SortedMap::new();
         let mut level = |host: usize, now| {
             network.context.now = now;
             report(&mut refused, network, &HandshakeError::NotHamok, &format!("host{host}:1"));
@@ -332,7 +329,7 @@ mod tests {
     #[test]
     fn a_refusal_of_one_host_is_a_warning_once_an_hour() {
         let network = &mut network("a");
-        let mut refused = BTreeMap::new();
+        let mut refused = SortedMap::new();
         for (second, error, from, expected) in [
             (9, timed_out().into(), "b:1", Level::Debug),
             (9, HandshakeError::TooLong, "b:1", Level::Warn),

@@ -1,9 +1,9 @@
 //! Surveys the deployment while a node runs: finds its group and moved members, and reports problems.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hamok::NodeId;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{Problem, ProblemKind, Status};
 
 use super::backoff::Backoff;
@@ -42,15 +42,15 @@ pub(crate) struct Watch {
     /// If so, its group works without the servers of old releases, and they only count as missing.
     was_ready: bool,
     /// Why seeds refuse this node. Each reason is logged once.
-    refusals: BTreeMap<String, String>,
+    refusals: SortedMap<String, String>,
 }
 
 /// What follows from a survey.
 #[derive(Default)]
 struct Plan {
     /// The nodes that the core may contact.
-    contacts: BTreeSet<NodeId>,
-    founders: BTreeSet<NodeId>,
+    contacts: SortedSet<NodeId>,
+    founders: SortedSet<NodeId>,
     may_found: bool,
     /// Whether the contacts are those of an established group that this server joins.
     joins: bool,
@@ -87,7 +87,7 @@ impl Watch {
             doubts_since: None,
             is_abandoned: false,
             was_ready: false,
-            refusals: BTreeMap::new(),
+            refusals: SortedMap::new(),
         }
     }
 
@@ -368,7 +368,7 @@ fn learn(
     network: &mut Network,
     survey: &Survey,
     selects: impl Fn(&Card) -> bool,
-) -> BTreeSet<NodeId> {
+) -> SortedSet<NodeId> {
     let cards = survey.cards().filter(|card| card.is_running() && selects(card));
     for card in cards.clone().filter(|card| card.id != network.own.id) {
         if cards.clone().filter(|other| other.id == card.id).count() == 1 {

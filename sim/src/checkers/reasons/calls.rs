@@ -1,9 +1,8 @@
 //! What explains the outcome of a call.
 
-use std::collections::BTreeSet;
-
 use hamok::embedding::{Demand, Input, Outcome, Request, RequestId, WaitsFor};
 use hamok::events::Event;
+use hamok::internal::SortedSet;
 use hamok::operating::{Index, Membership, Role};
 use hamok::{Config, NotExecuted, Refusal, Unknown};
 
@@ -31,7 +30,7 @@ pub(crate) struct Process {
     has_failed_write: bool,
     /// The end of the last snapshot that it has loaded.
     loaded: Index,
-    closed: BTreeSet<String>,
+    closed: SortedSet<String>,
     is_stopped: bool,
 }
 

@@ -2,12 +2,10 @@
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "an event without an arm is rejected")]
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::NodeId;
 use hamok::embedding::{Admission, Identity, Input, Peer};
 use hamok::events::{Diagnostic, DropReason, Event, VoteRefusal};
-use hamok::internal::AdminRequest;
+use hamok::internal::{AdminRequest, SortedMap, SortedSet};
 use hamok::operating::{ChangeRefusal, GroupVersion, Index, JoinRefusal, Membership, Role};
 use hamok::stores::{RemoteRefusal, RemoteResult};
 
@@ -21,11 +19,11 @@ pub(crate) struct Events {
     members: CommittedMembers,
     is_lobby: bool,
     /// The incarnations that were asked to leave.
-    leavers: BTreeSet<Peer>,
+    leavers: SortedSet<Peer>,
     /// The nodes whose disk was replaced by an older copy.
-    outdated: BTreeSet<NodeId>,
+    outdated: SortedSet<NodeId>,
     /// The tick in which each leader has started its last transfer.
-    transfers: BTreeMap<NodeId, u64>,
+    transfers: SortedMap<NodeId, u64>,
     has_lost_group: bool,
     /// The senders that belong to another group.
     foreign: Vec<Identity>,

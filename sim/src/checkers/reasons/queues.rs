@@ -1,9 +1,7 @@
 //! Adds up what waits at a leader whenever it refuses a call as *busy*.
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::{Envelope, Input, Stored};
-use hamok::internal::Entry;
+use hamok::internal::{Entry, SortedMap};
 use hamok::operating::Role;
 
 use crate::checkers::steps::{envelopes, replies, stays_leader};
@@ -11,7 +9,7 @@ use crate::observation::{NodeState, Step};
 
 /// What has waited at a leader, by the number of its step.
 #[derive(Debug, Default)]
-pub(crate) struct Queues(BTreeMap<u64, Waiting>);
+pub(crate) struct Queues(SortedMap<u64, Waiting>);
 
 /// Upper bounds for any moment within a step.
 #[derive(Clone, Copy, Debug)]

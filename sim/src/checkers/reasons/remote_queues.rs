@@ -1,10 +1,8 @@
 //! Adds up what the queue of each remote map can contain, from the committed log.
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::RemoteQueueLimits;
 use hamok::events::Event;
-use hamok::internal::Entry;
+use hamok::internal::{Entry, SortedMap};
 use hamok::operating::Index;
 
 use crate::checkers::remote_log::{self, RemoteEntry};
@@ -14,7 +12,7 @@ use crate::observation::{Cluster, Step, newly_committed};
 #[derive(Debug, Default)]
 pub(crate) struct RemoteQueues {
     /// The commands on all remote maps, also the repeated and the refused ones.
-    commands: BTreeMap<Index, RemoteCommand>,
+    commands: SortedMap<Index, RemoteCommand>,
     /// The last entry that was read.
     committed: Index,
 }

@@ -1,10 +1,8 @@
 //! A model of the sessions. It follows the committed log, and predicts which commands run and which sessions end.
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::{Identity, Request, SessionId, SessionLimits};
 use hamok::events::{Diagnostic, Event};
-use hamok::internal::{Entry, EntryContent};
+use hamok::internal::{Entry, EntryContent, SortedMap};
 use hamok::operating::Index;
 
 use crate::checkers::steps::events;
@@ -12,7 +10,7 @@ use crate::observation::{Cluster, Step, newly_committed};
 
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
-    open: BTreeMap<u64, Session>,
+    open: SortedMap<u64, Session>,
     entries: Vec<Predicted>,
     /// The number of entries without those with time.
     age: u64,
@@ -131,7 +129,8 @@ impl Sessions {
         if kind == OPEN_SESSION {
             let owner: Identity = postcard::from_bytes(fields).expect("it names a process");
             let is_of_node = |it: &Session| it.owner.is_some_and(|it| it.peer.id == owner.peer.id);
-            match self.open.iter_mut().find(|(_, it)| is_of_node(it)) {
+            let session = self.open.iter_mut().find(|(_, it)| is_of_node(it));
+            match session {
                 Some((_, it)) if it.owner == Some(owner) => return it.last_used = self.age,
                 Some((_, it)) if it.owner.is_some_and(|it| it.peer == owner.peer && it > owner) => {
                     return;

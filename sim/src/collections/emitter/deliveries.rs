@@ -1,11 +1,10 @@
 //! Checks that events are delivered at most once per process run of the receiver, in the order in
 //! which each publisher sent them, and that publishers get correct lists of receivers.
 
-use std::collections::BTreeSet;
-
 use crate::setup::FastMap;
 use hamok::NodeId;
 use hamok::embedding::Identity;
+use hamok::internal::SortedSet;
 
 /// All events that were sent, and who received them.
 #[derive(Debug, Default)]
@@ -26,7 +25,7 @@ pub(crate) struct SentEvent {
     pub(crate) number: u64,
     /// Whether receivers acknowledge it.
     pub(crate) acknowledged: bool,
-    pub(crate) received: BTreeSet<NodeId>,
+    pub(crate) received: SortedSet<NodeId>,
 }
 
 impl Deliveries {
@@ -84,7 +83,7 @@ impl Deliveries {
     pub(crate) fn check_receivers(
         &self,
         payload: &str,
-        reported: &BTreeSet<NodeId>,
+        reported: &SortedSet<NodeId>,
         unacknowledged: &[NodeId],
     ) -> Result<(), String> {
         let sent = &self.sent[payload];
@@ -117,7 +116,7 @@ mod tests {
     fn deliveries() -> Deliveries {
         let mut deliveries = Deliveries::default();
         for (number, acknowledged) in [(1, true), (2, true), (3, false)] {
-            let (publisher, received) = (life(1, 1), BTreeSet::new());
+            let (publisher, received) = (life(1, 1), SortedSet::new());
             let event = SentEvent { publisher, event: "tick", number, acknowledged, received };
             deliveries.send(number.to_string(), event);
         }

@@ -10,9 +10,8 @@
 //! A subscriber may still unsubscribe or restart before the publisher has applied that. This costs one notification.
 //! More attempts than [`ATTEMPTS`] would hide a receiver that waits for the numbers of a former process.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::NodeId;
+use hamok::internal::{SortedMap, SortedSet};
 
 use crate::setup::SimTime;
 
@@ -20,7 +19,7 @@ use crate::setup::SimTime;
 #[derive(Debug, Default)]
 pub(crate) struct Notifications {
     /// The subscribers of each event. No set is empty.
-    awaited: BTreeMap<&'static str, BTreeSet<NodeId>>,
+    awaited: SortedMap<&'static str, SortedSet<NodeId>>,
     running: Option<Attempt>,
     /// The accepted notifications of the first awaited event that a subscriber has missed.
     missed: u32,
@@ -68,7 +67,7 @@ impl Notifications {
         token: u64,
         due: SimTime,
     ) -> Result<Option<&'static str>, String> {
-        let Some((&event, subscribers)) = self.awaited.first_key_value() else { return Ok(None) };
+        let Some(&(event, ref subscribers)) = self.awaited.first() else { return Ok(None) };
         if let Some(attempt) = &self.running {
             if now < attempt.due {
                 return Ok(None);

@@ -1,10 +1,10 @@
 //! The copy of the workspace that contains the planted bugs.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use hamok::internal::SortedMap;
 use tempfile::TempDir;
 
 use super::child;
@@ -35,14 +35,14 @@ pub(super) fn temporary_folder() -> Result<TempDir, Error> {
 pub(super) fn planted_sources(
     root: &Path,
     mutants: &[Mutant],
-) -> Result<BTreeMap<PathBuf, String>, Error> {
-    let mut edits: BTreeMap<&str, Vec<(&str, &Edit)>> = BTreeMap::from([(LIBRARY, Vec::new())]);
+) -> Result<SortedMap<PathBuf, String>, Error> {
+    let mut edits: SortedMap<&str, Vec<(&str, &Edit)>> = SortedMap::from([(LIBRARY, Vec::new())]);
     for mutant in mutants {
         for edit in &mutant.edits {
             edits.entry(&edit.file).or_default().push((&mutant.id, edit));
         }
     }
-    let mut sources = BTreeMap::new();
+    let mut sources = SortedMap::new();
     for (file, edits) in edits {
         let text = fs::read_to_string(root.join(file));
         let planted = text.map_err(|error| (None, format!("{file}: {error}"))).and_then(|text| {
@@ -71,7 +71,7 @@ impl Planted {
     pub(super) fn create(
         root: &Path,
         folder: &Path,
-        sources: &BTreeMap<PathBuf, String>,
+        sources: &SortedMap<PathBuf, String>,
         profile: &'static str,
     ) -> Result<Self, Error> {
         let folder = std::path::absolute(folder).map_err(|error| Error::file(folder, &error))?;
@@ -124,7 +124,7 @@ fn copy(
     root: &Path,
     folder: &Path,
     relative: &Path,
-    sources: &BTreeMap<PathBuf, String>,
+    sources: &SortedMap<PathBuf, String>,
 ) -> Result<(), Error> {
     let failed = |path: &Path, error| Error::internal(&path.display(), &error);
     let (from, to) = (root.join(relative), folder.join(relative));

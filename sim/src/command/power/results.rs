@@ -1,16 +1,16 @@
 //! The file with the latest measurement of each planted bug.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use hamok::internal::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use super::measurement::Measurement;
 use crate::command::output::Error;
 
 /// Measurements by the id of the bug.
-pub(super) type Results = BTreeMap<String, Measurement>;
+pub(super) type Results = SortedMap<String, Measurement>;
 
 /// The name of the file, in the folder of the planted bugs. It contains one JSON object on a line
 /// for each bug.

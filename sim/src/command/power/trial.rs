@@ -1,10 +1,10 @@
 //! Runs seeds with one planted bug until the checkers have detected it often enough.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
 
+use hamok::internal::SortedSet;
 use serde_json::{Value, json};
 
 use hamok_sim::internal::deployments::ServerProfile;
@@ -54,7 +54,7 @@ impl Trials<'_> {
     ) -> Result<Option<BrokenControl>, Error> {
         let seeds = self.seeds.start..self.seeds.end.min(self.seeds.start.saturating_add(CONTROLS));
         let control = |settings| self.control(settings, seeds.clone()).transpose();
-        let all: BTreeSet<&str> = mutants.iter().flat_map(|it| self.settings_for(it)).collect();
+        let all: SortedSet<&str> = mutants.iter().flat_map(|it| self.settings_for(it)).collect();
         all.into_iter().find_map(control).transpose()
     }
 

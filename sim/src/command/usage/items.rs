@@ -2,16 +2,16 @@
 //!
 //! The lint `unreachable_pub` ensures that each `pub` function is public.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use hamok::internal::SortedSet;
 use hamok_sim::searches::Usage;
 
 use crate::command::output::Error;
 
 /// The names of calls, options of calls and settings, such as `Map::set`.
-pub(super) type Items = BTreeSet<String>;
+pub(super) type Items = SortedSet<String>;
 
 pub(super) fn read(root: &Path) -> Result<Items, Error> {
     let mut files = Vec::new();

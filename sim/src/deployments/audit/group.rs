@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::embedding::{Identity, Input, Output, Peer, Stored, Write};
+use hamok::internal::SortedMap;
 use hamok::operating::EntryId;
 use hamok::stores::{RemoteCall, RemoteResult};
 use hamok::{NodeId, Ticks};
@@ -23,13 +24,13 @@ use crate::world::issue_writes;
 pub(super) struct Group {
     nodes: BTreeMap<NodeId, NodeState>,
     /// The writes of each node that its disk has not confirmed, in order.
-    unconfirmed: BTreeMap<NodeId, Vec<Write>>,
+    unconfirmed: SortedMap<NodeId, Vec<Write>>,
     /// What was certainly durable when a node started, until its disk confirms a write. A start may read more
     /// than that, from the cache of the system, and the first write makes it durable.
-    certain: BTreeMap<NodeId, Stored>,
+    certain: SortedMap<NodeId, Stored>,
     /// The last entry that each node must have at its next start.
-    required: BTreeMap<NodeId, EntryId>,
-    lateness: BTreeMap<NodeId, Lateness>,
+    required: SortedMap<NodeId, EntryId>,
+    lateness: SortedMap<NodeId, Lateness>,
     checkers: Vec<Box<dyn Checker>>,
     selection: Selection,
     searches_linearization: bool,
@@ -52,10 +53,10 @@ impl Group {
 
         Self {
             nodes: BTreeMap::new(),
-            unconfirmed: BTreeMap::new(),
-            certain: BTreeMap::new(),
-            required: BTreeMap::new(),
-            lateness: BTreeMap::new(),
+            unconfirmed: SortedMap::new(),
+            certain: SortedMap::new(),
+            required: SortedMap::new(),
+            lateness: SortedMap::new(),
             selection: Selection::new(&checkers),
             checkers,
             searches_linearization: !unchecked.contains(LINEARIZABLE.code),

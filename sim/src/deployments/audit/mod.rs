@@ -17,9 +17,10 @@ mod lateness;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use hamok::embedding::{Envelope, Identity, Input};
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::GroupId;
 use hamok::stores::{RemoteCall, RemoteResult};
 use hamok_server::machine::{NodeStart, NodeStep, Trace};
@@ -33,19 +34,19 @@ use crate::setup::Moment;
 #[derive(Default)]
 pub(super) struct Audit {
     /// `None` for a group that is not checked.
-    groups: BTreeMap<GroupId, Option<Group>>,
+    groups: SortedMap<GroupId, Option<Group>>,
     /// The node of each process that has one.
-    nodes: BTreeMap<Pid, Node>,
+    nodes: SortedMap<Pid, Node>,
     /// They remain after their end, since their messages may still arrive.
     twins: Vec<Identity>,
     /// The nodes that each group has had.
-    settled: BTreeMap<GroupId, Vec<Identity>>,
+    settled: SortedMap<GroupId, Vec<Identity>>,
     /// The groups that have exchanged a message with a twin.
-    pub(super) forked_groups: BTreeSet<GroupId>,
+    pub(super) forked_groups: SortedSet<GroupId>,
     /// The first process of each group.
-    pub(super) founders: BTreeMap<GroupId, Pid>,
+    pub(super) founders: SortedMap<GroupId, Pid>,
     /// The processes that host or join a lobby.
-    pub(super) players: BTreeSet<Pid>,
+    pub(super) players: SortedSet<Pid>,
     /// Lines for the trace of the run.
     pub(super) notes: Vec<String>,
     /// The codes of the invariants that are switched off.
@@ -144,10 +145,10 @@ impl Audit {
     pub(super) fn finish(
         &mut self,
         moment: Moment,
-        histories: &BTreeMap<GroupId, History>,
+        histories: &SortedMap<GroupId, History>,
     ) -> Result<(), Violation> {
         let empty = History::new();
-        for (id, group) in &mut self.groups {
+        for (id, group) in self.groups.iter_mut() {
             let Some(group) = group else { continue };
             group.finish(moment, histories.get(id).unwrap_or(&empty))?;
         }

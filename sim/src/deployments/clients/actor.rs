@@ -1,11 +1,11 @@
 //! What the tasks of all processes share.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::results::{JobReceipt, JobTicket};
 use hamok::{Jobs, Lock, Queue};
 use hamok_app::{AppNode, LockGuard};
@@ -33,21 +33,21 @@ pub(super) enum Owner {
 #[derive(Default)]
 pub(super) struct Ledger {
     /// Whether each call has run, if its result shows that.
-    pub(super) calls: BTreeMap<(usize, u64), bool>,
+    pub(super) calls: SortedMap<(usize, u64), bool>,
     /// The highest result of an addition, by its key.
-    pub(super) counts: BTreeMap<u64, i64>,
-    pub(super) guards: BTreeMap<Owner, LockGuard>,
+    pub(super) counts: SortedMap<u64, i64>,
+    pub(super) guards: SortedMap<Owner, LockGuard>,
     /// The last attempt of each worker.
-    pub(super) attempts: BTreeMap<Owner, JobAttempt>,
-    pub(super) pushed: BTreeSet<(usize, u64)>,
-    pub(super) executed: BTreeSet<(usize, u64)>,
+    pub(super) attempts: SortedMap<Owner, JobAttempt>,
+    pub(super) pushed: SortedSet<(usize, u64)>,
+    pub(super) executed: SortedSet<(usize, u64)>,
     pub(super) tickets: Vec<JobTicket>,
     /// Whether a request has begun, or else its caller was promised that it never will.
-    pub(super) requests: BTreeMap<u64, bool>,
+    pub(super) requests: SortedMap<u64, bool>,
     /// The processes that wait for the result of a job.
-    pub(super) asking: BTreeSet<Owner>,
+    pub(super) asking: SortedSet<Owner>,
     /// The number of each client's current connection.
-    pub(super) connections: BTreeMap<Owner, u64>,
+    pub(super) connections: SortedMap<Owner, u64>,
     /// Whether the tasks begin nothing new.
     pub(super) is_over: bool,
     pub(super) parcels: Parcels,
@@ -65,8 +65,8 @@ pub(super) struct JobAttempt {
 /// The values of the queue from which clients pop.
 #[derive(Default)]
 pub(super) struct Parcels {
-    pub(super) pushed: BTreeSet<u64>,
-    pub(super) popped: BTreeSet<u64>,
+    pub(super) pushed: SortedSet<u64>,
+    pub(super) popped: SortedSet<u64>,
     /// The most values of the pops that are pending, or whose client or session has ended.
     pub(super) uncertain: u64,
 }

@@ -1,8 +1,7 @@
 //! The collections that clients follow, and the tasks that change and observe them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::events::MapEvent;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::{
     Call, Collection, Emitter, Field, Leases, Map, Node, Queue, Record, Ticks, Transaction,
 };
@@ -163,7 +162,7 @@ fn draw_follow(rng: &mut Rng) -> Call<()> {
 
 /// Checks that a stream has each change once and in order, unless it reports a gap.
 pub(super) async fn observe(actor: Actor, plan: FleetPlan) {
-    let read = |view: &Node| view.map(&COUNTS).iter().flatten().collect::<BTreeMap<_, _>>();
+    let read = |view: &Node| view.map(&COUNTS).iter().flatten().collect::<SortedMap<_, _>>();
     drop(actor.node.retry(COUNTS.follow()).await);
     let mut changes = actor.node.changes(&COUNTS);
     let mut counts = changes.catch_up(read);
@@ -187,7 +186,7 @@ pub(super) async fn listen(actor: Actor) {
     let mut events = actor.node.emitted(&NEWS).with_reconnects();
     drop(actor.node.retry(NEWS.follow()).await);
 
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     while let Some(event) = events.next().await {
         let event = match event {
             Ok(event) => event,

@@ -1,9 +1,9 @@
 //! The checks of the rules that hold after every step.
 
-use std::collections::BTreeSet;
 use std::fmt::Debug;
 
 use hamok::clients::Goodbye;
+use hamok::internal::SortedSet;
 use hamok::results::JobState;
 use hamok::{Collection, Leases, Node, ViewError};
 
@@ -34,7 +34,7 @@ impl Fleet {
         let node = runner.node();
         let of_node = node.status();
         let applied = of_node.applied;
-        let is_latest = self.views.last_key_value().is_none_or(|(last, _)| *last < applied);
+        let is_latest = self.views.last().is_none_or(|(last, _)| *last < applied);
         self.views.entry(applied).or_insert_with(|| node.view());
         drop(node);
 
@@ -165,14 +165,14 @@ impl Fleet {
 
     /// Returns the latest state of the group.
     pub(super) fn latest(&self) -> &Node {
-        let (_, view) = self.views.last_key_value().expect("a server has made a step");
+        let (_, view) = self.views.last().expect("a server has made a step");
         view
     }
 
     /// Checks the clients whose leases have ended in the latest state.
     fn check_leases(&mut self, world: &mut World) {
         let open = open_leases(self.latest());
-        let ended = &self.leases - &open;
+        let ended = SortedSet::from_iter(self.leases.difference(&open).copied());
         self.leases = open;
         if ended.is_empty() {
             return;
@@ -304,7 +304,7 @@ pub(super) fn lease_of(view: &Node) -> u64 {
     view.status().identity.peer.incarnation.get()
 }
 
-fn open_leases(state: &Node) -> BTreeSet<u64> {
+fn open_leases(state: &Node) -> SortedSet<u64> {
     let leases = state.leases(&CLIENT_LEASES).iter().flatten();
     // A lease only shows its index as text.
     leases

@@ -1,9 +1,9 @@
 //! Clients mix `set_latest` with other calls on the same keys.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
+use hamok::internal::SortedMap;
 use hamok::{Failure, Map, NotExecuted, Transaction, Unknown};
 use hamok_app::AppNode;
 
@@ -69,7 +69,7 @@ enum Found {
 
 pub(super) async fn move_cursors(mut actor: Actor, client: usize, plan: FleetPlan) {
     // It lacks a key after an unknown outcome.
-    let mut stored = BTreeMap::from([((client, 0), None), ((client, 1), None)]);
+    let mut stored = SortedMap::from([((client, 0), None), ((client, 1), None)]);
 
     while actor.pause(500, 8_000).await {
         let moves = draw_moves(&mut actor.rng, client);

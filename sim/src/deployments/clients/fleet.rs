@@ -1,8 +1,7 @@
 //! The state of all clients of a world.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::codecs::Bytes;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::Index;
 use hamok::views::NodeView;
 
@@ -24,12 +23,12 @@ pub(super) struct Fleet {
     pub(super) is_served: bool,
     pub(super) clients: Vec<ClientProcess>,
     pub(super) links: Links,
-    pub(super) gateways: BTreeMap<Pid, GatewayModel>,
+    pub(super) gateways: SortedMap<Pid, GatewayModel>,
     pub(super) book: Book,
     /// The state of the group at each index at which a server has ended a step.
-    pub(super) views: BTreeMap<Index, NodeView>,
+    pub(super) views: SortedMap<Index, NodeView>,
     /// The leases that are open in the last of those.
-    pub(super) leases: BTreeSet<u64>,
+    pub(super) leases: SortedSet<u64>,
     /// The last frame of a client that is not forged.
     pub(super) overheard: Bytes,
     /// How many frames the forger has altered.
@@ -45,10 +44,10 @@ impl Fleet {
             is_served: false,
             clients: Vec::new(),
             links: Links::default(),
-            gateways: BTreeMap::new(),
+            gateways: SortedMap::new(),
             book: Book::default(),
-            views: BTreeMap::new(),
-            leases: BTreeSet::new(),
+            views: SortedMap::new(),
+            leases: SortedSet::new(),
             overheard: Bytes::default(),
             forgeries: 0,
         }

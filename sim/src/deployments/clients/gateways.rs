@@ -1,10 +1,10 @@
 //! Each connection that a gateway ends needs a cause, and its status must match what the world has seen.
 
-use std::collections::BTreeMap;
 use std::mem::take;
 use std::time::Duration;
 
 use hamok::clients::{GatewayInput, GatewayStatus, Goodbye};
+use hamok::internal::SortedMap;
 use hamok::operating::{Index, Membership, Status};
 use hamok::results::Denial;
 
@@ -18,7 +18,7 @@ use crate::deployments::process::Process;
 /// What the gateway of one process has received and sent. Times are those of the world.
 #[derive(Default)]
 pub(super) struct GatewayModel {
-    connections: BTreeMap<usize, Connection>,
+    connections: SortedMap<usize, Connection>,
     too_slow: u64,
     unauthorized: u64,
     /// The users that are revoked in this step. That also concerns the connections that open in it.

@@ -1,10 +1,10 @@
 //! The connections of clients. Like TCP, each delivers in order, and delays what it cannot deliver.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hamok::clients::{ClientInput, GatewayInput};
 use hamok::codecs::Bytes;
+use hamok::internal::SortedMap;
 
 use super::permits::Permit;
 use super::protocol::Pieces;
@@ -19,7 +19,7 @@ pub(super) struct Links {
     /// The position of each is its number at the gateway.
     pub(super) all: Vec<Link>,
     /// By the time of their arrival, and then in the order in which they were sent.
-    under_way: BTreeMap<(Duration, u64), Delivery>,
+    under_way: SortedMap<(Duration, u64), Delivery>,
     sent: u64,
 }
 
@@ -121,7 +121,7 @@ impl Link {
 
 impl Links {
     pub(super) fn next_time(&self) -> Option<Duration> {
-        self.under_way.first_key_value().map(|((time, _), _)| *time)
+        self.under_way.first().map(|((time, _), _)| *time)
     }
 
     pub(super) fn take_next(&mut self) -> Option<Delivery> {

@@ -2,10 +2,9 @@
 //!
 //! Some gateways have room for only a few of these values. So pops wait, are skipped, and are refused.
 
-use std::collections::BTreeSet;
-
 use futures_util::future::join_all;
 use hamok::clients::close_session;
+use hamok::internal::SortedSet;
 use hamok::{Failure, Node, NotExecuted, Queue, Unknown};
 
 use super::actor::{Actor, Parcels};
@@ -23,7 +22,7 @@ pub(super) async fn exchange(mut actor: Actor, plan: FleetPlan) {
             parcels.push((actor.rng.raw(), padding));
         }
         if actor.node.retry(PARCELS.push_all(parcels.clone())).await.is_ok() {
-            let numbers = parcels.iter().map(|(number, _)| number);
+            let numbers = parcels.iter().map(|(number, _)| *number);
             actor.book.borrow_mut().parcels.pushed.extend(numbers);
         }
 
@@ -60,8 +59,8 @@ async fn pop(actor: &Actor, count: u64, plan: FleetPlan) {
 }
 
 /// Returns the pushed values that are neither in the queue nor with a client.
-pub(super) fn missing(parcels: &Parcels, latest: &Node) -> BTreeSet<u64> {
-    let mut missing = &parcels.pushed - &parcels.popped;
+pub(super) fn missing(parcels: &Parcels, latest: &Node) -> SortedSet<u64> {
+    let mut missing = SortedSet::from_iter(parcels.pushed.difference(&parcels.popped).copied());
     for (number, _) in latest.queue(&PARCELS).iter().flatten() {
         missing.remove(&number);
     }

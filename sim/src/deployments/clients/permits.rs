@@ -1,10 +1,10 @@
 //! A small model of rights, which shares no code with the checks of the library.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hamok::clients::{AtMost, Rights};
 use hamok::codecs::Bytes;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::Index;
 use hamok::results::{Denial, JobReceipt, LockRequest};
 use hamok::{Emitter, Jobs, Lock, Map, MapPrefix, Queue};
@@ -58,7 +58,7 @@ pub(super) enum Verb {
 
 /// The rights of a user. The trace contains their `Debug` text.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Permit(pub(super) BTreeSet<Right>);
+pub(super) struct Permit(pub(super) SortedSet<Right>);
 
 pub(super) type Right = (Verb, Area);
 
@@ -69,16 +69,16 @@ pub(super) struct Users {
     pub(super) permits: Vec<Permit>,
     pub(super) first_permits: Vec<Permit>,
     /// By client, unless they have ended.
-    pub(super) admitted: BTreeMap<usize, Permit>,
+    pub(super) admitted: SortedMap<usize, Permit>,
     /// The values that may be stored, and where.
-    pub(super) values: BTreeMap<String, Area>,
+    pub(super) values: SortedMap<String, Area>,
     /// The frames of other clients that the forger has sent as its own.
     pub(super) replayed: Vec<Bytes>,
     /// The index at which an area has reached its quota.
-    pub(super) full_at: BTreeMap<Area, Index>,
+    pub(super) full_at: SortedMap<Area, Index>,
     /// The user of each session, lease, claim and lock request. `None` is a trusted process.
-    pub(super) sessions: BTreeMap<u64, Option<usize>>,
-    pub(super) owners: BTreeMap<Index, Option<usize>>,
+    pub(super) sessions: SortedMap<u64, Option<usize>>,
+    pub(super) owners: SortedMap<Index, Option<usize>>,
     /// Those of the latest state, for clients to guess.
     pub(super) receipts: Vec<JobReceipt>,
     pub(super) holder: Option<LockRequest>,
@@ -86,7 +86,7 @@ pub(super) struct Users {
     pub(super) is_prepared: bool,
     /// The time of the world at the last step of a client.
     pub(super) now: Duration,
-    pub(super) server_times: BTreeMap<Pid, ServerTime>,
+    pub(super) server_times: SortedMap<Pid, ServerTime>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -157,7 +157,7 @@ impl Permit {
     pub(super) fn draw(user: usize, rng: &mut Rng) -> Self {
         let ppm = if user == POLITE { 0 } else { *rng.pick(&[300_000, 500_000, 800_000]) };
 
-        let mut rights = BTreeSet::new();
+        let mut rights = SortedSet::new();
         for area in Area::ALL {
             for verb in area.verbs() {
                 if rng.chance(ppm) {

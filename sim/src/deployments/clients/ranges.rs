@@ -1,7 +1,6 @@
 //! Clients follow single keys and ranges of one map, which overlap or adjoin.
 
-use std::collections::BTreeSet;
-
+use hamok::internal::SortedSet;
 use hamok::{Ascending, Map, MapRange, Node, ViewError};
 
 use super::actor::Actor;
@@ -50,7 +49,7 @@ impl Part {
 
 /// Changes the map and the follows in turn. Checks that exactly the followed keys are readable.
 pub(super) async fn follow(mut actor: Actor) {
-    let mut followed = BTreeSet::<Part>::new();
+    let mut followed = SortedSet::<Part>::new();
     while actor.pause(200, 4_000).await {
         write(&mut actor).await;
 

@@ -1,9 +1,10 @@
 //! A random run: clients use a group while they, their connections and the servers have faults.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
+
+use hamok::internal::SortedMap;
 
 use super::actor::{Actor, CALLS, Owner};
 use super::fleet::Fleet;
@@ -244,7 +245,7 @@ impl Fleet {
     fn check_calls(&self, world: &mut World) {
         let executed = Vec::from_iter(self.latest().queue(&CALLS).iter().flatten());
 
-        let mut last = BTreeMap::new();
+        let mut last = SortedMap::new();
         for (client, number) in &executed {
             let before = last.insert(client, number);
             let text = format!("call {number} of client {client} follows {before:?}");

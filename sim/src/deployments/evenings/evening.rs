@@ -1,12 +1,12 @@
 //! The players of an evening, and what the simulator has recorded about them.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::embedding::{Identity, Peer};
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{GroupId, Index, Role, Status, Term};
 use hamok::{Lock, Map, NodeId};
 use hamok_server::{Handle, Invitation, LobbyStatus, MatchId, Ticket};
@@ -39,7 +39,7 @@ pub(super) struct Evening<'a> {
     /// Whether a running player has had a fault since the lobby was last settled.
     pub(super) has_stalled: bool,
     /// The processes that have played, and have ended, and since when each is silent.
-    pub(super) ended: BTreeMap<Pid, Duration>,
+    pub(super) ended: SortedMap<Pid, Duration>,
 }
 
 /// One lobby, from its founding until all players have stopped.
@@ -58,10 +58,10 @@ pub(super) struct Match {
     /// Whether a player has called `end`, or a voter in `quit_now` has had no certain heir.
     pub(super) may_end: bool,
     /// The players that have tried to leave, or that another one has tried to remove.
-    pub(super) dismissed: BTreeSet<NodeId>,
+    pub(super) dismissed: SortedSet<NodeId>,
     /// The players whose call to leave has succeeded.
-    pub(super) departed: BTreeSet<usize>,
-    pub(super) origins: BTreeMap<Option<GroupId>, Origin>,
+    pub(super) departed: SortedSet<usize>,
+    pub(super) origins: SortedMap<Option<GroupId>, Origin>,
 }
 
 /// The recovery that has founded a group.
@@ -129,7 +129,7 @@ pub(super) struct Run {
     /// The most recent log among the players of its group that it may have reached since it has lost its leader.
     pub(super) newest_log: LogEnd,
     /// The players that it may have reached since then, including itself.
-    pub(super) heard: BTreeSet<usize>,
+    pub(super) heard: SortedSet<usize>,
     /// The processes in its group when the lobby was last settled.
     pub(super) companions: Vec<Pid>,
 }
@@ -257,7 +257,7 @@ impl<'a> Evening<'a> {
             calm_at: Duration::ZERO,
             acted_at: Duration::ZERO,
             has_stalled: false,
-            ended: BTreeMap::new(),
+            ended: SortedMap::new(),
         }
     }
 
@@ -359,7 +359,7 @@ impl Present {
         self.status.configuration.new_voters().any(|voter| voter == self.peer())
     }
 
-    pub(super) fn seats(&self) -> BTreeSet<NodeId> {
+    pub(super) fn seats(&self) -> SortedSet<NodeId> {
         let members = &self.status.configuration;
         members.peers().chain(members.absent()).map(|peer| peer.id).collect()
     }

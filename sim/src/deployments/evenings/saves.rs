@@ -5,15 +5,14 @@
 //! A match is the set of keys that the folder has stored. The simulator reads no file of a kept match. It assumes that each
 //! offered match has the keys that were displaced when the offer appeared, and checks that when the player continues it.
 
-use std::collections::BTreeSet;
-
 use hamok::embedding::Peer;
+use hamok::internal::SortedSet;
 use hamok::operating::GroupId;
 use hamok_server::{KeptMatch, MatchId};
 
 use crate::deployments::workload::KEYS;
 
-pub(super) type Keys = BTreeSet<u64>;
+pub(super) type Keys = SortedSet<u64>;
 
 #[derive(Default)]
 pub(super) struct Saves {
@@ -53,7 +52,7 @@ impl Saves {
     pub(super) fn on_stored_as_member(&mut self, peer: Peer, group: Option<GroupId>) {
         for save in &self.displaced {
             if save.group == group && lobby_of(save.peer) == lobby_of(peer) {
-                self.current.extend(&save.keys);
+                self.current.extend(save.keys.iter().copied());
             }
         }
     }
@@ -101,7 +100,7 @@ impl Saves {
         if let Some(save) = self.displaced.last()
             && (save.peer, save.group) == (peer, group)
         {
-            self.current.extend(&save.keys);
+            self.current.extend(save.keys.iter().copied());
             self.displaced.pop_if(|save| save.id.is_none());
         }
 
@@ -152,7 +151,7 @@ impl Saves {
         save.id = None;
 
         if save.wish == Some(Wish::Continue) {
-            self.current.extend(&save.keys);
+            self.current.extend(save.keys.iter().copied());
         } else if save.wish == Some(Wish::Discard) || is_crowded_out && self.may_evict(position) {
             let given_up = self.displaced.remove(position);
             self.displaced.retain(|save| save.id.is_some() || !save.keys.is_subset(&given_up.keys));

@@ -1,8 +1,8 @@
 //! Lobbies with several groups: what the screen of a player offers, and when a player may lose its data.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use hamok::internal::SortedSet;
 use hamok::operating::GroupId;
 use hamok_server::{KeptMatch, LobbyPhase, MatchId, RecoverError};
 
@@ -211,7 +211,7 @@ impl Evening<'_> {
             return self.world.judge(Err(DATA.violated(None, text)));
         };
         // A node can still be read after it has ended.
-        let keys: BTreeSet<u64> =
+        let keys: SortedSet<u64> =
             former.node.read(|view| view.map(&KEYS).keys().flatten().collect());
         let later = self.begun_writes()[writes..].iter().filter(|key| keys.contains(key)).count();
         let text = format!("player {} discards {later} writes from after the recovery", player.n);

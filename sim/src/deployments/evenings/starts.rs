@@ -1,7 +1,6 @@
 //! Starts the processes of players, and checks why they end.
 
-use std::collections::BTreeSet;
-
+use hamok::internal::SortedSet;
 use hamok_server::Error;
 
 use super::evening::{Call, Contents, Evening, LogEnd, Run, Start};
@@ -67,7 +66,7 @@ impl Evening<'_> {
             follows_recovery,
             kept_data: None,
             newest_log: LogEnd::default(),
-            heard: BTreeSet::new(),
+            heard: SortedSet::new(),
             companions: Vec::new(),
         });
     }

@@ -1,9 +1,9 @@
 //! What must hold once the faults have ended, and the players have followed their advice.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hamok::NodeId;
+use hamok::internal::SortedSet;
 
 use super::evening::{Call, Contents, Evening, Present, Rules, Seat};
 use super::reach::Bound;
@@ -231,8 +231,8 @@ impl Evening<'_> {
         let mut others = self.group_of(player);
         others.retain(|other| other.n != player.n);
 
-        let mut expected = BTreeSet::new();
-        let mut possible = BTreeSet::new();
+        let mut expected = SortedSet::new();
+        let mut possible = SortedSet::new();
         let standbys = self.possible_standbys(player);
         for voter in others.iter().filter(|other| player.has_voter(other)).chain(&standbys) {
             let is_certain = player.has_voter(voter)
@@ -248,7 +248,7 @@ impl Evening<'_> {
         }
 
         let lobby = self.world.node(player.pid).lobby_status().expect("it is a player");
-        let named = BTreeSet::from_iter(lobby.successors);
+        let named = SortedSet::from_iter(lobby.successors);
         if !expected.is_subset(&named) || !named.is_subset(&possible) {
             return Err(format!("names the successors {named:?}, and not {expected:?}"));
         }
@@ -306,7 +306,7 @@ impl Evening<'_> {
 
     /// A player has all keys that its group has acknowledged. A recovery begins another group.
     fn check_keys(&self, player: &Present, writes: &[Acknowledged]) -> Result<(), String> {
-        let stored: BTreeSet<u64> =
+        let stored: SortedSet<u64> =
             self.world.node(player.pid).read(|view| view.map(&KEYS).keys().flatten().collect());
 
         for write in writes {

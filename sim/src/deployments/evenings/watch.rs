@@ -255,7 +255,7 @@ impl Evening<'_> {
     /// A leader counts again from its election. A fault may delay the commit.
     fn check_silence(&mut self, leader: &Present) {
         let now = self.world.now();
-        for (pid, silent_since) in &mut self.ended {
+        for (pid, silent_since) in self.ended.iter_mut() {
             // The leader cannot tell a late message from a sign of life.
             if let Some(&arrival) = self.world.network.late_arrivals.get(pid) {
                 *silent_since = arrival.max(*silent_since);

@@ -1,7 +1,8 @@
 //! The bytes of a file in the page cache, and what a power cut leaves of them.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
+
+use hamok::internal::SortedMap;
 
 use crate::setup::Rng;
 use crate::world::sectors::{Order, SECTOR, lose_sectors};
@@ -16,9 +17,9 @@ pub(crate) struct Contents {
     /// The bytes before a truncation that is not durable. The system may have written all of them.
     before_truncation: Option<Vec<u8>>,
     /// What failed syncs have not written, by sector. Linux does not try again.
-    gaps: BTreeMap<usize, Gap>,
+    gaps: SortedMap<usize, Gap>,
     /// The sectors that a write has changed in place, and that no sync has written since.
-    overwritten: BTreeMap<usize, Overwritten>,
+    overwritten: SortedMap<usize, Overwritten>,
 }
 
 #[derive(Clone, Debug)]
@@ -67,11 +68,13 @@ impl Contents {
 
     fn overwrite(&mut self, offset: usize, bytes: &[u8]) {
         let range = offset..offset + bytes.len();
-        for (_, gap) in self.gaps.range_mut(sectors_of(&range)) {
-            gap.is_dirty = true;
-        }
-        for (_, sector) in self.overwritten.range_mut(sectors_of(&range)) {
-            sector.is_dirty = true;
+        for sector in sectors_of(&range) {
+            if let Some(gap) = self.gaps.get_mut(&sector) {
+                gap.is_dirty = true;
+            }
+            if let Some(overwritten) = self.overwritten.get_mut(&sector) {
+                overwritten.is_dirty = true;
+            }
         }
 
         // A disk writes a sector completely or not at all, so equal bytes remain durable.
@@ -120,7 +123,7 @@ impl Contents {
         }
         self.gaps.retain(|_, gap| !gap.bytes.is_empty());
 
-        for (sector, overwritten) in &mut self.overwritten {
+        for (sector, overwritten) in self.overwritten.iter_mut() {
             overwritten.durable.truncate(length.saturating_sub(sector * SECTOR));
         }
         self.overwritten.retain(|_, sector| !sector.durable.is_empty());

@@ -1,14 +1,14 @@
 //! The names in one folder, and which of them a power cut leaves.
 
-use std::collections::BTreeMap;
+use hamok::internal::SortedMap;
 
 use crate::setup::Rng;
 
 /// The inode of each name.
 #[derive(Clone, Debug)]
 pub(crate) struct Directory<N> {
-    names: BTreeMap<N, u64>,
-    durable_names: BTreeMap<N, u64>,
+    names: SortedMap<N, u64>,
+    durable_names: SortedMap<N, u64>,
     /// The changes since the folder was synced.
     changes: Vec<Change<N>>,
 }
@@ -22,13 +22,13 @@ pub(crate) struct Change<N> {
 
 impl<N: Clone + Ord> Directory<N> {
     /// Returns the names that a process sees.
-    pub(crate) fn names(&self) -> &BTreeMap<N, u64> {
+    pub(crate) fn names(&self) -> &SortedMap<N, u64> {
         &self.names
     }
 
     /// Returns the names at the last sync.
     #[cfg(feature = "adapters")]
-    pub(crate) fn durable_names(&self) -> &BTreeMap<N, u64> {
+    pub(crate) fn durable_names(&self) -> &SortedMap<N, u64> {
         &self.durable_names
     }
 
@@ -63,12 +63,12 @@ impl<N: Clone + Ord> Directory<N> {
 
 impl<N> Default for Directory<N> {
     fn default() -> Self {
-        Self { names: BTreeMap::new(), durable_names: BTreeMap::new(), changes: Vec::new() }
+        Self { names: SortedMap::new(), durable_names: SortedMap::new(), changes: Vec::new() }
     }
 }
 
 impl<N: Clone + Ord> Change<N> {
-    fn apply(&self, names: &mut BTreeMap<N, u64>) {
+    fn apply(&self, names: &mut SortedMap<N, u64>) {
         if let Some(name) = &self.removed {
             names.remove(name);
         }

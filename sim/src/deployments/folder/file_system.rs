@@ -1,8 +1,8 @@
 //! The names and handles of a folder's files, and which names are durable.
 
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 
+use hamok::internal::SortedMap;
 use hamok_server::disk::{File, Operation, Reply};
 
 use super::contents::Contents;
@@ -13,12 +13,12 @@ use crate::world::sectors::Order;
 #[derive(Clone, Debug, Default)]
 pub(super) struct FileSystem {
     pub(super) faults: Faults,
-    inodes: BTreeMap<u64, Contents>,
+    inodes: SortedMap<u64, Contents>,
     directory: Directory<&'static str>,
     /// Whether the parents of the folder are synced.
     is_durable: bool,
     /// The inode of each open file.
-    handles: BTreeMap<File, u64>,
+    handles: SortedMap<File, u64>,
     is_locked: bool,
 }
 
@@ -100,7 +100,7 @@ impl FileSystem {
 
         self.is_durable |= !self.directory.names().is_empty();
         self.sync_folder();
-        for (inode, contents) in &mut self.inodes {
+        for (inode, contents) in self.inodes.iter_mut() {
             let is_log = self.directory.names().get(File::Log.name()) == Some(inode);
             let order = if is_log { contents.order_of_log() } else { Order::Any };
             contents.power_cut(order, rng);
@@ -117,7 +117,7 @@ impl FileSystem {
 
     #[cfg(test)]
     pub(super) fn add_durably(&mut self, file: File, bytes: Vec<u8>) {
-        let inode = self.inodes.last_key_value().map_or(0, |(last, _)| last + 1);
+        let inode = self.inodes.last().map_or(0, |(last, _)| last + 1);
         self.inodes.insert(inode, Contents::durable(bytes));
         self.directory.change(Change { removed: None, added: Some((file.name(), inode)) });
         self.sync_folder();
@@ -140,7 +140,7 @@ impl FileSystem {
     fn create(&mut self, file: File) {
         let name = file.name();
         if !self.directory.names().contains_key(name) {
-            let inode = self.inodes.last_key_value().map_or(0, |(last, _)| last + 1);
+            let inode = self.inodes.last().map_or(0, |(last, _)| last + 1);
             self.inodes.insert(inode, Contents::default());
             self.change(Change { removed: None, added: Some((name, inode)) });
         }

@@ -1,10 +1,11 @@
 //! The limits and the conduct that a seed draws, and what the tasks have seen.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
+
+use hamok::internal::SortedSet;
 
 use super::rules::FAIR;
 use crate::deployments::process::Clock;
@@ -70,7 +71,7 @@ pub(super) struct Scene {
     pub(super) is_over: Cell<bool>,
     last_number: Cell<u64>,
     /// The numbers of the jobs whose function has begun.
-    pub(super) begun: RefCell<BTreeSet<u64>>,
+    pub(super) begun: RefCell<SortedSet<u64>>,
     /// The calls of the other users that have ended in time.
     pub(super) completed: Cell<u64>,
     /// The calls of the unruly user that have not ended.

@@ -1,6 +1,5 @@
 //! The loop of the manual: a `Node`, a `Ticker` and a `LogFile`. Its process ends in any way, and its disk fails.
 
-use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -8,6 +7,7 @@ use std::time::Duration;
 use hamok::embedding::{
     Bootstrap, Incarnation, Input, Outcome, Output, Request, RequestId, Ticker,
 };
+use hamok::internal::SortedMap;
 use hamok::{Config, Map, Node, NodeId, Ticks};
 use hamok_server::Error;
 use hamok_server::disk::Operation;
@@ -40,7 +40,7 @@ pub(super) fn run(stage: &mut Stage) -> Checked {
     let mut rng = stage.rng.fork();
     let folder = Folder::new(rng.raw(), Timing::default());
     let disk = Arc::new(Mutex::new(Disk { folder, failure: None }));
-    let mut acknowledged = BTreeMap::new();
+    let mut acknowledged = SortedMap::new();
     let mut key = 0;
 
     for _ in 0..4 {

@@ -1,11 +1,11 @@
 //! Runs a [`Relay`] and its pages as processes of a world. The pages are learners, like those of the npm package.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::embedding::{Bootstrap, Envelope, Incarnation, RequestId};
+use hamok::internal::SortedMap;
 use hamok::operating::ProblemKind;
 use hamok::{Config, Node, NodeId, Ticks};
 use hamok_server::internal::guest::{GuestOutput, Relay};
@@ -21,7 +21,7 @@ use crate::setup::{Rng, request_of};
 /// The relay, and the nodes of its guests.
 pub(crate) struct Site {
     pub(crate) relay: Relay,
-    pages: BTreeMap<u64, Page>,
+    pages: SortedMap<u64, Page>,
     pub(crate) copies: u64,
     /// The last time that the relay has returned.
     pub(crate) wait: Duration,
@@ -74,7 +74,7 @@ impl Program for Site {
         inputs: &mut Vec<Input>,
         outputs: &mut Vec<Output>,
     ) -> Duration {
-        for (number, page) in &mut self.pages {
+        for (number, page) in self.pages.iter_mut() {
             for envelope in page.step(now) {
                 self.relay.forward(*number, envelope);
             }
@@ -105,7 +105,7 @@ impl Program for Site {
 
 impl Site {
     pub(crate) fn new(server: Server) -> Self {
-        Self { relay: Relay::new(server), pages: BTreeMap::new(), copies: 0, wait: FRAME }
+        Self { relay: Relay::new(server), pages: SortedMap::new(), copies: 0, wait: FRAME }
     }
 
     /// Lets a page write a key.

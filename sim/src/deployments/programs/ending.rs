@@ -1,9 +1,9 @@
 //! After the faults, an application runs on until its work has ended and its final checks hold.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use hamok::internal::SortedSet;
 
 use super::journal::Kind;
 use super::machine::Machine;
@@ -18,7 +18,7 @@ impl Stage {
         let limit = self.description.time_limit;
         let deadline = begun.saturating_add(limit);
 
-        let mut absent = BTreeSet::from_iter(self.all());
+        let mut absent = SortedSet::from_iter(self.all());
         loop {
             self.run_for(TICK);
             rollout.advance(self);
@@ -62,7 +62,7 @@ impl Stage {
     }
 
     /// Returns what must end before the final check. The `absent` machines have not run since the faults.
-    fn open_work(&self, absent: &BTreeSet<Machine>, rollout: &Rollout) -> Option<String> {
+    fn open_work(&self, absent: &SortedSet<Machine>, rollout: &Rollout) -> Option<String> {
         if let Some(machine) = absent.first() {
             return Some(format!("{machine} does not become ready"));
         }

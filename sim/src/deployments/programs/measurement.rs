@@ -1,11 +1,11 @@
 //! The application of `--real-servers`: each server writes steadily, and in the end looks for all acknowledged writes.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
+use hamok::internal::SortedSet;
 use hamok::{Map, NodeId, Ticks};
 use hamok_server::Settings;
 
@@ -29,9 +29,9 @@ struct Book {
     acknowledged: Vec<Write>,
     /// Whether the final check has asked the writers to stop.
     is_closed: bool,
-    stopped: BTreeSet<Machine>,
+    stopped: SortedSet<Machine>,
     /// The servers that have found all acknowledged writes in their own data.
-    complete: BTreeSet<Machine>,
+    complete: SortedSet<Machine>,
 }
 
 struct Write {
@@ -99,7 +99,7 @@ async fn verify(node: &Process, book: &RefCell<Book>, servers: usize) {
         node.sleep(PAUSE).await;
     }
 
-    let stored: BTreeSet<u64> = node.read(|view| view.map(&WRITES).keys().flatten().collect());
+    let stored: SortedSet<u64> = node.read(|view| view.map(&WRITES).keys().flatten().collect());
     let mut book = book.borrow_mut();
     for Write { key, server, at } in &book.acknowledged {
         assert!(

@@ -3,8 +3,9 @@
 //! The hold is a pause of the whole process, after the task has made its call and before the node has sent it. To
 //! hold only that call would change the order of the node's calls, which a program may rely on.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
+
+use hamok::internal::SortedMap;
 
 use super::rounds::{Acting, Race};
 use super::stage::Stage;
@@ -15,7 +16,7 @@ use crate::setup::{Fault, Rng};
 pub(super) struct Traps {
     waiting: Vec<Trap>,
     /// How often the tasks of each name have begun a write after a read, outside of rounds.
-    acts: BTreeMap<String, u64>,
+    acts: SortedMap<String, u64>,
 }
 
 /// Whom a trap holds.

@@ -1,12 +1,12 @@
 //! The state of a run: a world, and the application's machines in it.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok::operating::{Membership, Role, Status};
 use indexmap::IndexMap;
 
@@ -39,7 +39,7 @@ which also work on tokio. Let the test pass a stand-in for code that needs socke
 pub(super) const TICK: Duration = Duration::from_millis(100);
 
 pub(super) struct Stage {
-    pub(super) machines: BTreeMap<Machine, Slot>,
+    pub(super) machines: SortedMap<Machine, Slot>,
     /// The tasks of crashed processes. They are dropped after the verdict, since a crash runs no destructor.
     pub(super) parked: Vec<Executor>,
     pub(super) world: World,
@@ -101,7 +101,7 @@ impl Stage {
         world.checks.has_any_load = true;
         world.audit.unchecked.insert(QUEUE_ORDER.to_owned());
 
-        let mut machines = BTreeMap::new();
+        let mut machines = SortedMap::new();
         let clients = (0..description.clients).map(Machine::Client);
         for machine in (0..plan.size).map(Machine::Server).chain(clients) {
             let slot = Slot {
@@ -177,13 +177,13 @@ impl Stage {
 
     /// Returns the leader with the highest term.
     pub(super) fn leader(&self) -> Option<Machine> {
-        let mut leaders = BTreeMap::new();
+        let mut leaders = SortedMap::new();
         for machine in self.servers() {
             if let Some(Status { role: Role::Leader, term, .. }) = self.status(machine) {
                 leaders.insert(term, machine);
             }
         }
-        leaders.into_values().next_back()
+        leaders.pop_last().map(|(_, machine)| machine)
     }
 
     /// Returns whether the application has taken a server out of the group.

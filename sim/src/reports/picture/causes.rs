@@ -10,7 +10,7 @@
 //!
 //! The violation of a whole server often names none of these. Then the notices of the servers are its causes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hamok::internal::{SortedMap, SortedSet};
 
 use crate::observation::{Invariant, Violation};
 use crate::recording::{Line, Message, Note, Place, Positions, Recording, Row, Topic};
@@ -35,11 +35,11 @@ pub(super) struct Causes {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Subject {
     /// As in [`Message::keys`].
-    keys: BTreeSet<String>,
+    keys: SortedSet<String>,
     /// Log indexes.
-    entries: BTreeSet<u64>,
+    entries: SortedSet<u64>,
     /// As text, such as `t3`.
-    terms: BTreeSet<String>,
+    terms: SortedSet<String>,
     /// Whether it concerns a quorum, and therefore the members.
     quorum: bool,
     /// Whether it concerns all changes of data. Their entries are in `entries`.
@@ -62,7 +62,7 @@ impl Causes {
         let follows_notices = subject == Subject::default()
             && recording.notes(0).any(|note| note.topic == Topic::Notices);
         let past = past(recording, quorum);
-        let mut positions: BTreeMap<Place, Positions> = BTreeMap::new();
+        let mut positions: SortedMap<Place, Positions> = SortedMap::new();
         let mut messages = vec![false; recording.messages.len()];
         let mut rows = vec![false; recording.rows.len()];
         for (number, row) in recording.rows.iter().enumerate() {
@@ -180,7 +180,7 @@ impl Subject {
     }
 
     /// Returns the log entries that change the keys.
-    fn entries_of_keys(&self, recording: &Recording) -> BTreeSet<u64> {
+    fn entries_of_keys(&self, recording: &Recording) -> SortedSet<u64> {
         let changes = recording.notes(0).filter(|note| note.topic == Topic::Changes);
         let changes = changes.filter(|note| self.has_key(&note.keys));
         changes.filter_map(|note| note.entry).collect()
@@ -248,7 +248,7 @@ fn past(recording: &Recording, all: bool) -> Vec<bool> {
         return past;
     }
     // The last row of each place that happened before it. The rows are in the order of time.
-    let mut latest = BTreeMap::from([(recording.rows[violation].place, violation)]);
+    let mut latest = SortedMap::from([(recording.rows[violation].place, violation)]);
     for (number, row) in recording.rows.iter().enumerate().rev() {
         past[number] = match row.place {
             Place::Run => number < violation,

@@ -3,9 +3,10 @@
 //! A long run has thousands of rows and messages. They are arrays, and refer to places, topics and
 //! keys by position. `model.js` reads them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use hamok::internal::describe::Edit;
+use hamok::internal::{SortedMap, SortedSet};
 use serde_json::{Value, json};
 
 use super::causes::Causes;
@@ -85,20 +86,20 @@ struct Tables<'a> {
     places: Vec<Place>,
     keys: Vec<String>,
     /// The keys that each log entry concerns.
-    entries: BTreeMap<u64, BTreeSet<usize>>,
+    entries: SortedMap<u64, SortedSet<usize>>,
 }
 
 impl<'a> Tables<'a> {
     fn of(recording: &'a Recording, first: usize, causes: Option<&'a Causes>) -> Self {
         let rows = &recording.rows[first..];
-        let places: BTreeSet<Place> =
+        let places: SortedSet<Place> =
             rows.iter().map(|row| row.place).filter(|place| *place != Place::Run).collect();
         let notes = || recording.notes(first);
         let of_messages = recording.messages.iter().flat_map(|message| &message.keys);
-        let keys: BTreeSet<&String> =
+        let keys: SortedSet<&String> =
             notes().flat_map(|note| &note.keys).chain(of_messages).collect();
         let (places, keys) = (Vec::from_iter(places), keys.into_iter().cloned().collect());
-        let mut tables = Self { recording, first, causes, places, keys, entries: BTreeMap::new() };
+        let mut tables = Self { recording, first, causes, places, keys, entries: SortedMap::new() };
         for note in notes() {
             if let Some(entry) = note.entry {
                 let keys = tables.keys(&note.keys);
@@ -121,7 +122,7 @@ impl<'a> Tables<'a> {
     fn keys_of(&self, message: &Message) -> Vec<usize> {
         match message.entries {
             Some((from, to)) if message.topic == Topic::Replication => {
-                let keys: BTreeSet<usize> =
+                let keys: SortedSet<usize> =
                     self.entries.range(from..=to).flat_map(|(_, keys)| keys).copied().collect();
                 keys.into_iter().collect()
             }
@@ -135,7 +136,7 @@ impl<'a> Tables<'a> {
 /// A line is the number of the message that is sent, or -1 minus the number of the one that is
 /// received, or `[topic, text, keys, whether it is a cause]`.
 fn rows(tables @ &Tables { recording, first, causes, .. }: &Tables<'_>) -> Vec<Value> {
-    let mut states: BTreeMap<Place, &Summary> = BTreeMap::new();
+    let mut states: SortedMap<Place, &Summary> = SortedMap::new();
     let mut shown = Vec::new();
     for (number, row) in recording.rows.iter().enumerate() {
         let lines = row.lines.iter().map(|line| match line {

@@ -1,7 +1,6 @@
 //! The whole run at a glance, as JSON. `overview.js` draws it. Times are in microseconds.
 
-use std::collections::BTreeMap;
-
+use hamok::internal::SortedMap;
 use serde_json::{Value, json};
 
 use crate::recording::{Line, Place, Recording, Topic};
@@ -20,7 +19,7 @@ pub(super) fn of(report: &Report) -> Value {
 /// Each time as a leader is `[node, from, to]`.
 fn leaders(recording: &Recording, end: u64) -> Vec<Value> {
     let mut leaders = Vec::new();
-    let mut since = BTreeMap::<Place, u64>::new();
+    let mut since = SortedMap::<Place, u64>::new();
     for row in &recording.rows {
         let Some(state) = &row.state else { continue };
         let at = row.moment.at.micros();
@@ -47,7 +46,7 @@ fn faults(recording: &Recording, end: u64) -> Vec<Value> {
         faults.push(json!([place, time(period.begins), to, period.kind.name(), period.text]));
     }
 
-    let mut columns = BTreeMap::new();
+    let mut columns = SortedMap::new();
     for row in &recording.rows {
         for line in &row.lines {
             if let Line::Note(note) = line
@@ -65,7 +64,7 @@ fn faults(recording: &Recording, end: u64) -> Vec<Value> {
 
 /// Each call is `[start, latency, whether it has succeeded]`. Of those in one column, only the slowest are listed.
 fn calls(report: &Report, end: u64) -> Vec<Value> {
-    let mut slowest = BTreeMap::new();
+    let mut slowest = SortedMap::new();
     for call in &report.timeline.calls {
         let Some(ended) = call.ended else { continue };
         let latency = slowest.entry((column(call.begun, end), call.is_done)).or_insert(0);

@@ -1,7 +1,8 @@
 //! A run as text.
 
-use std::collections::BTreeMap;
 use std::fmt;
+
+use hamok::internal::SortedMap;
 
 use super::causes::Causes;
 use crate::recording::{FIELDS, Line, Place, Recording, Summary};
@@ -14,7 +15,7 @@ pub(super) fn write(
     causes: Option<&Causes>,
 ) -> fmt::Result {
     let mark = |is_cause| if is_cause { '*' } else { ' ' };
-    let mut states: BTreeMap<Place, &Summary> = BTreeMap::new();
+    let mut states: SortedMap<Place, &Summary> = SortedMap::new();
     for (number, row) in recording.rows.iter().enumerate() {
         let row_mark = mark(causes.is_some_and(|causes| causes.rows[number]));
         writeln!(f, "{row_mark} {} {}", row.moment, row.place)?;

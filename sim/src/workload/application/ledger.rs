@@ -3,10 +3,9 @@
 //! Some events are only correct after a fault, such as an attempt that times out. They are accepted if
 //! their node was *disturbed* around that time: down, paused, cut off, or slow to reply.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::embedding::{Identity, JobClaim};
 use hamok::events::JobsEvent;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::Index;
 use hamok::results::JobFailure;
 use hamok::{Fence, JobId, NodeId};
@@ -24,23 +23,23 @@ pub(super) struct Ledger {
     /// The sum of all jumps of clocks.
     pub(super) clock_jumps: u64,
     /// The processes that may still push jobs or request the lock.
-    pub(super) busy: BTreeSet<Identity>,
+    pub(super) busy: SortedSet<Identity>,
     /// The nodes whose process is shutting down.
-    pub(super) shutting_down: BTreeSet<NodeId>,
+    pub(super) shutting_down: SortedSet<NodeId>,
     /// The latest process of each node.
-    pub(super) processes: BTreeMap<NodeId, Identity>,
+    pub(super) processes: SortedMap<NodeId, Identity>,
     /// By the value of the job: whether its push has succeeded, if that is known.
     pub(super) pushes: Vec<Option<bool>>,
-    pub(super) executions: BTreeMap<JobClaim, Execution>,
+    pub(super) executions: SortedMap<JobClaim, Execution>,
     pub(super) last_fence: Option<Fence>,
-    jobs: BTreeMap<usize, JobId>,
-    grants: BTreeMap<(JobId, Index), JobClaim>,
-    owners: BTreeMap<JobClaim, (Identity, SimTime)>,
-    ends: BTreeMap<JobClaim, (End, SimTime)>,
+    jobs: SortedMap<usize, JobId>,
+    grants: SortedMap<(JobId, Index), JobClaim>,
+    owners: SortedMap<JobClaim, (Identity, SimTime)>,
+    ends: SortedMap<JobClaim, (End, SimTime)>,
     /// How often the code of a job has continued after the end of its attempt.
-    late_steps: BTreeMap<JobClaim, u64>,
+    late_steps: SortedMap<JobClaim, u64>,
     /// By node and second.
-    disturbed: BTreeSet<(NodeId, u64)>,
+    disturbed: SortedSet<(NodeId, u64)>,
     /// What needs a disturbance between two times.
     suspicions: Vec<(NodeId, SimTime, SimTime, String)>,
     violation: Option<String>,
@@ -129,7 +128,7 @@ impl Ledger {
     #[expect(clippy::wildcard_enum_match_arm, reason = "the program causes no other events")]
     pub(super) fn on_event(&mut self, index: Index, event: JobsEvent<usize>) {
         let claim_of =
-            |job| self.grants.range((job, Index::ZERO)..(job, index)).last().map(|it| *it.1);
+            |job| self.grants.range((job, Index::ZERO)..(job, index)).next_back().map(|it| *it.1);
         let (claim, end) = match event {
             JobsEvent::Pushed { job, value } => {
                 let first = *self.jobs.entry(value).or_insert(job);

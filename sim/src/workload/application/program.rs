@@ -1,6 +1,5 @@
 //! A program whose jobs fail, panic, block and take long, and which drops its futures at any time.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join, join_all, join4, select};
 use hamok::events::MapEvent;
+use hamok::internal::SortedMap;
 use hamok::{Failure, FenceCheck, Jobs, Lock, Map, NotExecuted, Unknown};
 use hamok_app::{Job, LockGuard, Settings};
 
@@ -326,7 +326,7 @@ impl Server {
     async fn follow(&self) {
         let mut changes = self.node.changes(&COUNTS);
         loop {
-            let mut copy: BTreeMap<u64, i64> =
+            let mut copy: SortedMap<u64, i64> =
                 changes.catch_up(|node| node.map(&COUNTS).iter().flatten().collect());
             while let Some(Ok(event)) = changes.next().await {
                 let fits = if let MapEvent::Update { key, old, new } = event {

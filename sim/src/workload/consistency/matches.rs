@@ -3,8 +3,7 @@
 //! Each player is stored twice: under the prefix of the match in one map, and in a map per match. On every
 //! node both must agree, and nothing may remain of a match that has ended.
 
-use std::collections::BTreeSet;
-
+use hamok::internal::SortedSet;
 use hamok::{Cbor, Collection, Map, MapPrefix, Node, Schedule, Ticks, Transaction};
 use serde::{Deserialize, Serialize};
 
@@ -100,8 +99,8 @@ fn players(game: u64) -> Map<u64, ()> {
 /// Returns why a match on a node is wrong.
 fn inconsistency(node: &Node, game: u64) -> Option<String> {
     let (all, players) = (node.map(&SEATS), players(game));
-    let scanned: BTreeSet<_> = all.keys().flatten().filter(|key| key.0 == game).collect();
-    let listed: BTreeSet<_> = node.map(&players).keys().flatten().map(|it| (game, it)).collect();
+    let scanned: SortedSet<_> = all.keys().flatten().filter(|key| key.0 == game).collect();
+    let listed: SortedSet<_> = node.map(&players).keys().flatten().map(|it| (game, it)).collect();
     let indexed = all.with_prefix(&seats(game)).map(|found| found.flatten().map(|(key, ())| key));
     let mistake = if indexed.is_ok_and(|keys| keys.ne(scanned.iter().copied())) {
         "the index differs from the seats"

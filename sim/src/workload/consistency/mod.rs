@@ -9,11 +9,10 @@ mod rule;
 pub(super) mod transfers;
 pub(super) mod versions;
 
-use std::collections::BTreeMap;
-
 use hamok::NodeId;
 use hamok::embedding::Reply;
 use hamok::events::Event;
+use hamok::internal::SortedMap;
 
 use self::rule::{Mistake, Rule};
 use super::context::Context;
@@ -29,7 +28,7 @@ const RULES: [Rule; 3] = [transfers::RULE, matches::RULE, versions::RULE];
 /// The tasks of all nodes.
 #[derive(Default)]
 pub(super) struct Consistency {
-    callers: BTreeMap<NodeId, Caller>,
+    callers: SortedMap<NodeId, Caller>,
     /// The last check of each rule. A node changes only in a step, however many events that has.
     checked: [Option<(NodeId, Moment)>; RULES.len()],
 }

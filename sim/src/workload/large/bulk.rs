@@ -1,8 +1,9 @@
 //! A map with an index, deadlines and owners, and a queue. Both change by bulk calls.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hamok::codecs::{Codec, Postcard};
+use hamok::internal::SortedMap;
 use hamok::{Ascending, Collection, Lease, Leases, Node, Queue, Ticks};
 
 use super::group::{Group, Key, MAP, Model, assert_same};
@@ -14,7 +15,7 @@ const LEASES: Leases<()> = Leases::new("leases");
 #[derive(Clone, Default)]
 pub(super) struct Contents {
     /// Each entry has its position, its value and its lifetime.
-    map: BTreeMap<Key, (i64, i64, Lifetime)>,
+    map: SortedMap<Key, (i64, i64, Lifetime)>,
     queue: VecDeque<i64>,
     last_value: i64,
     is_indexed: bool,

@@ -64,7 +64,7 @@ const LEASES: Leases<u64> = Leases::new("leases");
 const SCHEDULE: Schedule<u64> = Schedule::new("schedule");
 
 #[derive(Clone)]
-pub(super) struct Numbers(pub(super) Kind, pub(super) std::collections::BTreeSet<u64>);
+pub(super) struct Numbers(pub(super) Kind, pub(super) hamok::internal::SortedSet<u64>);
 
 impl Model for Numbers {
     fn len(&self) -> usize {

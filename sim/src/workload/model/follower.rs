@@ -1,11 +1,9 @@
 //! Applies the committed log to the model, and compares each entry with the events of a node.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::Lease;
 use hamok::embedding::{Sequence, SessionId};
 use hamok::events::{LeaseEvent, MapEvent};
-use hamok::internal::EntryContent;
+use hamok::internal::{EntryContent, SortedMap, SortedSet};
 use hamok::operating::Index;
 
 use super::mistake::{EXPIRY, JOBS_CORRECT, LEASES_LAST, LOCK_ORDERED, Mistake, PREDICTED};
@@ -22,9 +20,9 @@ use crate::world::AppliedEntry;
 pub(super) struct Follower {
     pub(super) state: State,
     pub(super) timing: Timing,
-    pub(super) calls: BTreeMap<(SessionId, Sequence), SentCall>,
-    pub(super) expired: BTreeSet<SessionId>,
-    answered_below: BTreeMap<SessionId, Sequence>,
+    pub(super) calls: SortedMap<(SessionId, Sequence), SentCall>,
+    pub(super) expired: SortedSet<SessionId>,
+    answered_below: SortedMap<SessionId, Sequence>,
     /// All leases, in order.
     pub(super) leases: Vec<Lease>,
 }

@@ -25,11 +25,9 @@ mod timing;
 mod transactions;
 mod views;
 
-use std::collections::BTreeMap;
-
 use hamok::embedding::Reply;
 use hamok::events::Event;
-use hamok::internal::EntryContent;
+use hamok::internal::{EntryContent, SortedMap};
 use hamok::operating::take_snapshot;
 use hamok::results::JobReceipt;
 use hamok::{Jobs, NodeId};
@@ -52,7 +50,7 @@ use crate::setup::{Plan, Stream, request_of};
 #[derive(Default)]
 pub(super) struct Model {
     follower: Follower,
-    tasks: BTreeMap<NodeId, Task>,
+    tasks: SortedMap<NodeId, Task>,
     /// The kinds of calls in this run. With few, their rare combinations are frequent.
     kinds: Vec<Kind>,
     /// Whether the tasks rest for long times, so that the group has no deadline.

@@ -49,7 +49,7 @@ impl State {
     }
 
     pub(super) fn end_owners(&mut self, processes: &[Identity], leases: &[Lease]) {
-        self.ended.extend(processes);
+        self.ended.extend(processes.iter().copied());
         leases.iter().for_each(|lease| _ = self.end_lease(*lease));
         self.remove_ended();
     }

@@ -1,12 +1,13 @@
 //! The collections of the model, and how calls and transactions are executed on them.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hamok::embedding::{Identity, JobClaim, Peer};
 use hamok::events::{
     Change, JobsEvent, LeaseEvent, LockEvent, MapEvent, QueueEvent, ScheduleEvent,
 };
+use hamok::internal::SortedSet;
 use hamok::operating::Index;
 use hamok::results::{JobState, LockRequest};
 use hamok::{Descending, JobId, Jobs, Lease, Leases, Lock, Map, Queue, Refusal, Schedule};
@@ -28,8 +29,8 @@ pub(super) type Key = (Descending<u8>, u8);
 #[derive(Default)]
 pub(super) struct State {
     pub(super) now: Now,
-    pub(super) members: BTreeSet<Peer>,
-    pub(super) existing: BTreeSet<&'static str>,
+    pub(super) members: SortedSet<Peer>,
+    pub(super) existing: SortedSet<&'static str>,
     /// The collections that the current call names. A schedule that it starts names its own.
     pub(super) named: Vec<&'static str>,
     pub(super) maps: [Table<Key, i64>; 2],
@@ -46,7 +47,7 @@ pub(super) struct State {
     /// With the period, or 0.
     pub(super) schedule: Table<u8, (u64, Arc<Parts>)>,
     /// The processes that have ended and still own something.
-    pub(super) ended: BTreeSet<Identity>,
+    pub(super) ended: SortedSet<Identity>,
     /// The last limit that a task has set.
     pub(super) limit: Option<Option<u64>>,
     /// Whether the run has small limits.

@@ -1,8 +1,7 @@
 //! Compares the time of the group with real time: nothing happens too early, and nothing too late.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hamok::embedding::Identity;
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{Index, Role, Status, Term};
 use hamok::{Lease, NodeId, Ticks};
 
@@ -17,7 +16,7 @@ pub(super) struct Timing {
     /// The call with a deadline that limits the time of the group most: when it was sent, and the time of the
     /// group at its execution.
     armed: Option<(Instant, u64)>,
-    leases: BTreeMap<Lease, LeaseTimes>,
+    leases: SortedMap<Lease, LeaseTimes>,
     /// The last entry with time.
     advanced: Index,
     /// The last entry from which a new leader counts its ticks. It may be a command on jobs.
@@ -25,7 +24,7 @@ pub(super) struct Timing {
     /// The term and the configuration of the observed leader, and the tick of its last heartbeat.
     leader: (Term, Index, u64),
     /// What that leader must do within how many ticks, and from which tick on.
-    duties: BTreeMap<(Duty, u64), u64>,
+    duties: SortedMap<(Duty, u64), u64>,
     /// The number of messages that had arrived after the end of the faults, at that heartbeat.
     late_messages: u64,
 }
@@ -123,7 +122,9 @@ impl Timing {
 
     /// A renewal may reach the leader now.
     pub(super) fn on_renewing(&mut self, lease: Lease) {
-        self.leases.entry(lease).and_modify(|times| times.is_renewing = true);
+        if let Some(times) = self.leases.get_mut(&lease) {
+            times.is_renewing = true;
+        }
         self.duties.retain(|(duty, _), _| *duty != Duty::End(Owner::Lease(lease)));
     }
 
@@ -213,7 +214,7 @@ impl Timing {
             }
             Owner::Lease(_) | Owner::Process(_) => None,
         };
-        let owners = BTreeSet::from_iter(state.owners()).into_iter();
+        let owners = SortedSet::from_iter(state.owners()).into_iter();
         let ends = owners.filter_map(|owner| Some((Duty::End(owner), limit(owner)?)));
         let deadline = state.ended.first().map(|_| 0).or(state.first_deadline(true).map(|it| it.0));
         let left = deadline.map(|deadline| (deadline + 1).saturating_sub(state.now.time));

@@ -94,7 +94,7 @@ impl State {
             count(|it| matches!(it, JobState::Failed(_))),
         ];
         same("the job counts", [ready, delayed, blocked, claimed, failed], expected)?;
-        let oldest_first = std::collections::BTreeSet::from_iter(self.claims.owned(me));
+        let oldest_first = hamok::internal::SortedSet::from_iter(self.claims.owned(me));
         same("the claims", jobs.own_claims(), oldest_first)?;
         self.claims.0.iter().try_for_each(|claim| {
             let found = jobs.claimed(claim.key).map(|it| (it.receipt.job(), Some(it.time_left)));

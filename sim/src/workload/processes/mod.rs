@@ -4,7 +4,6 @@
 
 mod node;
 
-use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,6 +12,7 @@ use std::time::Duration;
 
 use hamok::embedding::{Outcome, Reply, Request, RequestId};
 use hamok::events::Event;
+use hamok::internal::SortedMap;
 use hamok::{Config, Node, NodeId, Ticks, Unknown};
 use hamok_app::{Backend, Host, Settings};
 
@@ -44,7 +44,7 @@ pub(crate) struct Processes<P: Program> {
     pub(crate) program: P,
     /// Whether requests are also sent while clients are quiet.
     pub(crate) ignores_quiet: bool,
-    running: BTreeMap<NodeId, Process<P>>,
+    running: SortedMap<NodeId, Process<P>>,
 }
 
 struct Process<P: Program> {
@@ -60,7 +60,7 @@ struct Process<P: Program> {
     held: Vec<(RequestId, Request)>,
     /// The requests without a reply: when they were sent, on the clock of the node, and their own
     /// timeout, or zero.
-    pending: BTreeMap<RequestId, (u64, Ticks)>,
+    pending: SortedMap<RequestId, (u64, Ticks)>,
     /// The time of its earliest timer, on that clock.
     alarm: Option<u64>,
     /// Whether a request has failed, or the process was not confirmed, since this was last read.
@@ -89,7 +89,7 @@ impl Wakeup {
 
 impl<P: Program> Processes<P> {
     pub(crate) fn new(program: P) -> Self {
-        Self { program, ignores_quiet: false, running: BTreeMap::new() }
+        Self { program, ignores_quiet: false, running: SortedMap::new() }
     }
 
     /// Returns whether the node has failed to serve its process promptly since the last call.
@@ -149,7 +149,7 @@ impl<P: Program> Process<P> {
             backend_wakeup: Arc::default(),
             node,
             held: Vec::new(),
-            pending: BTreeMap::new(),
+            pending: SortedMap::new(),
             alarm: None,
             was_disturbed: true,
             polled_at: SimTime::ZERO,

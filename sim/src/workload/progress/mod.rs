@@ -8,11 +8,12 @@
 
 mod trials;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hamok::NodeId;
 use hamok::embedding::{Reply, WaitsFor};
 use hamok::events::Event;
+use hamok::internal::SortedMap;
 use hamok::operating::Index;
 
 use self::trials::{Continuation, Step, TRIAL_OF_JOBS, TRIALS, Trial};
@@ -55,7 +56,7 @@ struct Attempt {
     awaited: Awaited,
     /// What the current step waits for, in words.
     description: String,
-    arrivals: BTreeMap<NodeId, Arrivals>,
+    arrivals: SortedMap<NodeId, Arrivals>,
 }
 
 enum Awaited {
@@ -167,7 +168,7 @@ impl Progress {
             steps: steps.into(),
             awaited: Awaited::Nothing,
             description: String::new(),
-            arrivals: BTreeMap::new(),
+            arrivals: SortedMap::new(),
         });
         self.begin_step(context);
     }

@@ -7,10 +7,11 @@
 mod list;
 mod step;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hamok::embedding::{Reply, WaitsFor};
 use hamok::events::Event;
+use hamok::internal::SortedMap;
 use hamok::operating::{CollectionKind, Index};
 use hamok::{NodeId, Ticks};
 
@@ -27,7 +28,7 @@ pub(super) const EXPECTED: Invariant =
     Invariant::new("SC", "a split call is executed in parts, exactly as far as its outcome states");
 
 #[derive(Default)]
-pub(super) struct Scripts(BTreeMap<NodeId, Task>);
+pub(super) struct Scripts(SortedMap<NodeId, Task>);
 
 #[derive(Default)]
 struct Task {

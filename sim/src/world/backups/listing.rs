@@ -1,16 +1,16 @@
 //! The contents of all collections, and what a restore does to them.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 use hamok::backup::{Contents, Image, Item};
 use hamok::codecs::{Codec, Shape};
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{CollectionKind as Kind, Index};
 use hamok::results::JobState;
 use hamok::{EncodeError, Jobs, Map, Node, Queue, Ticks, ValueError};
 
 #[derive(Clone)]
-pub(super) struct Listing(pub(super) BTreeMap<String, (Kind, Option<Shape>, Vec<Item>)>);
+pub(super) struct Listing(pub(super) SortedMap<String, (Kind, Option<Shape>, Vec<Item>)>);
 
 /// Reads the keys and values of any types.
 pub(crate) struct Raw;
@@ -54,7 +54,7 @@ impl Listing {
                 .map(|(key, value)| (map.time_left(&key).ok().flatten(), None, key, value));
             let values = queue.iter().flatten().map(|value| (None, None, Vec::new(), value));
             let failed = jobs.iter().filter(|it| matches!(it.state, JobState::Failed(_)));
-            let failed = BTreeSet::from_iter(failed.map(|it| it.id));
+            let failed = SortedSet::from_iter(failed.map(|it| it.id));
             equal("the failed jobs", jobs.failed().map(|it| it.id).collect(), failed)?;
             let jobs = jobs.iter().flat_map(|it| it.value.map(|value| (it.id, it.state, value)));
             let jobs = jobs.map(|(id, state, value)| (None, Some((id, state)), Vec::new(), value));

@@ -1,12 +1,13 @@
 //! A new group of one node that starts from a backup. It continues with each kind of owner, and is then
 //! restored and recovered again.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hamok::backup::Image;
 use hamok::embedding::{
     Bootstrap, Incarnation, Input, Output, Peer, Reply, RequestId, Stored, ready,
 };
+use hamok::internal::SortedMap;
 use hamok::operating::{CollectionKind as Kind, GroupId, set_state_limit};
 use hamok::results::JobState;
 use hamok::stores::{RemoteAnswer, RemoteOutcome, RemoteResult};
@@ -41,7 +42,7 @@ pub(super) struct Group {
     answer: Option<RemoteAnswer>,
     /// The uptimes at which the node has called the store.
     calls: Vec<u64>,
-    replies: BTreeMap<RequestId, Reply>,
+    replies: SortedMap<RequestId, Reply>,
     requests: u64,
 }
 
@@ -52,7 +53,7 @@ impl Group {
         let copy = Node::restore(config(old.identity.peer, old.schema_version), stored.clone());
         equal("whether a node starts from the backup itself", copy.is_ok(), false)?;
         // The effects of the workload's scheduled transactions are not known here.
-        let (left_out, kept): (BTreeMap<_, _>, _) =
+        let (left_out, kept): (SortedMap<_, _>, _) =
             expected.0.into_iter().partition(|(name, (kind, _, items))| {
                 let is_unknown = *kind == Kind::Schedule && items.iter().any(is_due);
                 !name.starts_with("kept") && (is_unknown || rng.chance(150_000))

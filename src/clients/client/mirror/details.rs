@@ -10,7 +10,7 @@ use crate::collections::jobs::details as jobs;
 use crate::collections::lease::state as lease;
 use crate::commands::{CollectionKind, EmitterChange, Expiry, SubscriptionChange};
 use crate::protocol::{Detail, Moment};
-use crate::types::{Configuration, Identity, Index, KeyValue, Lease, Name, Owner, SortedMap};
+use crate::types::{Configuration, Identity, Index, KeyValue, Lease, Name, Owner};
 
 impl Mirror {
     /// Prepares an update. `is_first` is whether it is the first one of its connection.
@@ -148,7 +148,7 @@ impl Mirror {
     }
 
     fn change_requests(&mut self, name: &Name, request: Index, owner: Option<Identity>) {
-        let requests = self.requests.get_or_insert_with(name.clone(), SortedMap::new);
+        let requests = self.requests.entry(name.clone()).or_default();
         match owner {
             Some(owner) => requests.insert(request, owner),
             None => requests.remove(&request),

@@ -75,7 +75,7 @@ impl Mirror {
             self.follows.insert(follow.clone(), self.last_follow);
 
             let followed = Arc::make_mut(&mut self.followed);
-            let all = followed.follows.get_or_insert_with(follow.name.clone(), SpanSet::default);
+            let all = followed.follows.entry(follow.name.clone()).or_default();
             continuing = all.clone();
             all.insert(follow.keys(), self.last_follow);
         }
@@ -121,7 +121,7 @@ impl Mirror {
     }
 
     fn remove_keys(&mut self, name: &Name, keys: SortedSet<Bytes>) {
-        for key in keys.into_keys() {
+        for key in keys {
             self.edit(Target::map(name), Index::ZERO, |map| drop(map.remove(&key)));
         }
     }

@@ -59,7 +59,7 @@ impl Mirror {
         if ended.is_none() || !has_kind {
             self.remove_holdings(&name);
             self.holdings.insert(name.clone(), Holdings::new(kind));
-            *Arc::make_mut(&mut self.followed).owned.get_or_insert_with(kind, || 0) += 1;
+            *Arc::make_mut(&mut self.followed).owned.entry(kind).or_default() += 1;
         }
 
         for index in ended.into_iter().flatten() {
@@ -132,7 +132,7 @@ impl Mirror {
 
     /// Lets the end of the update write a request or a claim.
     pub(super) fn touch(&mut self, name: &Name, index: Index) {
-        self.touched.get_or_insert_with(name.clone(), SortedSet::new).insert(index);
+        self.touched.entry(name.clone()).or_default().insert(index);
     }
 
     /// Forgets the claims that have ended, and lets those with new jobs wait for their pong.
@@ -222,7 +222,7 @@ impl Mirror {
             waiting.extend(holdings.waiting.iter().copied());
         }
 
-        let waiting = waiting.into_keys().filter(|request| !known.holders.contains_key(request));
+        let waiting = waiting.into_iter().filter(|request| !known.holders.contains_key(request));
         for request in known.holders.keys().copied().chain(waiting) {
             self.write_request(&known, request);
         }

@@ -1,7 +1,8 @@
 //! Dials each address at which a player may run to which this one has not opened a trunk.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use hamok::internal::{SortedMap, SortedSet};
 
 use crate::address::{NO_ADDRESS, is_private};
 use crate::machine::network::dialing::{Dial, Greeted, take_ready};
@@ -11,7 +12,7 @@ use crate::machine::network::shared::Network;
 
 #[derive(Default)]
 pub(super) struct Dialer {
-    calls: BTreeMap<String, Call>,
+    calls: SortedMap<String, Call>,
 }
 
 /// The dials to one address. They overlap, since the system repeats a lost first packet only after a second.
@@ -43,7 +44,7 @@ const OVERLAP_PAUSE: Duration = Duration::from_secs(1);
 
 impl Dialer {
     /// Chooses the addresses. `connected` are those at which a trunk responds.
-    pub(super) fn plan(&mut self, network: &Network, connected: &BTreeSet<&str>) {
+    pub(super) fn plan(&mut self, network: &Network, connected: &SortedSet<&str>) {
         for call in self.calls.values_mut() {
             call.max_pause = None;
         }
@@ -73,7 +74,7 @@ impl Dialer {
     /// Returns the dials that have succeeded.
     pub(super) fn take_answers(&mut self, network: &mut Network) -> Vec<Answer> {
         let mut answers = Vec::new();
-        for (address, call) in &mut self.calls {
+        for (address, call) in self.calls.iter_mut() {
             while let Some((_, result)) = take_ready(&mut call.dials, |dial| dial.poll(network)) {
                 // Surveys report the failures.
                 if let Ok(greeted) = result
@@ -90,7 +91,7 @@ impl Dialer {
 
     /// Begins the dials that are due.
     pub(super) fn dial(&mut self, network: &mut Network) {
-        for (address, call) in &mut self.calls {
+        for (address, call) in self.calls.iter_mut() {
             let Some(max_pause) = call.max_pause else { continue };
             // A host that does not reply may be busy with handshakes, and further ones would only delay them all.
             let least = max_pause.min(OVERLAP_PAUSE) * call.dials.len() as u32;
@@ -107,11 +108,11 @@ impl Dialer {
 }
 
 /// Returns the addresses of the players that this one has not dialed, each with its longest pause.
-fn wanted(network: &Network) -> BTreeMap<&str, Duration> {
+fn wanted(network: &Network) -> SortedMap<&str, Duration> {
     let Network { players, addresses, own, .. } = network;
     let is_alone = players.present().count() <= 1;
     let pause = if is_alone { ALONE_PAUSE } else { LONG_PAUSE };
-    let mut wanted = BTreeMap::new();
+    let mut wanted = SortedMap::new();
 
     let seeks_lobby = own.profile.group.is_none() && !own.survey.cards().any(|card| card.has_group);
     for address in &network.invited {

@@ -17,9 +17,10 @@ mod dialer;
 mod frame;
 mod trunk;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::Duration;
+
+use hamok::internal::{SortedMap, SortedSet};
 
 use self::dialer::{Answer, Dialer};
 use self::trunk::{Arrival, MAX_TRUNKS, PING_INTERVAL, Trunk};
@@ -157,8 +158,8 @@ impl Trunks {
 
     /// Derives who is present from the trunks, and tells each neighbour whom it reaches through this player.
     fn update_players(&mut self, network: &mut Network) {
-        let mut present = BTreeMap::new();
-        let mut neighbours = BTreeMap::new();
+        let mut present = SortedMap::new();
+        let mut neighbours = SortedMap::new();
         for trunk in &self.trunks {
             if let Some(neighbour) = trunk.neighbour() {
                 present.extend(trunk.heard.clone());
@@ -180,7 +181,7 @@ impl Trunks {
         network.players.neighbours = neighbours.keys().copied().collect();
 
         for trunk in &mut self.trunks {
-            let mut offered = BTreeMap::from([(me.process, me.clone())]);
+            let mut offered = SortedMap::from([(me.process, me.clone())]);
             if let Some(receiver) = trunk.neighbour() {
                 for other in neighbours.values() {
                     if other.process != receiver.process && !other.is_next_to(receiver) {
@@ -198,8 +199,8 @@ impl Trunks {
     fn own_presence(
         &self,
         network: &Network,
-        present: &BTreeMap<u64, Presence>,
-        neighbours: &BTreeMap<u64, Presence>,
+        present: &SortedMap<u64, Presence>,
+        neighbours: &SortedMap<u64, Presence>,
     ) -> Presence {
         let accepted = self.trunks.iter().filter(|trunk| trunk.dialed_at.is_none());
         let distant = present.values().filter(|other| !neighbours.contains_key(&other.process));
@@ -216,7 +217,7 @@ impl Trunks {
 
     /// Closes the trunks for which this player has opened a later one, once their streams have moved.
     fn close_replaced(&mut self) {
-        let mut reached = BTreeSet::new();
+        let mut reached = SortedSet::new();
         for position in (0..self.trunks.len()).rev() {
             let trunk = &self.trunks[position];
             if trunk.dialed_at.is_none() {

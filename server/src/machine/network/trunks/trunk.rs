@@ -1,10 +1,10 @@
 //! One connection between two players, and its tunnels.
 
-use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use hamok::internal::SortedMap;
 
 use super::frame::{Frame, MAX_DATA, damaged};
 use crate::address::{MAX_ADDRESS_BYTES, MAX_FURTHER_ADDRESSES};
@@ -22,15 +22,15 @@ pub(super) struct Trunk {
     /// The address of the other end, if this player has opened the trunk.
     pub(super) dialed_at: Option<String>,
     /// The other end, and the processes to which it can relay.
-    pub(super) heard: BTreeMap<u64, Presence>,
+    pub(super) heard: SortedMap<u64, Presence>,
     /// What the other end has in `heard`.
-    told: BTreeMap<u64, Presence>,
+    told: SortedMap<u64, Presence>,
     /// Whether a frame has arrived recently. The handshake counts as one.
     pub(super) responds: bool,
     /// Whether `heard` or `responds` has changed since this was last reset.
     pub(super) has_changed: bool,
     heard_at: Duration,
-    tunnels: BTreeMap<u64, Socket>,
+    tunnels: SortedMap<u64, Socket>,
     /// The side that has dialed uses the even numbers.
     next_tunnel: u64,
     /// The frames of the current step.
@@ -69,12 +69,12 @@ impl Trunk {
             is_old: false,
             next_tunnel: u64::from(dialed_at.is_none()),
             dialed_at,
-            heard: BTreeMap::new(),
-            told: BTreeMap::new(),
+            heard: SortedMap::new(),
+            told: SortedMap::new(),
             responds: true,
             has_changed: true,
             heard_at: now,
-            tunnels: BTreeMap::new(),
+            tunnels: SortedMap::new(),
             output: BytesMut::new(),
             frames_sent: 0,
             frames_received: 0,
@@ -179,7 +179,7 @@ impl Trunk {
     }
 
     /// Sends what the other end needs in order to have exactly these processes.
-    pub(super) fn tell(&mut self, presences: BTreeMap<u64, Presence>) {
+    pub(super) fn tell(&mut self, presences: SortedMap<u64, Presence>) {
         let told = mem::take(&mut self.told);
         for &process in told.keys() {
             if !presences.contains_key(&process) {

@@ -1,10 +1,11 @@
 //! What the observers of all nodes share.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hamok::NodeId;
 use hamok::embedding::{Identity, Incarnation};
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{GroupId, Index};
 use hamok_server::Invitation;
 
@@ -19,19 +20,19 @@ pub(crate) struct Ledger {
     pub(crate) is_in_memory: bool,
     pub(crate) load: Load,
     /// The messages from one node to another since this was cleared.
-    pub(crate) traffic: BTreeMap<(NodeId, NodeId), Traffic>,
+    pub(crate) traffic: SortedMap<(NodeId, NodeId), Traffic>,
     /// The last write to a socket that has not continued with the rest of a short one.
     pub(crate) dropped_rest: Option<String>,
     pub(crate) checked: BTreeMap<&'static str, u64>,
 
     /// The past of each machine, by its number.
-    pub(super) machines: BTreeMap<u64, Past>,
+    pub(super) machines: SortedMap<u64, Past>,
     /// When each small envelope was first sent, by its hash.
-    pub(super) sent_at: BTreeMap<u64, Duration>,
+    pub(super) sent_at: SortedMap<u64, Duration>,
     /// The keys whose writes were acknowledged, in that order.
     pub(super) acknowledged: Vec<Acknowledged>,
     /// The holders of the lock, by the index of their fence.
-    pub(super) grants: BTreeMap<Index, Grant>,
+    pub(super) grants: SortedMap<Index, Grant>,
     last_number: u64,
 }
 
@@ -53,7 +54,7 @@ pub(crate) struct Traffic {
 
 #[derive(Default)]
 pub(super) struct Past {
-    pub(super) incarnations: BTreeSet<Incarnation>,
+    pub(super) incarnations: SortedSet<Incarnation>,
     pub(super) promise: Option<Promise>,
 }
 
@@ -104,13 +105,13 @@ impl Ledger {
             invitation: None,
             is_in_memory,
             load,
-            traffic: BTreeMap::new(),
+            traffic: SortedMap::new(),
             dropped_rest: None,
             checked: subjects.into_iter().map(|subject| (subject.name(), 0)).collect(),
-            machines: BTreeMap::new(),
-            sent_at: BTreeMap::new(),
+            machines: SortedMap::new(),
+            sent_at: SortedMap::new(),
             acknowledged: Vec::new(),
-            grants: BTreeMap::new(),
+            grants: SortedMap::new(),
             last_number: 0,
         }
     }

@@ -1,9 +1,9 @@
 //! The calls that the simulator makes on one node, beside those of the user's application.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hamok::embedding::{Outcome, Reply, Request, RequestId};
+use hamok::internal::SortedMap;
 use hamok::operating::{Role, Status};
 use hamok::{Config, Failure, Map, Node};
 
@@ -27,7 +27,7 @@ pub(crate) struct Probe {
     machine: u64,
     config: Config,
     tick: Duration,
-    open: BTreeMap<RequestId, Call>,
+    open: SortedMap<RequestId, Call>,
     /// When the next call of each kind may begin. It is `Duration::MAX` while one is open.
     due: [Duration; Kind::ALL.len()],
     /// The number of acknowledged keys that this node was checked for.
@@ -70,7 +70,7 @@ impl Probe {
             machine,
             config,
             tick,
-            open: BTreeMap::new(),
+            open: SortedMap::new(),
             due: [Duration::ZERO; Kind::ALL.len()],
             verified: 0,
             expiry: None,

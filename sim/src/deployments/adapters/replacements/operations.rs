@@ -1,9 +1,9 @@
 //! Performs the operations of a data folder on the simulated disk, as `hamok_server::os` does on a real one.
 
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
+use hamok::internal::SortedMap;
 use hamok_server::disk::{File, Operation, Reply};
 
 use super::fs;
@@ -11,13 +11,13 @@ use crate::deployments::adapters::threads::block_for;
 
 pub(super) struct Handles {
     path: PathBuf,
-    files: BTreeMap<File, fs::File>,
+    files: SortedMap<File, fs::File>,
     lock: Option<fs::File>,
 }
 
 impl Handles {
     pub(super) fn new(path: PathBuf) -> Self {
-        Self { path, files: BTreeMap::new(), lock: None }
+        Self { path, files: SortedMap::new(), lock: None }
     }
 
     pub(super) fn perform(&mut self, operation: &Operation) -> io::Result<Reply> {

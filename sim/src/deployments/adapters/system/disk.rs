@@ -1,11 +1,12 @@
 //! The folders and files of a machine, with the rules of Unix. They share their model of a power cut with the data folders of
 //! servers.
 
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::ops::Range;
 use std::path::{Component, Path};
 use std::time::Duration;
+
+use hamok::internal::SortedMap;
 
 use super::Line;
 use crate::deployments::folder::contents::Contents;
@@ -18,10 +19,10 @@ pub(crate) struct Disk {
     pub(crate) faults: Faults,
     /// The longest time of a sync without a fault.
     pub(crate) sync_time: Duration,
-    pub(super) inodes: BTreeMap<u64, Inode>,
+    pub(super) inodes: SortedMap<u64, Inode>,
     /// Each write to a file, in order.
     pub(super) journal: Vec<Written>,
-    handles: BTreeMap<HandleId, Handle>,
+    handles: SortedMap<HandleId, Handle>,
     /// The last number of an inode or a handle.
     last_number: u64,
 }
@@ -115,9 +116,9 @@ impl Disk {
         let mut disk = Self {
             faults: Faults::default(),
             sync_time,
-            inodes: BTreeMap::from([(ROOT, root)]),
+            inodes: SortedMap::from([(ROOT, root)]),
             journal: Vec::new(),
-            handles: BTreeMap::new(),
+            handles: SortedMap::new(),
             last_number: ROOT,
         };
         disk.add(folder, Kind::Folder(Directory::default()), None).expect("the disk is empty");

@@ -2,9 +2,9 @@
 //!
 //! It searches for the bytes themselves, so it needs neither the names nor the layout of an adapter's files.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use hamok::internal::SortedMap;
 use memchr::memmem;
 
 use super::disk::{Disk, Kind, ROOT, Written};
@@ -107,7 +107,7 @@ impl Disk {
 
     fn copies(&self, since: Mark, forms: &[&[u8]]) -> Vec<Copy> {
         let journal = &self.journal[since.0..];
-        let mut regions: BTreeMap<u64, Range<usize>> = BTreeMap::new();
+        let mut regions: SortedMap<u64, Range<usize>> = SortedMap::new();
         for written in journal {
             let region = regions.entry(written.inode).or_insert(written.bytes.clone());
             *region = region.start.min(written.bytes.start)..region.end.max(written.bytes.end);

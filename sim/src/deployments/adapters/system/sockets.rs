@@ -1,10 +1,11 @@
 //! The connections of a process. It turns the inputs of the world into streams, and their use into its outputs.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use hamok_server::{Bytes, Cause, Connection, Input, Output};
 
 use super::Line;
@@ -16,9 +17,9 @@ pub(crate) struct Sockets {
     /// The most bytes of a connection that the system holds for a process between two of its steps.
     pub(crate) buffer_bytes: usize,
     pub(crate) outputs: Vec<Output>,
-    streams: BTreeMap<Connection, Stream>,
+    streams: SortedMap<Connection, Stream>,
     /// The connections that the process has not accepted, by the port at which it listens.
-    backlogs: BTreeMap<u16, VecDeque<Connection>>,
+    backlogs: SortedMap<u16, VecDeque<Connection>>,
     /// The number of connections that the process has opened.
     opened: u64,
 }
@@ -60,8 +61,8 @@ impl Sockets {
             address,
             buffer_bytes: BUFFER_BYTES,
             outputs: Vec::new(),
-            streams: BTreeMap::new(),
-            backlogs: BTreeMap::new(),
+            streams: SortedMap::new(),
+            backlogs: SortedMap::new(),
             opened: 0,
         }
     }
@@ -84,7 +85,7 @@ impl Sockets {
 
     /// Ends the attempts that have had no answer. The network only notices a lost request, but not a lost refusal.
     pub(crate) fn end_late_attempts(&mut self, now: Duration) {
-        for (connection, stream) in &mut self.streams {
+        for (connection, stream) in self.streams.iter_mut() {
             if matches!(stream.state, State::Connecting(until) if until <= now) {
                 stream.state = State::Failed(ErrorKind::TimedOut);
                 self.outputs.push(Output::Close(*connection));

@@ -2,13 +2,13 @@
 //!
 //! The model has the inputs and the clock of its client. So it is exact during faults, too.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::mem::take;
 use std::time::Duration;
 
 use hamok::Node;
 use hamok::clients::{ClientInput, ClientOutput};
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::ProblemKind;
 
 use super::dialing::{Dialing, Stage};
@@ -20,7 +20,7 @@ use super::sessions::Sessions;
 
 #[derive(Default)]
 pub(crate) struct ClientModel {
-    follows: BTreeSet<Item>,
+    follows: SortedSet<Item>,
     /// Each back-off so far, as a fraction of its limit.
     pub(crate) back_offs: Vec<f64>,
     now: Duration,
@@ -35,7 +35,7 @@ pub(crate) struct ClientModel {
     moment: Moment,
     update: Vec<Item>,
     /// When each ping without an ordinary pong was sent.
-    pings: BTreeMap<u64, Duration>,
+    pings: SortedMap<u64, Duration>,
     next_ping: Duration,
     /// The last ping with an early pong.
     answered_early: u64,

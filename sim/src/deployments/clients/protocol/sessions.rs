@@ -1,6 +1,6 @@
 //! Checks the calls on the connections of one client, and the cause of each expired session.
 
-use std::collections::BTreeMap;
+use hamok::internal::SortedMap;
 
 use super::field;
 use super::item::Item;
@@ -10,9 +10,9 @@ pub(super) struct Sessions {
     /// The number of log entries for which an unused session lasts.
     lifetime: u64,
     /// The session of each unanswered call of the connection, by the id of the call.
-    under_way: BTreeMap<u64, Option<u64>>,
+    under_way: SortedMap<u64, Option<u64>>,
     /// The index up to which each session is certain to exist.
-    lasts_until: BTreeMap<u64, u64>,
+    lasts_until: SortedMap<u64, u64>,
 }
 
 impl Sessions {

@@ -3,7 +3,7 @@
 
 mod connections;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -16,6 +16,7 @@ use hamok::clients::{
 };
 use hamok::codecs::Bytes;
 use hamok::embedding::{Bootstrap, Incarnation, Input, Output};
+use hamok::internal::SortedMap;
 use hamok::stores::RemoteResult;
 use hamok::{Config, Node, NodeId};
 use hamok_app::{AppNode, ClientRunner, Platform, Runner, Runtime, Settings};
@@ -39,7 +40,7 @@ pub(super) struct Group {
     gateway: Gateway,
     users: Vec<ClientProcess>,
     /// The user of each open connection of the gateway.
-    links: BTreeMap<u64, usize>,
+    links: SortedMap<u64, usize>,
     last_link: u64,
     time: Arc<AtomicU64>,
     meter: Arc<Meter>,
@@ -137,7 +138,7 @@ impl Group {
             gateway: Gateway::new(tuning.gateway, config, TICK),
             members,
             users: Vec::new(),
-            links: BTreeMap::new(),
+            links: SortedMap::new(),
             last_link: 0,
             time,
             meter,

@@ -1,8 +1,8 @@
 //! What a user expects of updates: that they have run one at a time, each between its call and its return.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use hamok::internal::SortedMap;
 use serde::{Deserialize, Serialize};
 
 /// The time after which an entry of the expiring handle ends.
@@ -117,7 +117,7 @@ pub(super) fn replay(
 ) -> Stage {
     let mut stages =
         vec![Stage { value: None, from: Duration::ZERO, until: Duration::MAX, deadline: None }];
-    let mut last_of_process = BTreeMap::new();
+    let mut last_of_process = SortedMap::new();
 
     for &id in order {
         let call = &calls[id];
@@ -181,7 +181,7 @@ fn check_without_effect(call: &Call, order: &[usize], stages: &[Stage]) {
 
 /// Checks that each voucher was used at most once, and was only refused after that.
 pub(super) fn check_vouchers(calls: &[Call], executed: &[usize]) {
-    let mut users = BTreeMap::new();
+    let mut users = SortedMap::new();
     for call in executed.iter().map(|id| &calls[*id]) {
         let Some(voucher) = call.order.voucher else { continue };
         let other = users.insert(voucher, call);

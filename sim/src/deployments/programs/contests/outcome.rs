@@ -1,8 +1,9 @@
 //! What a contest has measured.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
+
+use hamok::internal::SortedMap;
 
 use super::plan::Plan;
 use crate::deployments::programs::machine::Machine;
@@ -16,7 +17,7 @@ pub(super) struct Outcome {
     pub(super) period: Range<Duration>,
     pub(super) moves: Vec<Move>,
     /// The first warning of each player about its updates.
-    pub(super) warnings: BTreeMap<Machine, Warning>,
+    pub(super) warnings: SortedMap<Machine, Warning>,
     /// The count that the group has in the end.
     pub(super) count: u64,
     /// The collections that remain in the end, other than the board.

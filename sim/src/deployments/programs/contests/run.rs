@@ -1,13 +1,13 @@
 //! The course of a contest: the players begin, the situation comes and passes, and the last moves end.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::Collection;
 use hamok::clients::{AtMost, Rights};
+use hamok::internal::SortedMap;
 use hamok::operating::{MemberChange, Membership, ProblemKind};
 
 use super::outcome::{Outcome, Warning};
@@ -28,7 +28,7 @@ struct Contest<'a, 'b> {
     moves: Moves,
     /// When the players make their last moves.
     end: Duration,
-    warnings: BTreeMap<Machine, Warning>,
+    warnings: SortedMap<Machine, Warning>,
 }
 
 pub(super) fn play(plan: Plan) -> Outcome {
@@ -97,7 +97,7 @@ impl<'a, 'b> Contest<'a, 'b> {
             actor,
             moves: Moves::default(),
             end,
-            warnings: BTreeMap::new(),
+            warnings: SortedMap::new(),
         }
     }
 
@@ -281,7 +281,7 @@ impl Outcome {
             actor: Machine::Server(0),
             period: Duration::ZERO..Duration::ZERO,
             moves: Vec::new(),
-            warnings: BTreeMap::new(),
+            warnings: SortedMap::new(),
             count: 0,
             leftovers: Vec::new(),
             conflicts: 0,

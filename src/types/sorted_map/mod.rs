@@ -1,20 +1,28 @@
 //! An ordered map in pages of sorted entries.
 //!
-//! The core has dozens of ordered maps with different types. Each `BTreeMap` compiles to several
+//! The crates of hamok have hundreds of ordered maps with different types. Each `BTreeMap` compiles to several
 //! times as much code as this one, in every build of every user and in the WebAssembly engine.
 //! A map with one entry per member is a `LiteMap`, which is smaller still.
+
+#![expect(missing_docs, reason = "the methods act like those of `BTreeMap`")]
+
+mod entry;
+mod iter;
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
+use core::hash::{Hash, Hasher};
 use core::marker::PhantomData;
-use core::ops::Bound;
-use core::{fmt, mem, slice};
+use core::ops::Index;
+use core::{fmt, mem};
+
+pub(super) use self::iter::Iter;
 
 /// An ordered map. A search takes O(log n). A change also moves the entries of one page, and the
 /// list of pages if a page is added or removed.
 #[derive(Clone)]
-pub(crate) struct SortedMap<K, V, P = Vec<(K, V)>> {
+pub struct SortedMap<K, V, P = Vec<(K, V)>> {
     /// Ordered by key. No page is empty.
     pages: Vec<P>,
     len: usize,
@@ -28,7 +36,7 @@ pub(crate) struct SortedMap<K, V, P = Vec<(K, V)>> {
 pub(crate) type PagedMap<K, V> = SortedMap<K, V, Arc<Vec<(K, V)>>>;
 
 /// How a map stores a page: as a plain list, or shared with the clones of the map.
-pub(crate) trait Page<T>: Borrow<Vec<T>> + From<Vec<T>> {
+pub trait Page<T>: Borrow<Vec<T>> + From<Vec<T>> {
     fn edit(&mut self) -> &mut Vec<T>;
 }
 
@@ -45,54 +53,46 @@ impl<T: Clone> Page<T> for Arc<Vec<T>> {
     }
 }
 
-impl<K, V, P: Page<(K, V)>> SortedMap<K, V, P> {
-    pub(crate) const fn new() -> Self {
-        Self { pages: Vec::new(), len: 0, recent: (0, 0), entries: PhantomData }
+impl<K, V> SortedMap<K, V> {
+    pub const fn new() -> Self {
+        Self::EMPTY
     }
+}
 
-    pub(crate) fn len(&self) -> usize {
+impl<K, V, P: Page<(K, V)>> SortedMap<K, V, P> {
+    const EMPTY: Self = Self { pages: Vec::new(), len: 0, recent: (0, 0), entries: PhantomData };
+
+    pub fn len(&self) -> usize {
         self.len
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.pages.is_empty()
     }
 
     #[inline]
-    pub(crate) fn first(&self) -> Option<&(K, V)> {
+    pub fn first(&self) -> Option<&(K, V)> {
         self.pages.first()?.borrow().first()
     }
 
-    pub(crate) fn last(&self) -> Option<&(K, V)> {
+    pub fn last(&self) -> Option<&(K, V)> {
         self.pages.last()?.borrow().last()
     }
 
-    pub(crate) fn last_mut(&mut self) -> Option<(&K, &mut V)> {
+    pub fn last_mut(&mut self) -> Option<(&K, &mut V)> {
         let (key, value) = self.pages.last_mut()?.edit().last_mut()?;
         Some((key, value))
     }
 
-    pub(crate) fn iter(&self) -> Iter<'_, K, V, P> {
-        Iter { page: [].iter(), later: self.pages.iter() }
-    }
-
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &K> + Clone {
-        self.iter().map(|(key, _)| key)
-    }
-
-    pub(crate) fn values(&self) -> impl Iterator<Item = &V> + Clone {
-        self.iter().map(|(_, value)| value)
-    }
-
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
-        self.pages.iter_mut().flat_map(P::edit).map(|(key, value)| (&*key, value))
-    }
-
-    pub(crate) fn pop_first(&mut self) -> Option<(K, V)> {
+    pub fn pop_first(&mut self) -> Option<(K, V)> {
         (!self.is_empty()).then(|| self.remove_at(0, 0))
     }
 
-    pub(crate) fn pop_last(&mut self) -> Option<(K, V)> {
+    pub fn pop_first_if(&mut self, condition: impl FnOnce(&K) -> bool) -> Option<(K, V)> {
+        condition(&self.first()?.0).then(|| self.remove_at(0, 0))
+    }
+
+    pub fn pop_last(&mut self) -> Option<(K, V)> {
         let at = self.pages.last()?.borrow().len() - 1;
         Some(self.remove_at(self.pages.len() - 1, at))
     }
@@ -104,12 +104,12 @@ impl<K, V, P: Page<(K, V)>> SortedMap<K, V, P> {
         Some(freed as u64)
     }
 
-    pub(crate) fn clear(&mut self) {
-        *self = Self::new();
+    pub fn clear(&mut self) {
+        *self = Self::EMPTY;
     }
 
     /// Keeps the entries that meet the condition. Visits them in the order of their keys.
-    pub(crate) fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
+    pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.len = 0;
         self.pages.retain_mut(|page| {
             let page = page.edit();
@@ -158,7 +158,7 @@ impl<K, V, P: Page<(K, V)>> SortedMap<K, V, P> {
 }
 
 impl<K: Ord, V, P: Page<(K, V)>> SortedMap<K, V, P> {
-    pub(crate) fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
+    pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
     {
@@ -166,7 +166,7 @@ impl<K: Ord, V, P: Page<(K, V)>> SortedMap<K, V, P> {
     }
 
     #[inline]
-    pub(crate) fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
+    pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
     {
@@ -175,7 +175,7 @@ impl<K: Ord, V, P: Page<(K, V)>> SortedMap<K, V, P> {
     }
 
     #[inline(always)]
-    pub(crate) fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
+    pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
     {
@@ -184,7 +184,7 @@ impl<K: Ord, V, P: Page<(K, V)>> SortedMap<K, V, P> {
     }
 
     /// Returns the first entry with this key or a greater one.
-    pub(crate) fn first_from<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&(K, V)>
+    pub fn first_from<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&(K, V)>
     where
         K: Borrow<Q>,
     {
@@ -192,21 +192,8 @@ impl<K: Ord, V, P: Page<(K, V)>> SortedMap<K, V, P> {
         self.pages.get(page)?.borrow().get(at)
     }
 
-    /// Iterates from a lower bound to the end.
-    pub(crate) fn iter_from(&self, start: Bound<&K>) -> Iter<'_, K, V, P> {
-        let (number, at) = match start.map(|key| self.search(key)) {
-            Bound::Unbounded => (0, 0),
-            Bound::Excluded((page, Ok(at))) => (page, at + 1),
-            Bound::Excluded((page, Err(at))) | Bound::Included((page, Ok(at) | Err(at))) => {
-                (page, at)
-            }
-        };
-        let [page, later @ ..] = &self.pages[number..] else { return self.iter() };
-        Iter { page: page.borrow()[at..].iter(), later: later.iter() }
-    }
-
     /// Adds an entry, or replaces both the key and the value of an equal one. Returns the former value.
-    pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
+    pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.search(&key) {
             (page, Ok(at)) => Some(mem::replace(&mut self.pages[page].edit()[at], (key, value)).1),
             (page, Err(at)) => {
@@ -216,20 +203,23 @@ impl<K: Ord, V, P: Page<(K, V)>> SortedMap<K, V, P> {
         }
     }
 
-    pub(crate) fn get_or_insert_with(&mut self, key: K, value: impl FnOnce() -> V) -> &mut V {
-        match self.search(&key) {
-            (page, Ok(at)) => &mut self.pages[page].edit()[at].1,
-            (page, Err(at)) => self.insert_at(page, at, (key, value())),
-        }
-    }
-
     #[inline]
-    pub(crate) fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
+    pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
     {
         let (page, at) = self.find(key)?;
         Some(self.remove_at(page, at).1)
+    }
+
+    /// Removes the entries from this key on, and returns them. Its time grows with the number of earlier entries.
+    #[must_use]
+    pub fn split_off(&mut self, key: &K) -> Self {
+        let mut earlier = Self::EMPTY;
+        while let Some((key, value)) = self.pop_first_if(|other| other < key) {
+            earlier.insert(key, value);
+        }
+        mem::replace(self, earlier)
     }
 
     /// Returns the page and the position of a key. Mostly, it is the one that was last changed.
@@ -267,7 +257,7 @@ impl<K: Ord, V, P: Page<(K, V)>> SortedMap<K, V, P> {
 
 impl<K, V, P: Page<(K, V)>> Default for SortedMap<K, V, P> {
     fn default() -> Self {
-        Self::new()
+        Self::EMPTY
     }
 }
 
@@ -277,68 +267,51 @@ impl<K: PartialEq, V: PartialEq, P: Page<(K, V)>> PartialEq for SortedMap<K, V, 
     }
 }
 
+impl<K: Eq, V: Eq, P: Page<(K, V)>> Eq for SortedMap<K, V, P> {}
+
+impl<K: Hash, V: Hash, P: Page<(K, V)>> Hash for SortedMap<K, V, P> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.len.hash(state);
+        for entry in self {
+            entry.hash(state);
+        }
+    }
+}
+
 impl<K: fmt::Debug, V: fmt::Debug, P: Page<(K, V)>> fmt::Debug for SortedMap<K, V, P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_map().entries(self).finish()
     }
 }
 
-impl<K, V> SortedMap<K, V> {
-    pub(crate) fn into_values(self) -> impl Iterator<Item = V> {
-        self.into_iter().map(|(_, value)| value)
+impl<K: Borrow<Q> + Ord, Q: Ord + ?Sized, V> Index<&Q> for SortedMap<K, V> {
+    type Output = V;
+
+    #[track_caller]
+    fn index(&self, key: &Q) -> &V {
+        self.get(key).expect("the map has this key")
+    }
+}
+
+impl<K: Ord, V> Extend<(K, V)> for SortedMap<K, V> {
+    fn extend<I: IntoIterator<Item = (K, V)>>(&mut self, entries: I) {
+        for (key, value) in entries {
+            self.insert(key, value);
+        }
     }
 }
 
 impl<K: Ord, V> FromIterator<(K, V)> for SortedMap<K, V> {
     fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
         let mut map = Self::new();
-        for (key, value) in entries {
-            map.insert(key, value);
-        }
+        map.extend(entries);
         map
     }
 }
 
-impl<K, V> IntoIterator for SortedMap<K, V> {
-    type Item = (K, V);
-    type IntoIter = core::iter::Flatten<alloc::vec::IntoIter<Vec<(K, V)>>>;
-
-    fn into_iter(self) -> Self::IntoIter {
-        self.pages.into_iter().flatten()
-    }
-}
-
-impl<'a, K, V, P: Page<(K, V)>> IntoIterator for &'a SortedMap<K, V, P> {
-    type Item = (&'a K, &'a V);
-    type IntoIter = Iter<'a, K, V, P>;
-
-    fn into_iter(self) -> Self::IntoIter {
-        self.iter()
-    }
-}
-
-/// The entries of a map, in the order of their keys.
-pub(crate) struct Iter<'a, K, V, P> {
-    page: slice::Iter<'a, (K, V)>,
-    later: slice::Iter<'a, P>,
-}
-
-impl<'a, K, V, P: Page<(K, V)>> Iterator for Iter<'a, K, V, P> {
-    type Item = (&'a K, &'a V);
-
-    fn next(&mut self) -> Option<Self::Item> {
-        loop {
-            if let Some((key, value)) = self.page.next() {
-                return Some((key, value));
-            }
-            self.page = self.later.next()?.borrow().iter();
-        }
-    }
-}
-
-impl<K, V, P> Clone for Iter<'_, K, V, P> {
-    fn clone(&self) -> Self {
-        Self { page: self.page.clone(), later: self.later.clone() }
+impl<K: Ord, V, const N: usize> From<[(K, V); N]> for SortedMap<K, V> {
+    fn from(entries: [(K, V); N]) -> Self {
+        Self::from_iter(entries)
     }
 }
 
@@ -361,6 +334,7 @@ const PAGE: usize = if cfg!(test) { 8 } else { 64 };
 #[cfg(test)]
 mod tests {
     use alloc::collections::BTreeMap;
+    use core::ops::{Bound, RangeBounds};
 
     use proptest::prelude::*;
 
@@ -382,13 +356,16 @@ mod tests {
                         prop_assert_eq!(paged.insert(key, value), plain.insert(key, value));
                     }
                     5..7 if value < 400 => {
-                        *paged.get_or_insert_with(key, || value) += 1;
+                        *paged.entry(key).or_insert(value) += 1;
                         *plain.entry(key).or_insert(value) += 1;
                     }
                     7 if key % 8 == 0 => {
                         let keep = |other: &u8, _: &mut usize| other.abs_diff(key) > 8;
                         paged.retain(keep);
                         plain.retain(keep);
+                    }
+                    7 if key % 8 == 1 => {
+                        prop_assert!(paged.split_off(&key).iter().eq(&plain.split_off(&key)));
                     }
                     7 => prop_assert_eq!(paged.get_mut(&key), plain.get_mut(&key)),
                     _ => prop_assert_eq!(paged.remove(&key), plain.remove(&key)),
@@ -397,13 +374,29 @@ mod tests {
                 prop_assert!(paged.pages.iter().all(|page| (1..=PAGE).contains(&page.len())));
                 let first = paged.first_from(&key).map(|(key, value)| (key, value));
                 prop_assert_eq!(first, plain.range(key..).next());
-                for start in [Bound::Included(&key), Bound::Excluded(&key)] {
-                    let expected = plain.range::<u8, _>((start, Bound::Unbounded));
-                    prop_assert!(paged.iter_from(start).eq(expected));
-                }
             }
             for (paged, plain) in clones {
                 prop_assert!(paged.iter().eq(&plain));
+            }
+        }
+
+        #[test]
+        fn a_range_has_its_keys_from_both_ends(
+            keys in prop::collection::vec(0..100_u8, 0..80),
+            range in any::<(Bound<u8>, Bound<u8>)>(),
+            from_back in any::<u128>(),
+        ) {
+            let range = (range.0.map(|key| key % 101), range.1.map(|key| key % 101));
+            let map = SortedMap::from_iter(keys.iter().map(|key| (*key, ())));
+            let mut expected = (0..100).filter(|key| keys.contains(key) && range.contains(key));
+
+            let mut found = map.range(range).map(|(key, ())| *key);
+            for step in 0..=keys.len() {
+                if from_back & (1 << step) == 0 {
+                    prop_assert_eq!(found.next(), expected.next());
+                } else {
+                    prop_assert_eq!(found.next_back(), expected.next_back());
+                }
             }
         }
     }
