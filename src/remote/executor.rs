@@ -167,7 +167,7 @@ impl RemoteExecutor {
     }
 
     /// Makes the calls and proposes the outcomes that are due, within the step's budget. `may_call`
-    /// is false while this node is halted.
+    /// is false while this node is halted, and before an old group has switched its version.
     #[inline(always)]
     pub(crate) fn advance(
         &mut self,

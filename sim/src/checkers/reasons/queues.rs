@@ -37,8 +37,9 @@ impl Queues {
 
         let is_new = |it: &Input| matches!(it, Input::Receive(_) | Input::Request(..));
         // The calls of a node also wait for its first entry, and for the switch of an old group.
-        let may_end_wait = before.applied.get() == 0 || before.version != after.version;
-        let repeats = may_end_wait || !stays_leader(step) || !step.inputs.iter().all(is_new);
+        let applies_first = before.applied.get() == 0 && after.applied.get() > 0;
+        let ends_wait = applies_first || before.version != after.version;
+        let repeats = ends_wait || !stays_leader(step) || !step.inputs.iter().all(is_new);
         let own = u64::from(repeats) * (old.pending_requests + old.pending_remote_requests);
         let reads = old.pending_reads + own + step.inputs.len() as u64;
 

@@ -229,7 +229,7 @@ impl Contents {
     }
 
     /// Returns what a power cut could have left just before each of its syncs, the latest first: everything but the
-    /// first sector of the appends since the sync before. Leaves out the appends without marks.
+    /// first sector of the appends since the sync before. Leaves out what follows damage.
     pub(super) fn past_power_cuts(&self) -> impl Iterator<Item = Vec<u8>> {
         self.syncs_as_log.windows(2).rev().filter_map(|syncs| {
             let begin = syncs[0];
