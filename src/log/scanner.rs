@@ -281,8 +281,7 @@ mod tests {
             let mut bytes = Vec::new();
             marked_frame(&record, preceding, &mut bytes);
 
-            let hex = Vec::from_iter(bytes[..HEADER].iter().map(|it| alloc::format!("{it:02x}")));
-            assert_eq!((hex.concat().as_str(), bytes.len()), (header, length));
+            assert_eq!((hex::encode(&bytes[..HEADER]).as_str(), bytes.len()), (header, length));
             let read = Frame::read(&bytes, 0);
             assert!(matches!(read, Frame::Complete { record: read, .. } if read == record));
         }

@@ -420,13 +420,7 @@ mod tests {
 
     #[test]
     fn the_disk_format_is_stable() {
-        let hex = |record| {
-            write(1, false, vec![record])
-                .encode()
-                .iter()
-                .map(|byte| alloc::format!("{byte:02x}"))
-                .collect::<alloc::string::String>()
-        };
+        let hex = |record| hex::encode(write(1, false, vec![record]).encode());
         let first = LogSlice::new(EntryId::ZERO, [(Term::new(1), founding())]).unwrap();
         let members = Payload::Members(Box::new(Configuration::from_voters([peer()])));
         let previous = EntryId::new(Index::new(1), Term::new(1));

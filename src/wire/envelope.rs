@@ -541,10 +541,8 @@ mod tests {
             let envelope = envelope(message);
             let bytes = envelope.encode();
             assert_eq!(bytes[0], VERSION);
-            let content = bytes[PREFIX..].iter();
-            let hex: String = content.map(|byte| alloc::format!("{byte:02x}")).collect();
             let expected: String = [header, body].concat().replace(' ', "");
-            assert_eq!(hex, expected, "{envelope}");
+            assert_eq!(hex::encode(&bytes[PREFIX..]), expected, "{envelope}");
             assert_eq!(Envelope::decode(&bytes), Ok(envelope));
         }
     }

@@ -13,9 +13,7 @@ use serde::{Deserialize, Serialize};
 /// Checks the result for CBOR in hexadecimal digits, and that fewer or more bytes are refused.
 #[track_caller]
 fn check<T: Debug + Serialize + DeserializeOwned>(digits: &str, expected: Option<T>) {
-    let digits = digits.replace(' ', "");
-    let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
-    let mut bytes: Vec<u8> = (0..digits.len()).step_by(2).map(byte).collect();
+    let mut bytes = hex::decode(digits.replace(' ', "")).unwrap();
     let decode = <Cbor as Codec<T>>::decode;
 
     // As texts, NaN equals itself, and -0.0 differs from 0.0.

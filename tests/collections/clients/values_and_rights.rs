@@ -85,10 +85,7 @@ fn bytes_of(text: &str) -> Vec<u8> {
     let mut bytes = Vec::new();
     for word in text.split_whitespace() {
         let (digits, count) = word.split_once('*').unwrap_or((word, "1"));
-        let digits = digits.repeat(count.parse().unwrap());
-        for start in (0..digits.len()).step_by(2) {
-            bytes.push(u8::from_str_radix(&digits[start..start + 2], 16).unwrap());
-        }
+        bytes.extend(hex::decode(digits.repeat(count.parse().unwrap())).unwrap());
     }
     bytes
 }

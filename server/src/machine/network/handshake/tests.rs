@@ -11,14 +11,8 @@ use crate::machine::io::{Connection, Output};
 use crate::machine::network::testing::reply;
 use crate::machine::testing::{card, network};
 
-fn hex(frame: &[u8]) -> String {
-    frame.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn bytes_of(hex: &str) -> Vec<u8> {
-    let digits = hex.replace(' ', "");
-    let byte_at = |position| u8::from_str_radix(&digits[position..position + 2], 16);
-    (0..digits.len()).step_by(2).map(|position| byte_at(position).expect("it is a byte")).collect()
+fn bytes_of(digits: &str) -> Vec<u8> {
+    hex::decode(digits.replace(' ', "")).expect("they are hexadecimal")
 }
 
 #[test]
@@ -30,7 +24,7 @@ fn an_introduction_has_the_bytes_in_the_manual() {
     let extension = Extension { profile: Some(Profile::default()), is_probe: false };
     write_frame(&encode(&hello, 0, extension), &mut frame);
     let manual = include_str!("../../../../../docs/protocol.md").replace([' ', '\r', '\n'], "");
-    assert!(manual.contains(&hex(&frame)), "{}", hex(&frame));
+    assert!(manual.contains(&hex::encode(&frame)), "{}", hex::encode(&frame));
 }
 
 #[test]
@@ -120,7 +114,7 @@ fn a_reply_keeps_its_released_bytes() {
     let expected = "68616d6f6b 01 00 07 0161 01 01070161 07 01 01 02 01 0103 04 00 01 0105 00 01 \
         0160 0107 010161 010700 010172 00 010901 00 00";
     let covered = verify(&frame).expect("it is valid").expect("it has a checksum");
-    assert_eq!(hex(covered), expected.replace(' ', ""));
+    assert_eq!(hex::encode(covered), expected.replace(' ', ""));
 }
 
 #[test]
