@@ -123,9 +123,8 @@ impl Transport {
             Some(rustls::Error::AlertReceived(AlertDescription::HandshakeFailure)) => {
                 Cause::Incompatible(NO_CERTIFICATES.into())
             }
-            // A player of release 0.1.2 without TLS closes the connection without a reply.
-            None if error.kind() != ErrorKind::UnexpectedEof => Cause::Unreachable(text),
-            Some(_) | None => Cause::Incompatible(text),
+            Some(_) => Cause::Incompatible(text),
+            None => Cause::Unreachable(text),
         }
     }
 }

@@ -220,8 +220,7 @@ impl Log {
         }
 
         if let Err(error) = files.perform(Operation::Sync(File::Log)).await {
-            // Linux keeps these bytes in its cache, but never writes them. A next process that does
-            // not write them again, such as one of release 0.1.2, would append after a gap.
+            // Linux keeps these bytes in its cache, but never writes them. A reader would take them for stored.
             files.attempt(Operation::Truncate { file: File::Log, length: self.bytes }).await;
             return Err(error);
         }

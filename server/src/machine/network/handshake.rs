@@ -25,8 +25,6 @@ pub const FOR_OPERATORS: &[u8] = b"hamok\x81";
 /// The last bytes of a frame with a checksum. They are found without decoding what may be damaged. No other frame
 /// ends with 0xff, since no text and no number does.
 const CHECKSUM_MARK: &[u8] = b"sum\xff";
-/// The only release before 0.1.6 that sends its number.
-const OLD_RELEASE: &str = "0.1.5";
 /// The reply to the introduction of an old release. That one reports it as another version of the protocol.
 const TO_OLD_RELEASE: &[u8] = b"hamok\x02";
 /// The reply to an operator has the release of each member, and its size is limited.
@@ -144,9 +142,6 @@ pub(super) fn read_welcome(
     let mut card = message.map_err(HandshakeError::Refused)?;
     card.profile = extension.profile.ok_or_else(|| too_old(network))?;
 
-    if card.profile.release.as_ref().is_some_and(|release| release.name == OLD_RELEASE) {
-        return Err(too_old(network));
-    }
     if is_old_player(network, &card, features) && purpose != Purpose::Refusals {
         return Err(HandshakeError::OldPlayer);
     }

@@ -251,13 +251,10 @@ fn an_old_release_of_another_cluster_needs_no_upgrade() {
     assert_eq!(result.err().map(|error| error.reason()), Some(Reason::OtherCluster));
 }
 
+/// A refused member would count as silent, and the group would switch its version for good.
 #[test]
-fn a_reply_of_release_0_1_5_is_refused_and_one_of_0_1_6_is_accepted() {
-    let read = |name: &str| {
-        let mut card = card("b");
-        card.profile.release = Some(Release { name: name.into(), newest_version: 7 });
-        read_welcome(&network("a"), &reply(&card), Purpose::Search)
-    };
-    assert_old(read("0.1.5").err(), UPGRADE);
-    assert!(read("0.1.6").is_ok());
+fn a_member_that_accepts_no_format_version_8_stays_connected() {
+    let mut card = card("b");
+    card.profile.release = Some(Release { name: "0.1.5".into(), newest_version: 7 });
+    assert!(read_welcome(&network("a"), &reply(&card), Purpose::Messages).is_ok());
 }
