@@ -3,9 +3,9 @@
 //! Each server has its snapshot at another index, so a changed rule would make replicas diverge silently.
 //! `tests/released/README.md` describes the recordings.
 
-use hamok::embedding::{Bootstrap, Stored};
+use hamok::embedding::{Bootstrap, Input, Stored};
 use hamok::events::{Diagnostic, Event};
-use hamok::{Config, Map};
+use hamok::{Config, Map, RemoteMap};
 
 use crate::group::{Group, config};
 
@@ -26,10 +26,13 @@ const RECORDINGS: [(&str, u64); 10] = [
     ("has_one_share", 0xa6d7_e66d_7a79_ffff),
 ];
 
+fn read(path: &str) -> Vec<u8> {
+    std::fs::read(format!("{}/tests/released/{path}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
 /// Starts the only server of a recording, and returns the sum of its digests.
 fn replay(name: &str) -> u64 {
-    let path = format!("{}/tests/released/rules/{name}.log", env!("CARGO_MANIFEST_DIR"));
-    let file = std::fs::read(path).unwrap();
+    let file = read(&format!("rules/{name}.log"));
     let last = Stored::decode(&file).unwrap().last();
 
     let mut group = Group::empty(0);
@@ -62,4 +65,25 @@ fn each_recorded_log_leads_to_the_states_that_it_had() {
         }
     }
     assert!(changed.is_empty(), "{changed:#?}");
+}
+
+/// The outcome of the change is a command, at which an older member would halt.
+#[test]
+fn a_change_that_waited_for_its_store_runs_after_the_switch_and_not_before() {
+    const WAITING: RemoteMap<u8, u8> = RemoteMap::new("waiting");
+
+    let mut group = Group::empty(0);
+    group.files.insert(1, read("format-7/waiting.log"));
+    group.stalled = Some((1, None));
+    group.start(config(1, Bootstrap::Found));
+
+    while group.status(1).version < Config::LATEST_VERSION {
+        assert!(group.store.executed.is_empty(), "it has run before the switch");
+        group.run_until(|group| matches!(group.stalled, Some((_, Some(_)))));
+        let write = group.stalled.replace((1, None)).unwrap().1.unwrap();
+        group.step(1, [Input::Persisted(write)]);
+    }
+
+    group.stalled = None;
+    assert_eq!(group.call(1, WAITING.set(1, 8)), Ok(Some(7)));
 }

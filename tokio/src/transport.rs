@@ -1,6 +1,6 @@
 //! Opens the connections between nodes, with their encryption, and explains why one has failed.
 
-use std::io::{self, ErrorKind};
+use std::io;
 use std::net::SocketAddr;
 
 use hamok_server::{Cause, LobbyKey};
@@ -76,7 +76,7 @@ impl Transport {
         // The system then closes the connection if its packets are lost for that long. Some sandboxes lack the option.
         #[cfg(target_os = "linux")]
         let _ = socket2::SockRef::from(&stream)
-            .set_tcp_user_timeout(Some(hamok_server::os::LOSS_TIMEOUT));
+            .set_tcp_user_timeout(Some(hamok_server::internal::LOSS_TIMEOUT));
 
         let failed = |error| self.cause_in_tls(&error);
         let stream: Box<dyn Duplex> = match &self.encryption {
