@@ -15,7 +15,6 @@ pub use crate::commands::{
     RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, RemoteRow, RemoteVerdict, StoreError,
 };
 pub use crate::remote::{
-    MemoryStore, PLAIN_STORE_WARNING, PlainError, PlainPage, PlainStore, StagedChanges,
-    StagedEntries,
+    MemoryStore, PlainError, PlainPage, PlainStore, StagedChanges, StagedEntries,
 };
 pub use crate::types::RemoteCallId;

@@ -11,7 +11,8 @@ use hamok::operating::GroupId;
 use hamok::{Cbor, Config, Node, NodeId};
 use hamok_server::Invitation;
 use hamok_server::internal::http::Request;
-use hamok_tokio::admin::{Restoration, decode_status, inspect_stream, reencode_request};
+use hamok_tokio::admin::{Restoration, inspect_stream};
+use hamok_tokio::internal::{decode_status, reencode_request};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 

@@ -168,6 +168,9 @@ pub use crate::settings::Settings;
 pub mod internal {
     pub use crate::limits::Limits;
     pub use crate::log_file::LogFile;
+    pub use crate::machine::trace::{NodeStart, NodeStep, Trace};
+    #[cfg(feature = "os")]
+    pub use crate::os::socket::LOSS_TIMEOUT;
 
     pub mod guest {
         pub use crate::guest::*;

@@ -129,6 +129,7 @@ mod manual {}
 #[doc(hidden)]
 pub mod internal {
     pub use crate::observation::replaceable;
+    pub use crate::reports::lines::shell_word;
 
     pub mod deployments {
         pub use crate::deployments::*;

@@ -10,14 +10,14 @@
 // `client/` and `gateway/` are the two machines, and `rights/` has what a limited client may do. Both machines use
 // the numbers in `ids.rs` and `limits.rs`, and send large frames with `pieces.rs`.
 
-mod client;
+pub(crate) mod client;
 mod gateway;
 mod ids;
 mod limits;
 mod pieces;
 mod rights;
 
-pub use self::client::{Client, ClientInput, ClientOutput, Coverage};
+pub use self::client::{Client, ClientInput, ClientOutput};
 pub use self::gateway::{
     Gateway, GatewayInput, GatewayOutput, GatewaySettings, GatewayStatus, Notice, ReadLimit,
 };

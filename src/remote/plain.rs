@@ -118,7 +118,6 @@ pub enum PlainError {
 }
 
 /// What an adapter logs once if it has a plain store.
-#[doc(hidden)]
 pub const PLAIN_STORE_WARNING: &str = "this plain store has no transactions: after a change of the leader or a lost \
     response, a change may run twice, and a late write may overwrite an acknowledged one";
 

@@ -193,3 +193,9 @@ pub use crate::tls::clients::PortCertificate;
 pub use crate::tls::{Tls, TlsError};
 #[cfg(feature = "clients")]
 pub use hamok::clients::{AtMost, ClientEvent, Rights};
+
+/// What only the fuzz targets of hamok need. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::admin::protocol::{decode_status, reencode_request};
+}

@@ -1,8 +1,9 @@
 //! Passes the events of a node to the streams that they concern.
 
 use hamok::JobId;
-use hamok::clients::{ClientEvent, Coverage, Goodbye};
+use hamok::clients::{ClientEvent, Goodbye};
 use hamok::events::{Change, Emission, Event};
+use hamok::internal::Coverage;
 use hamok::internal::{KeySpan, SortedSet};
 
 use super::feed::{Capacity, Feed, Gap};

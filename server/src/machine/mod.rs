@@ -150,10 +150,9 @@ pub(crate) mod survey_problem;
 pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
-mod trace;
+pub(crate) mod trace;
 mod unsent;
 
 pub use self::bare::Machine;
 pub use self::io::{Input, LobbyCall, Output, Rejection};
-#[doc(hidden)]
-pub use self::trace::{NodeStart, NodeStep, Trace};
+pub(crate) use self::trace::Trace;

@@ -21,7 +21,7 @@ mod log_file;
 mod names;
 #[cfg(target_os = "linux")]
 mod reserve;
-mod socket;
+pub(crate) mod socket;
 mod sync;
 #[cfg(test)]
 mod tests;
@@ -35,8 +35,6 @@ pub use self::clock::{now, slept};
 pub use self::disk::Disk;
 pub use self::files::{sync_folder, sync_parents};
 pub use self::names::{folder_name, rename, retry_while_held};
-#[doc(hidden)]
-pub use self::socket::LOSS_TIMEOUT;
 pub use self::socket::{Socket, resolve};
 pub use self::sync::sync_file;
 pub use crate::log_file::LogFile;

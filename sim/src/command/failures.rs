@@ -5,7 +5,7 @@ use std::path::Path;
 
 use hamok_sim::history::History;
 use hamok_sim::internal::deployments;
-use hamok_sim::reports::shell_word;
+use hamok_sim::internal::shell_word;
 use hamok_sim::searches::{Plan, Schedule, Shrunk, shrink};
 use hamok_sim::{Report, Simulation};
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{self, Path};
 
 use hamok_sim::Report;
-use hamok_sim::reports::shell_word;
+use hamok_sim::internal::shell_word;
 use hamok_sim::searches::Schedule;
 
 use super::arguments::{ReplayArguments, RunOutputArguments, ShrinkArguments, ShrinkingArguments};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use hamok::clients::GatewayOutput;
 use hamok::events::{Diagnostic, Event};
 use hamok::operating::Role;
-use hamok_server::machine::{NodeStart, NodeStep, Trace};
+use hamok_server::internal::{NodeStart, NodeStep, Trace};
 use hamok_server::{Connection, Error, Handle, Input, Level, Lookup, Output};
 
 use super::contract::CONTRACT;

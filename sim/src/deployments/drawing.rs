@@ -6,7 +6,7 @@ use hamok::NodeId;
 use hamok::embedding::{Input, Output, Write};
 use hamok::events::Event;
 use hamok::internal::SortedMap;
-use hamok_server::machine::{NodeStart, NodeStep};
+use hamok_server::internal::{NodeStart, NodeStep};
 
 use super::pid::Pid;
 use crate::history::HistoryEvent;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hamok::operating::ProblemKind;
-use hamok_server::machine::Trace;
+use hamok_server::internal::Trace;
 use hamok_server::{Bytes, Level, Output};
 
 use super::pid::Pid;

@@ -9,7 +9,7 @@ mod details;
 mod exploration;
 mod human;
 mod json;
-mod lines;
+pub(crate) mod lines;
 mod overview;
 mod picture;
 mod result;
@@ -17,9 +17,7 @@ mod timing;
 
 pub use exploration::ExplorationResult;
 pub(crate) use human::test_failure;
-#[doc(hidden)]
-pub use lines::shell_word;
-pub(crate) use lines::{counted, labelled};
+pub(crate) use lines::{counted, labelled, shell_word};
 pub(crate) use overview::outcomes;
 pub use picture::Picture;
 pub use result::{Format, RunResult, Style, SwarmResult};

@@ -39,7 +39,7 @@ mod error;
 mod folder;
 mod inspection;
 mod local;
-mod protocol;
+pub(crate) mod protocol;
 mod recovery;
 mod restoration;
 pub(crate) mod server;
@@ -53,8 +53,6 @@ pub use self::error::{AdminError, FileFault, Rejection};
 pub use self::folder::NewGroup;
 pub use self::inspection::{Inspection, inspect, inspect_stream};
 pub use self::local::{Admin, MemberAction};
-#[doc(hidden)]
-pub use self::protocol::{decode_status, reencode_request};
 pub use self::recovery::{Loss, Recovery, Survivor};
 pub use self::restoration::Restoration;
 pub use hamok_server::Release;

@@ -66,7 +66,7 @@ impl<S> Plain<S> {
 
 impl<S: PlainStore + Send + Sync + 'static> RemoteStore for Plain<S> {
     async fn perform(&self, call: &RemoteCall) -> RemoteResult {
-        self.warning.call_once(|| tracing::warn!("{}", hamok::stores::PLAIN_STORE_WARNING));
+        self.warning.call_once(|| tracing::warn!("{}", hamok::internal::PLAIN_STORE_WARNING));
         let result = call.run_on(&self.store).await;
         if let RemoteResult::Unavailable(error) | RemoteResult::Unreadable(error) = &result {
             let error = error.without_secrets();

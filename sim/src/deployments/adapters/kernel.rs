@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use hamok::embedding::{Input, Request, RequestId};
 use hamok::{Config, Node};
-use hamok_server::machine::{NodeStart, NodeStep, Trace};
+use hamok_server::internal::{NodeStart, NodeStep, Trace};
 
 use super::judge::ledger::Ledger;
 use super::judge::observer::{Observer, Surroundings};

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hamok::operating::{Membership, Role, Status};
-use hamok_server::machine::Trace;
+use hamok_server::internal::Trace;
 
 use super::adapter::{Adapter, FOLDER, Launch, address_of};
 use super::judge::ledger::{Ledger, Load};

@@ -7,7 +7,7 @@ use hamok::internal::SortedMap;
 use hamok::operating::EntryId;
 use hamok::stores::{RemoteCall, RemoteResult};
 use hamok::{NodeId, Ticks};
-use hamok_server::machine::{NodeStart, NodeStep};
+use hamok_server::internal::{NodeStart, NodeStep};
 
 use super::durability::{contains, last_required};
 use super::lateness::Lateness;

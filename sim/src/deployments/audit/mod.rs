@@ -23,7 +23,7 @@ use hamok::embedding::{Envelope, Identity, Input};
 use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::GroupId;
 use hamok::stores::{RemoteCall, RemoteResult};
-use hamok_server::machine::{NodeStart, NodeStep, Trace};
+use hamok_server::internal::{NodeStart, NodeStep, Trace};
 
 use self::group::Group;
 use super::pid::Pid;

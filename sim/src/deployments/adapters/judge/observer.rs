@@ -7,7 +7,7 @@ use std::time::Duration;
 use hamok::embedding::{Envelope, Input, Output, Reply, Request, RequestId};
 use hamok::operating::Status;
 use hamok::{Config, Failure, Node, Ticks};
-use hamok_server::machine::{NodeStart, NodeStep};
+use hamok_server::internal::{NodeStart, NodeStep};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::ledger::Ledger;

@@ -5,7 +5,7 @@ use std::panic::Location;
 
 use hamok::embedding::{ConfigError, Input, Output, Peer, RestoreError, Stored};
 use hamok::{Config, NodeId, Ticks};
-use hamok_server::machine::{NodeStart, NodeStep};
+use hamok_server::internal::{NodeStart, NodeStep};
 
 use crate::deployments::adapters::kernel::{if_running, with_kernel};
 use crate::deployments::adapters::system::Line;

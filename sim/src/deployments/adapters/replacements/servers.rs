@@ -9,7 +9,8 @@ use std::time::Duration;
 use hamok::embedding::{Reply, RequestId};
 use hamok::{Failure, NotExecuted};
 use hamok_server::health::{Certificate, DiskSpace};
-use hamok_server::machine::{self, Trace};
+use hamok_server::internal::Trace;
+use hamok_server::machine;
 use hamok_server::{Error, Handle, Input, Invitation, Output, Pending, Platform, Settings};
 
 use crate::deployments::adapters::kernel::with_kernel;
