@@ -148,9 +148,9 @@ extern crate std as planting;
 /// Whether a planted bug is selected. `HAMOK_PLANTED` selects one for the whole process. With the value `reached`,
 /// the process instead prints the bugs whose code it runs.
 pub fn planted(bug: &'static str) -> bool {
-    use planting::{collections::SortedSet, string::String, sync::Mutex, sync::OnceLock};
+    use planting::{collections::BTreeSet, string::String, sync::Mutex, sync::OnceLock};
     static SELECTED: OnceLock<String> = OnceLock::new();
-    static REACHED: Mutex<SortedSet<&str>> = Mutex::new(SortedSet::new());
+    static REACHED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
 
     let selected = SELECTED.get_or_init(|| planting::env::var("HAMOK_PLANTED").unwrap_or_default());
     if selected == "reached" && REACHED.lock().unwrap().insert(bug) {
