@@ -16,7 +16,7 @@
 //! - **Readers and snapshots need an earlier state.** A clone of an `IndexMap` copies all entries. Clones of the tables
 //!   share their pages, and a snapshot saves only the entries that change meanwhile.
 //!
-//! For its internal data, the core uses `SortedMap` (`src/types/sorted_map.rs`). It has dozens of such maps, and each
+//! For its internal data, the core uses `SortedMap` (`src/types/sorted_map/`). It has dozens of such maps, and each
 //! `BTreeMap` would compile to several times as much code. The standard `HashMap` is ruled out, since its order differs
 //! from run to run.
 //!
