@@ -107,9 +107,16 @@ function textOf(config: TlsConfig, name: Name): string {
 
   const encoding = ENCODINGS_BY_MARK[bytes.toString('hex', 0, 2)] ?? 'utf-8';
   const text = new TextDecoder(encoding).decode(bytes).replace(MARKS, '');
+  const control = text.search(CONTROL);
+  if (control >= 0) {
+    throw refusal(name, `line ${lineAt(text, control)} has a control character; ${BINARY}`);
+  }
+
   // If a file in UTF-8 is appended to one in UTF-16, its certificates would look like a Chinese comment.
-  const isMixed = encoding !== 'utf-8' && /\P{ASCII}/u.test(text);
-  if (isMixed || BINARY.test(text)) throw refusal(name, NO_TEXT);
+  const other = text.search(/\P{ASCII}/u);
+  if (encoding !== 'utf-8' && other >= 0) {
+    throw refusal(name, `it is UTF-16, and line ${lineAt(text, other)} ${NOT_ASCII}`);
+  }
   return text;
 }
 
@@ -144,7 +151,7 @@ const PART_OF_BLOCK = /-----(BEGIN|END)|BEGIN CERTIFICATE|(?<!\S)MI[A-Za-z\d+/=]
 const ENCODINGS_BY_MARK: Record<string, string> = { fffe: 'utf-16le', feff: 'utf-16be' };
 /** What joined files contain between their blocks: a byte order mark, and the end of a file from `copy`. */
 const MARKS = /[\ufeff\x1a]/g;
-const BINARY = /[\0-\x08\x0e-\x1f\x7f]/;
+const CONTROL = /[\0-\x08\x0e-\x1f\x7f]/;
 
 const ENCRYPTED = 'the key is encrypted; decrypt it with `openssl pkey -in FILE -out NEW`';
 /** What a text contains after a common mistake, and the reason for its refusal. */
@@ -152,8 +159,9 @@ const MISTAKES: [string, string][] = [
   ['\\n-----END ', 'its line ends were replaced by `\\n`; restore them'],
   ['Proc-Type: 4,ENCRYPTED', ENCRYPTED],
 ];
-const NO_TEXT =
-  'it is not text in UTF-8; save it in that encoding, or convert DER or PKCS #12 with ' +
+const NOT_ASCII = 'is not ASCII; save it in UTF-8, before you join it with other files';
+const BINARY =
+  'remove it, save the file in UTF-8, or convert DER or PKCS #12 with ' +
   '`openssl x509 -inform der`, `openssl pkey -inform der` or `openssl pkcs12 -nodes`';
 const SWAPPED = 'the PEM text is of another kind; check that certificate and key are not swapped';
 const OTHER_BLOCKS: [RegExp, string][] = [

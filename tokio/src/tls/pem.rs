@@ -105,9 +105,17 @@ fn blocks(bytes: &[u8]) -> Result<Vec<Block>, String> {
 fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
     let (text, encoding, _) = UTF_8.decode(bytes);
     let is_binary = |it: char| it.is_ascii_control() && !it.is_whitespace() && !MARKS.contains(&it);
+    if let Some(at) = text.find(is_binary) {
+        return Err(format!("line {} has a control character; {BINARY}", line_at(&text, at)));
+    }
+
     // If a file in UTF-8 is appended to one in UTF-16, its certificates would look like a Chinese comment.
-    let is_mixed = encoding != UTF_8 && !text.replace(MARKS, "").is_ascii();
-    if is_mixed || text.contains(is_binary) { Err(NO_TEXT.to_owned()) } else { Ok(text) }
+    if encoding != UTF_8
+        && let Some(at) = text.find(|it: char| !it.is_ascii() && !MARKS.contains(&it))
+    {
+        return Err(format!("it is UTF-16, and line {} {NOT_ASCII}", line_at(&text, at)));
+    }
+    Ok(text)
 }
 
 /// Refuses the text between two blocks if it contains a part of a further one.
@@ -155,7 +163,8 @@ const MISTAKES: [(&str, &str); 2] =
     [("\\n-----END ", ESCAPED), ("Proc-Type: 4,ENCRYPTED", ENCRYPTED)];
 const ESCAPED: &str = "its line ends were replaced by `\\n`; restore them";
 const ENCRYPTED: &str = "the key is encrypted; decrypt it with `openssl pkey -in FILE -out NEW`";
-const NO_TEXT: &str = "it is not text in UTF-8; save it in that encoding, or convert DER or PKCS #12 with \
+const NOT_ASCII: &str = "is not ASCII; save it in UTF-8, before you join it with other files";
+const BINARY: &str = "remove it, save the file in UTF-8, or convert DER or PKCS #12 with \
     `openssl x509 -inform der`, `openssl pkey -inform der` or `openssl pkcs12 -nodes`";
 const EMPTY: &str = "it is empty; check the step that writes it";
 const BASE64: &str = "the whole PEM text is encoded in base64; decode it with `base64 -d`";
