@@ -67,7 +67,13 @@ pub enum Error {
 impl Error {
     /// Returns the error for a log from which no node can be restored.
     pub(crate) fn of_log(path: PathBuf, error: RestoreError) -> Self {
-        if is_damage(error) { Self::Damaged { path, error } } else { Self::Restore { path, error } }
+        if let RestoreError::Config(error) = error {
+            Self::Config(error)
+        } else if is_damage(error) {
+            Self::Damaged { path, error }
+        } else {
+            Self::Restore { path, error }
+        }
     }
 }
 
@@ -127,6 +133,13 @@ fn is_damage(error: RestoreError) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_wrong_setting_is_no_error_of_the_log() {
+        let error = ConfigError::VersionTooOld { oldest: 8 };
+        let text = Error::of_log("data/log".into(), RestoreError::Config(error)).to_string();
+        assert_eq!(text, error.to_string());
+    }
 
     #[test]
     fn an_error_names_its_values() {

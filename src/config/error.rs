@@ -107,7 +107,8 @@ impl fmt::Display for ConfigError {
             }
             Self::VersionTooOld { oldest } => write!(
                 f,
-                "newest_version must be at least {oldest}; remove the setting, and older data switches to that version"
+                "newest_version must be at least {oldest}; remove the setting, and older data switches to that version; \
+                 to avoid downtime, remove it on all servers before you upgrade them"
             ),
             Self::TooFewSessions => f.write_str("sessions.max_sessions must be at least 2"),
             Self::MessageTooLarge { limit } => {
