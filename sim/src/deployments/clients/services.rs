@@ -55,9 +55,9 @@ pub(super) async fn ask(mut actor: Actor, pusher: Pusher) {
             [JobFailure::TimedOut, JobFailure::ProcessEnded].map(|failure| failure.to_string());
         let is_right = match result.clone() {
             Ok(text) => Ok(text) == result_for(number),
-            // The error of a worker is only for its log.
             Err(AskError::Failed(reason)) => {
-                of_group.contains(&reason) || result_for(number).is_err_and(|it| it != reason)
+                let is_possible = |error| error != reason || reports_reason(number);
+                of_group.contains(&reason) || result_for(number).is_err_and(is_possible)
             }
             // A member can stop, or be removed.
             Err(AskError::Read(..)) => is_member,
@@ -104,7 +104,14 @@ pub(super) async fn answer(mut actor: Actor) {
             let (number, expected) = &job.value;
             actor.require(job.pusher == *expected, ANSWERED, format_args!("it gets {job:?}"));
             actor.node.sleep(Duration::from_millis(1 << (number % 11))).await;
-            result_for(*number)
+
+            let result = result_for(*number);
+            if let Err(reason) = &result
+                && reports_reason(*number)
+            {
+                drop(actor.node.retry(ORDERS.jobs().retry(job.receipt, Ticks::ZERO, reason)).await);
+            }
+            result
         };
         // The worker of a member ends while that member is outside the group.
         drop(
@@ -134,4 +141,9 @@ pub(super) async fn pry(mut actor: Actor) {
 fn result_for(number: u64) -> Result<String, String> {
     let text = format!("{number} {SECRET}");
     if number.is_multiple_of(4) { Err(text) } else { Ok(text) }
+}
+
+/// Whether the worker ends a failed attempt itself, with its reason. An error that it only returns is for its log.
+fn reports_reason(number: u64) -> bool {
+    number.is_multiple_of(8)
 }
