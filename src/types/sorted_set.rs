@@ -10,7 +10,8 @@ use core::ops::RangeBounds;
 use serde::ser::SerializeSeq;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::sorted_map::{Iter, SortedMap};
+use super::sorted_map::SortedMap;
+use super::sorted_map::iter::Iter;
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct SortedSet<K>(SortedMap<K, ()>);

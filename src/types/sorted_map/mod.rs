@@ -7,7 +7,7 @@
 #![expect(missing_docs, reason = "the methods act like those of `BTreeMap`")]
 
 mod entry;
-mod iter;
+pub(super) mod iter;
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -16,8 +16,6 @@ use core::hash::{Hash, Hasher};
 use core::marker::PhantomData;
 use core::ops::Index;
 use core::{fmt, mem};
-
-pub(super) use self::iter::Iter;
 
 /// An ordered map. A search takes O(log n). A change also moves the entries of one page, and the
 /// list of pages if a page is added or removed.

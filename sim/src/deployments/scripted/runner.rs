@@ -1,10 +1,10 @@
 //! Declares scripts as tests, and runs each with several seeds.
 
+use std::fmt::Display;
 use std::ops::Range;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::deployments::expectation::Checked;
 use crate::setup::{Draws, Rng, Stream};
 use crate::world::catch_panic;
 
@@ -55,7 +55,7 @@ impl Ending for () {
     fn judge(self) {}
 }
 
-impl Ending for Checked {
+impl<E: Display> Ending for Result<(), E> {
     fn judge(self) {
         if let Err(error) = self {
             panic!("{error}");
@@ -117,6 +117,6 @@ fn a_failure_names_the_seed_that_repeats_it() {
 
 #[test]
 fn a_returned_error_is_a_failure() {
-    let script = |_: &mut Rng| -> Checked { Err("it differs".into()) };
+    let script = |_: &mut Rng| Err("it differs");
     assert!(try_seeds("a", 0..1, script).is_err_and(|text| text.contains("it differs")));
 }
