@@ -399,6 +399,14 @@ mod tests {
         }
     }
 
+    #[test]
+    fn another_target_of_a_name_does_not_hide_an_old_server() {
+        let (mut round, _) = begin(1);
+        round.on_failure("host0".into(), &HandshakeError::OldServer);
+        round.on_failure("host0".into(), &HandshakeError::NotOpened);
+        assert!(round.survey.reason("host0") == Some(Reason::OldRelease));
+    }
+
     fn survey(adapter: &mut Adapter, seeds: &str) {
         let addresses = seeds.chars().map(String::from).collect();
         let seeds = Seeds { addresses, max_servers: None, is_forwarded: true };
