@@ -13,7 +13,7 @@ use crate::deployments::scripted::runner::tests;
 use crate::setup::Rng;
 
 tests! {
-    seeds: 8;
+    seeds: 100;
     results_wait_for_room,
     only_untouched_requests_expire,
 }

@@ -16,7 +16,7 @@ use crate::deployments::scripted::runner::tests;
 use crate::setup::{Rng, request_of};
 
 tests! {
-    seeds: 8;
+    seeds: 100;
     the_kind_of_an_error_decides,
 }
 
