@@ -57,7 +57,10 @@ impl Raft {
         }
         let role = match &self.role {
             Role::Leader(leader) if leader.may_begin_request(&self.core) => self.core.clock.now,
-            Role::Leader(leader) => leader.next_tick().min(leader.next_free_seat(&self.core)),
+            Role::Leader(leader) => leader
+                .next_tick()
+                .min(leader.next_free_seat(&self.core))
+                .min(leader.next_chance_to_switch(&self.core)),
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_)
                 if self.expects_no_leader() =>
             {

@@ -2,7 +2,7 @@
 
 use hamok::embedding::{Bootstrap, ConfigError, Priority, Request};
 use hamok::operating::{MemberChange, ProblemKind, change_members, transfer_leadership};
-use hamok::{Config, Failure, Map, Node, NodeId, NotExecuted};
+use hamok::{Config, Failure, Map, Node, NodeId, NotExecuted, Ticks};
 
 use crate::group::{Group, config};
 
@@ -148,6 +148,34 @@ fn an_upgraded_leader_does_not_hand_over_to_an_older_voter_that_would_hand_back(
     let term = group.status(2).term;
     group.run(200);
     assert_eq!(group.status(2).term, term);
+}
+
+#[test]
+fn idle_ticks_announce_the_switch_that_follows_the_silence_of_a_member() {
+    for ticks_until_kill in 0..10 {
+        let mut group = old_group();
+        upgrade(&mut group, 3, |config| {
+            accept_only_version_1(config);
+            config.priority = Priority::Low;
+        });
+        for id in [1, 2] {
+            upgrade(&mut group, id, |config| config.heartbeat_interval = Ticks::new(5));
+            group.run(100);
+        }
+        group.run(ticks_until_kill);
+        group.kill(3);
+
+        let leader = group.leader();
+        let mut announced = Ticks::FOREVER;
+        group.run_until(|group| {
+            let has_switched = group.status(leader).configuration.version() == 8;
+            if !has_switched {
+                announced = group.node(leader).idle_ticks();
+            }
+            has_switched
+        });
+        assert_eq!(announced, Ticks::new(1), "after {ticks_until_kill} ticks");
+    }
 }
 
 #[test]

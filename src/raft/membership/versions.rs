@@ -37,6 +37,18 @@ impl Leader {
         (raised != current).then(|| configuration.with_versions(raised))
     }
 
+    /// Returns when the next member will count as silent, if that may permit the step to [`OLDEST_RUNNING_VERSION`].
+    #[inline]
+    pub(in crate::raft) fn next_chance_to_switch(&self, core: &Core) -> u64 {
+        if core.configurations.configuration().version() >= OLDEST_RUNNING_VERSION {
+            return u64::MAX;
+        }
+
+        let timeout = core.config.election_timeout.get();
+        let silences = self.progress.values().map(|it| it.last_reply_at.saturating_add(timeout));
+        silences.filter(|at| *at > core.clock.now).min().unwrap_or(u64::MAX)
+    }
+
     /// Returns a voter that keeps the group from its step to [`OLDEST_RUNNING_VERSION`], and that can lead at once.
     ///
     /// That voter should lead. Until the step, this node calls no external store and ends no silent owner. So as the
