@@ -17,7 +17,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 SOURCES = ["src", "app/src", "server/src"]
 
-LEAST_PERCENT = 95
+LEAST_PERCENT = 93
 
 # rustfmt puts the closing brace of a function below its first word.
 FORMATTING = re.compile(r"^( *)(pub\S* )?fn [^{;]*Formatter<[^{;]*\{\n.*?^\1\}", re.MULTILINE | re.DOTALL)

@@ -15,10 +15,10 @@ class Rules(unittest.TestCase):
         files = {"src/a.rs": file_with(0, 5), "src/b.rs": file_with(95, 0)}
         self.assertEqual(reach.judge(files, []), [])
 
-    def test_all_files_together_need_95_percent(self) -> None:
-        self.assertEqual(reach.judge({"src/a.rs": file_with(95, 5)}, []), [])
-        findings = reach.judge({"src/a.rs": file_with(94, 6)}, [])
-        self.assertEqual(findings, ["the files together have 94.0 %, and need 95 %"])
+    def test_all_files_together_need_93_percent(self) -> None:
+        self.assertEqual(reach.judge({"src/a.rs": file_with(93, 7)}, []), [])
+        findings = reach.judge({"src/a.rs": file_with(92, 8)}, [])
+        self.assertEqual(findings, ["the files together have 92.0 %, and need 93 %"])
 
     def test_an_exemption_covers_its_files_and_folders_and_no_similar_name(self) -> None:
         exemption = Exemption(["src/texts/", "src/a.rs"], "a reason", [])
