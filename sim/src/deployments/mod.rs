@@ -19,7 +19,7 @@
 //! | `store.rs`, `failing_store.rs` | the external store, and what must hold while it fails |
 //! | `causes.rs` | what explains a problem that a server logs |
 //! | `clients/`, `fleet_plan.rs` | the profiles `clients` and `rights`: a deployment whose servers have clients |
-//! | `neighbours/` | a small group in which the fault of one user never ends, or its waiters give up |
+//! | `neighbours/` | a small group in which the fault of one user never ends |
 //! | `operations/`, `expectation.rs` | faults beside other hosts than a server; how small programs compare their results |
 //! | `evenings/` | the profile `evenings`: players in homes, over several matches |
 //! | `programs/`, `port.rs` | the functions of a user's application, and the port for its clients |

@@ -64,9 +64,6 @@ impl Deployment<'_> {
         if self.rng.chance(200_000) {
             neighbours::run(self.world, &mut self.rng, &[User::Member]);
         }
-        if self.rng.chance(300_000) {
-            neighbours::run_crowds(self.world, &mut self.rng, &[User::Member]);
-        }
         if self.rng.chance(500_000) {
             run_contest(self.world, &mut self.rng);
         }

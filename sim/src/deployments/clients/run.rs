@@ -64,13 +64,6 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
     if deployment.rng.chance(300_000) {
         neighbours::run(deployment.world, &mut deployment.rng, &[User::Limited, User::Trusted]);
     }
-    if deployment.rng.chance(600_000) {
-        neighbours::run_crowds(
-            deployment.world,
-            &mut deployment.rng,
-            &[User::Limited, User::Trusted],
-        );
-    }
     if deployment.rng.chance(500_000) {
         let users = [User::Limited, User::Trusted, User::Trusted, User::Member];
         neighbours::run_ordinary_day(deployment.world, &mut deployment.rng, &users);

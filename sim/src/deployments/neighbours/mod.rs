@@ -8,8 +8,6 @@
 //! | `group/` | the members and clients, and what they cost |
 //! | `tasks.rs`, `unruly.rs` | the workers and the other users; the unruly user |
 //! | `rules.rs`, `rest.rs` | the rules, and those that are judged when only waiting remains |
-//! | `hoarding.rs` | a limited user who leaves results in many services |
-//! | `crowd.rs`, `lines.rs`, `repeats.rs` | waiters that give up, what they wait for, and updates that change nothing |
 //! | `restarts.rs`, `outage.rs` | consumers that stop; calls beside a store that stays down |
 //! | `errands.rs`, `errand_list.rs` | small programs of one user, each with a model of its results |
 //! | `waits.rs`, `results.rs` | errands with lost connections: lone waiters and withdrawn requests; lost replies |
@@ -17,14 +15,10 @@
 //! | `scripted/` | tests without faults, in such a group |
 
 mod admission;
-mod crowd;
 mod errand_list;
 mod errands;
 mod group;
-mod hoarding;
-mod lines;
 mod outage;
-mod repeats;
 mod rest;
 mod restarts;
 mod results;
@@ -57,19 +51,7 @@ use crate::setup::Rng;
 
 /// Draws a situation whose unruly user is of one of these kinds, and judges it.
 pub(super) fn run(world: &mut World, rng: &mut Rng, users: &[User]) {
-    let (_, mut violations) = play(Plan::draw(rng, users));
-    if users.contains(&User::Limited) {
-        violations.extend(hoarding::play(rng));
-    }
-
-    for violation in violations {
-        world.judge(Err(violation));
-    }
-}
-
-/// Fills each line of waiters with the calls of one user, and checks that the patient ones get their turn.
-pub(super) fn run_crowds(world: &mut World, rng: &mut Rng, users: &[User]) {
-    let (_, violations) = crowd::play(Plan::draw(rng, users), rng);
+    let (_, violations) = play(Plan::draw(rng, users));
     for violation in violations {
         world.judge(Err(violation));
     }

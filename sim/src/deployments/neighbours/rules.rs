@@ -17,11 +17,13 @@ pub(super) const CHEAP: Invariant = Invariant::new(
     "few results wait, and work and log bytes do not grow with the number or size of what waits",
 );
 
+#[cfg(test)]
 pub(super) const TURNS: Invariant = Invariant::new(
     "FU",
     "waiters get their turn although others give up, and those leave nothing behind",
 );
 
+#[cfg(test)]
 pub(super) const KEPT: Invariant = Invariant::new(
     "FU",
     "each update of a batch sees the earlier ones, and the store has their result",

@@ -5,10 +5,16 @@
 //! | `streams.rs`, `handles.rs` | streams; other ways to make a call |
 //! | `further_calls.rs`, `comparisons.rs` | updates with further calls; values of an earlier version |
 //! | `untrusted.rs` | the values that a limited client may store |
+//! | `hoarding.rs` | a limited user who leaves results in many services |
+//! | `crowd.rs`, `lines.rs`, `repeats.rs` | waiters that give up, what they wait for, and updates that change nothing |
 
 mod comparisons;
+mod crowd;
 mod further_calls;
 mod handles;
+mod hoarding;
+mod lines;
+mod repeats;
 mod streams;
 mod untrusted;
 

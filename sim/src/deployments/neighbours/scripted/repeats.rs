@@ -11,10 +11,10 @@ use hamok::{Failure, Map, Record};
 use hamok_app::AppNode;
 use serde::{Deserialize, Serialize};
 
-use super::group::{Group, Process};
-use super::rules::KEPT;
-use super::scene::{Scene, User};
-use super::tasks::BOUND;
+use crate::deployments::neighbours::group::{Group, Process};
+use crate::deployments::neighbours::rules::KEPT;
+use crate::deployments::neighbours::scene::{Scene, User};
+use crate::deployments::neighbours::tasks::BOUND;
 use crate::setup::Rng;
 
 pub(super) const SWITCHES: Map<u8, Lamp> = Map::new("switches");

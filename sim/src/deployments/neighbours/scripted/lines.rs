@@ -12,8 +12,8 @@ use hamok::{Failure, Jobs, Lock, Map, Queue, Service, Ticks};
 use hamok_app::{AppNode, Job, RequestError};
 
 use super::repeats::SWITCHES;
-use super::rules::TURNS;
-use super::scene::{Plan, Scene};
+use crate::deployments::neighbours::rules::TURNS;
+use crate::deployments::neighbours::scene::{Plan, Scene};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Line {

@@ -7,16 +7,29 @@ use std::time::Duration;
 use hamok::clients::Rights;
 use hamok_app::AppNode;
 
-use super::group::{Group, Process};
 use super::lines::{self, Crowd, HEAD_START, Line, Temper};
 use super::repeats;
-use super::scene::{Plan, Scene, User};
-use super::tasks::BOUND;
+use crate::deployments::neighbours::group::{Group, Process};
+use crate::deployments::neighbours::scene::{Plan, Scene, User};
+use crate::deployments::neighbours::tasks::BOUND;
+use crate::deployments::scripted::runner::tests;
 use crate::observation::Violation;
-use crate::setup::Rng;
+use crate::setup::{Draws, Rng, Stream};
+
+tests! {
+    seeds: 2;
+    patient_waiters_get_their_turn,
+}
+
+fn patient_waiters_get_their_turn(rng: &mut Rng) {
+    for user in [User::Member, User::Trusted, User::Limited] {
+        let (_, violations) = play(Plan::draw(rng, &[user]), rng);
+        assert_eq!(violations, [], "{user:?}");
+    }
+}
 
 /// Returns how many waiters of each line have ended without their turn.
-pub(super) fn play(plan: Plan, rng: &mut Rng) -> (Vec<(Line, u64)>, Vec<Violation>) {
+fn play(plan: Plan, rng: &mut Rng) -> (Vec<(Line, u64)>, Vec<Violation>) {
     let mut group = Group::new(plan);
     let scene = Rc::new(Scene::new(plan, group.clock()));
     let user = match plan.user {
@@ -132,46 +145,39 @@ impl Crowd {
 /// A client reports a refusal to its calls after ten seconds.
 const REFUSAL_TIME: Duration = Duration::from_secs(15);
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::setup::{Draws, Stream};
+#[test]
+fn a_worker_may_take_long_for_the_jobs_of_callers_that_have_given_up() {
+    let mut rng = Draws::new(0, &[]).rng(Stream::OperatorDrill, 0, 0);
+    let plan = Plan { round: Duration::from_millis(25), ..Plan::draw(&mut rng, &[User::Trusted]) };
+    let mut group = Group::new(plan);
+    let scene = Rc::new(Scene::new(plan, group.clock()));
+    let user = group.connect(Rights::trusted("eve"));
 
-    #[test]
-    fn a_worker_may_take_long_for_the_jobs_of_callers_that_have_given_up() {
-        let mut rng = Draws::new(0, &[]).rng(Stream::OperatorDrill, 0, 0);
-        let plan =
-            Plan { round: Duration::from_millis(25), ..Plan::draw(&mut rng, &[User::Trusted]) };
-        let mut group = Group::new(plan);
-        let scene = Rc::new(Scene::new(plan, group.clock()));
-        let user = group.connect(Rights::trusted("eve"));
+    let mut tempers = [Temper::GivesUp(Duration::from_secs(1)); 60];
+    tempers[59] = Temper::Patient;
+    let crowd = Crowd::new(&scene, Line::Asks, 60, 1);
+    crowd.run(&mut group, user, &tempers, &mut rng);
 
-        let mut tempers = [Temper::GivesUp(Duration::from_secs(1)); 60];
-        tempers[59] = Temper::Patient;
-        let crowd = Crowd::new(&scene, Line::Asks, 60, 1);
-        crowd.run(&mut group, user, &tempers, &mut rng);
+    // Each job takes five rounds, so those before the last one have exceeded the bound.
+    assert!(5 * plan.round * crowd.received.borrow().len() as u32 > BOUND);
+    assert!(scene.violations.take().is_empty());
+}
 
-        // Each job takes five rounds, so those before the last one have exceeded the bound.
-        assert!(5 * plan.round * crowd.received.borrow().len() as u32 > BOUND);
-        assert!(scene.violations.take().is_empty());
-    }
-
-    #[test]
-    fn waiters_of_each_kind_of_user_give_up_in_each_line() {
-        for user in [User::Member, User::Trusted, User::Limited] {
-            // The messages of members take no time here, so their plain calls end before any timer.
-            let mut missing = Line::ALL.to_vec();
-            missing.retain(|line| (user, *line) != (User::Member, Line::Calls));
-            for seed in 0..10 {
-                let mut rng = Draws::new(seed, &[]).rng(Stream::OperatorDrill, 0, 0);
-                let (quitters, violations) = play(Plan::draw(&mut rng, &[user]), &mut rng);
-                assert!(violations.is_empty(), "seed {seed}: {violations:?}");
-                missing.retain(|line| quitters.contains(&(*line, 0)));
-                if missing.is_empty() {
-                    break;
-                }
+#[test]
+fn waiters_of_each_kind_of_user_give_up_in_each_line() {
+    for user in [User::Member, User::Trusted, User::Limited] {
+        // The messages of members take no time here, so their plain calls end before any timer.
+        let mut missing = Line::ALL.to_vec();
+        missing.retain(|line| (user, *line) != (User::Member, Line::Calls));
+        for seed in 0..10 {
+            let mut rng = Draws::new(seed, &[]).rng(Stream::OperatorDrill, 0, 0);
+            let (quitters, violations) = play(Plan::draw(&mut rng, &[user]), &mut rng);
+            assert!(violations.is_empty(), "seed {seed}: {violations:?}");
+            missing.retain(|line| quitters.contains(&(*line, 0)));
+            if missing.is_empty() {
+                break;
             }
-            assert_eq!(missing, [], "{user:?}");
         }
+        assert_eq!(missing, [], "{user:?}");
     }
 }

@@ -9,12 +9,18 @@ use hamok::clients::{AtMost, Rights};
 use hamok::{Jobs, Service};
 use hamok_app::{AppNode, Job};
 
-use super::group::{Group, Process};
-use super::rules::FAIR;
-use super::scene::{Plan, Scene, User};
-use super::tasks::BOUND;
+use crate::deployments::neighbours::group::{Group, Process};
+use crate::deployments::neighbours::rules::FAIR;
+use crate::deployments::neighbours::scene::{Plan, Scene, User};
+use crate::deployments::neighbours::tasks::BOUND;
+use crate::deployments::scripted::runner::tests;
 use crate::observation::Violation;
-use crate::setup::Rng;
+use crate::setup::{Draws, Rng, Stream};
+
+tests! {
+    seeds: 10;
+    unread_results_leave_room_for_another_user,
+}
 
 /// What the user leaves in one service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +41,7 @@ const DEADLINE: Duration = Duration::from_secs(8);
 /// A result is checked by its size, but stored with the name of its user.
 const SLOT_OVERHEAD: u64 = 512;
 
-pub(super) fn play(rng: &mut Rng) -> Vec<Violation> {
+fn unread_results_leave_room_for_another_user(rng: &mut Rng) {
     let plan = Plan { state_limit: STATE_LIMIT, ..Plan::draw(rng, &[User::Limited]) };
 
     // Most services get the same treatment, since expired requests alone need many services to fill the budget.
@@ -44,7 +50,7 @@ pub(super) fn play(rng: &mut Rng) -> Vec<Violation> {
     for _ in 0..rng.between(1, NAMES.len() as u64 - 1) {
         ways.push(if rng.chance(800_000) { usual } else { *rng.pick(&Leaves::ALL) });
     }
-    run(plan, &ways).1
+    assert_eq!(run(plan, &ways).1, []);
 }
 
 /// Returns the size of the results that the user has left.
@@ -125,31 +131,17 @@ impl Leaves {
     const ALL: [Self; 3] = [Self::Answers, Self::ResultsOfAsks, Self::ExpiredRequests];
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::setup::{Draws, Stream};
+#[test]
+fn each_way_fills_much_of_the_budget_and_leaves_room_for_another_user() {
+    let mut rng = Draws::new(0, &[]).rng(Stream::OperatorDrill, 0, 0);
+    let drawn = Plan::draw(&mut rng, &[User::Limited]);
+    let plan = Plan { state_limit: STATE_LIMIT, result_bytes: 1_000, ..drawn };
 
-    #[test]
-    fn each_way_fills_much_of_the_budget_and_leaves_room_for_another_user() {
-        let mut rng = Draws::new(0, &[]).rng(Stream::OperatorDrill, 0, 0);
-        let drawn = Plan::draw(&mut rng, &[User::Limited]);
-        let plan = Plan { state_limit: STATE_LIMIT, result_bytes: 1_000, ..drawn };
-
-        for way in Leaves::ALL {
-            let mut ways = [way; NAMES.len()];
-            ways[0] = Leaves::Answers;
-            let (bytes, violations) = run(plan, &ways);
-            assert_eq!(violations, [], "{way:?}");
-            assert!(bytes > STATE_LIMIT / 5 / 3, "{way:?} take {bytes} bytes");
-        }
-    }
-
-    #[test]
-    fn drawn_situations_pass() {
-        for seed in 0..10 {
-            let mut rng = Draws::new(seed, &[]).rng(Stream::OperatorDrill, 0, 0);
-            assert_eq!(play(&mut rng), [], "seed {seed}");
-        }
+    for way in Leaves::ALL {
+        let mut ways = [way; NAMES.len()];
+        ways[0] = Leaves::Answers;
+        let (bytes, violations) = run(plan, &ways);
+        assert_eq!(violations, [], "{way:?}");
+        assert!(bytes > STATE_LIMIT / 5 / 3, "{way:?} take {bytes} bytes");
     }
 }
