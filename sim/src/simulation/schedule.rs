@@ -115,8 +115,13 @@ impl Schedule {
     /// # Errors
     /// Returns the errors of `writer`.
     pub fn write(&self, mut writer: impl Write) -> io::Result<()> {
-        serde_json::to_writer_pretty(&mut writer, self)?;
-        writer.write_all(b"\n")
+        writer.write_all(&self.to_json())
+    }
+
+    pub(super) fn to_json(&self) -> Vec<u8> {
+        let mut bytes = serde_json::to_vec_pretty(self).expect("a schedule can be serialized");
+        bytes.push(b'\n');
+        bytes
     }
 
     /// Reads a file.
@@ -126,13 +131,17 @@ impl Schedule {
     pub fn read(mut reader: impl Read) -> Result<Self, ScheduleError> {
         let mut bytes = Vec::new();
         reader.read_to_end(&mut bytes).map_err(ScheduleError::Io)?;
+        Self::from_json(&bytes)
+    }
+
+    fn from_json(bytes: &[u8]) -> Result<Self, ScheduleError> {
         let Head { format, version } =
-            serde_json::from_slice(&bytes).map_err(ScheduleError::Malformed)?;
+            serde_json::from_slice(bytes).map_err(ScheduleError::Malformed)?;
         if format != FORMAT || version != VERSION {
             return Err(ScheduleError::Format { format, version });
         }
 
-        let schedule: Self = serde_json::from_slice(&bytes).map_err(ScheduleError::Malformed)?;
+        let schedule: Self = serde_json::from_slice(bytes).map_err(ScheduleError::Malformed)?;
         schedule.plan.validate().map_err(ScheduleError::Plan)?;
         Ok(schedule)
     }

@@ -316,7 +316,7 @@ impl<'a> Search<'a> {
     /// it does.
     fn try_run(&mut self, schedule: Schedule) -> bool {
         let schedule = Schedule { result: None, ..schedule };
-        let hash = xxh3_64(&serde_json::to_vec(&schedule).expect("a schedule can be serialized"));
+        let hash = xxh3_64(&schedule.to_json());
         let is_forbidden = self.keeps_nodes && schedule.plan.nodes != self.best.plan.nodes;
         if self.steps == 0 || is_forbidden || self.rejected.contains(&hash) {
             return false;
