@@ -11,6 +11,7 @@ use super::keyed_slots::{KeyedSlots, Removed};
 use super::metadata::{Metadata, RemoteProgress};
 use super::owners::Owners;
 use super::pages::Place;
+use super::slots::Slots;
 use super::snapshot_slot::SnapshotSlot;
 use crate::commands::{Change, ChangeKind, CollectionKind, Expiry, JobTotals};
 use crate::types::{
@@ -221,9 +222,8 @@ impl<'a> CollectionRef<'a> {
     }
 
     /// Returns the slots ordered by position.
-    pub(crate) fn slots(self) -> impl DoubleEndedIterator<Item = Slot> + use<'a> {
-        let keyed = self.0.keyed().into_iter().flat_map(KeyedSlots::iter).map(Slot::from);
-        keyed.chain(self.0.contents.queue_positions().filter_map(move |at| self.at_position(at)))
+    pub(crate) fn slots(self) -> Slots<'a> {
+        Slots::of(&self.0.contents)
     }
 
     /// Returns the first slot. O(1).

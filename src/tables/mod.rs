@@ -9,7 +9,7 @@
 //! Start with `collections.rs`.
 //!
 //! - `collections.rs` has all collections, which `directory.rs` finds by name. `collection.rs` is one of them, with
-//!   its `metadata.rs` and its `contents.rs`.
+//!   its `metadata.rs` and its `contents.rs`, over which `slots.rs` iterates.
 //! - `keyed_slots.rs` keeps entries in the order of their insertion, and `keyed_entries.rs` operates on them.
 //!   `hash_index.rs` finds a key, `prefix_index.rs` a prefix, and `ranked_keys.rs` a rank. `indexed_range.rs` reads in
 //!   the order of the keys.
@@ -39,6 +39,7 @@ mod pages;
 mod prefix_index;
 mod ranked_keys;
 mod saved;
+mod slots;
 mod snapshot_slot;
 #[cfg(test)]
 pub(crate) mod testing;

@@ -59,7 +59,7 @@ impl<'a, E, M, C> EmitterView<'a, E, M, C> {
 
     fn slots(&self) -> impl DoubleEndedIterator<Item = Slot> + use<'a, E, M, C> {
         let members = self.members;
-        let slots = self.emitter.into_iter().flat_map(CollectionRef::slots);
+        let slots = self.emitter.map(CollectionRef::slots).unwrap_or_default();
         slots.filter(move |slot| state::is_active(slot, members))
     }
 }

@@ -106,7 +106,7 @@ impl<'a, K, V, C> MapView<'a, K, V, C> {
     }
 
     fn slots(&self) -> impl DoubleEndedIterator<Item = Slot> + use<'a, K, V, C> {
-        self.map.into_iter().flat_map(CollectionRef::slots)
+        self.map.map(CollectionRef::slots).unwrap_or_default()
     }
 }
 

@@ -67,7 +67,7 @@ impl<'a, T, C> QueueView<'a, T, C> {
     }
 
     fn slots(&self) -> impl DoubleEndedIterator<Item = Slot> + use<'a, T, C> {
-        self.queue.into_iter().flat_map(CollectionRef::slots)
+        self.queue.map(CollectionRef::slots).unwrap_or_default()
     }
 }
 

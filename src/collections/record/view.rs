@@ -119,7 +119,7 @@ impl<'a, T> RecordView<'a, T> {
     }
 
     fn slots(&self) -> impl DoubleEndedIterator<Item = Slot> + use<'a, T> {
-        self.record.into_iter().flat_map(CollectionRef::slots)
+        self.record.map(CollectionRef::slots).unwrap_or_default()
     }
 }
 

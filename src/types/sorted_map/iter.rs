@@ -1,6 +1,6 @@
 //! Iterates over the pages of a map, from both ends.
 
-use alloc::vec::Vec;
+use alloc::vec::{self, Vec};
 use core::ops::{Bound, RangeBounds};
 use core::slice;
 
@@ -11,6 +11,12 @@ pub struct Iter<'a, K, V, P = Vec<(K, V)>> {
     front: slice::Iter<'a, (K, V)>,
     middle: slice::Iter<'a, P>,
     back: slice::Iter<'a, (K, V)>,
+}
+
+/// `Flatten` would compile to several times as much code.
+pub struct IntoIter<K, V> {
+    page: vec::IntoIter<(K, V)>,
+    later: vec::IntoIter<Vec<(K, V)>>,
 }
 
 impl<K, V, P: Page<(K, V)>> SortedMap<K, V, P> {
@@ -91,10 +97,21 @@ impl<K, V> SortedMap<K, V> {
 
 impl<K, V> IntoIterator for SortedMap<K, V> {
     type Item = (K, V);
-    type IntoIter = core::iter::Flatten<alloc::vec::IntoIter<Vec<(K, V)>>>;
+    type IntoIter = IntoIter<K, V>;
 
     fn into_iter(self) -> Self::IntoIter {
-        self.pages.into_iter().flatten()
+        IntoIter { page: vec::IntoIter::default(), later: self.pages.into_iter() }
+    }
+}
+
+impl<K, V> Iterator for IntoIter<K, V> {
+    type Item = (K, V);
+
+    fn next(&mut self) -> Option<(K, V)> {
+        if self.page.len() == 0 {
+            self.page = self.later.next()?.into_iter();
+        }
+        self.page.next()
     }
 }
 

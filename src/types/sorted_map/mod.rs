@@ -375,6 +375,7 @@ mod tests {
             }
             for (paged, plain) in clones {
                 prop_assert!(paged.iter().eq(&plain));
+                prop_assert!(SortedMap::from_iter(plain.clone()).into_iter().eq(plain));
             }
         }
 
