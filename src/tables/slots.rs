@@ -1,6 +1,6 @@
 //! Iterates over the slots of any collection.
 //!
-//! A view compiles its iterators again for each type. With `flat_map` and `chain`, they would be many times as large.
+//! A view compiles its iterators again for each type. Nested `flat_map` and `chain` take longer to compile.
 
 use core::ops::Range;
 

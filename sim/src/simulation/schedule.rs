@@ -134,6 +134,7 @@ impl Schedule {
         Self::from_json(&bytes)
     }
 
+    /// It is not generic, so the decoder is compiled once for all readers.
     fn from_json(bytes: &[u8]) -> Result<Self, ScheduleError> {
         let Head { format, version } =
             serde_json::from_slice(bytes).map_err(ScheduleError::Malformed)?;

@@ -13,7 +13,7 @@ pub struct Iter<'a, K, V, P = Vec<(K, V)>> {
     back: slice::Iter<'a, (K, V)>,
 }
 
-/// `Flatten` would compile to several times as much code.
+/// `Flatten` takes longer to compile, for each pair of types.
 pub struct IntoIter<K, V> {
     page: vec::IntoIter<(K, V)>,
     later: vec::IntoIter<Vec<(K, V)>>,
