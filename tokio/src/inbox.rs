@@ -32,7 +32,10 @@ struct State {
 
 impl Inbox {
     pub(crate) fn push(&self, input: Input) {
-        self.state().inputs.push(input);
+        let mut state = self.state();
+        state.inputs.push(input);
+        // The lock is held until the wakeup is complete. A wakeup that is half done hides all others, so the runtime
+        // would seem idle, and the paused time of a test would skip ahead.
         self.wake_driver();
     }
 

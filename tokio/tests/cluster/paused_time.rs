@@ -43,3 +43,14 @@ async fn if_the_start_blocks_the_runtime() {
     sleep(SECOND).await;
     follows_the_clock(node).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn no_time_passes_while_the_disk_reports() {
+    let places = Places::new(1);
+    let node = alone(|it| it.data_dir(places.folder_of(0))).await;
+    let begun = Instant::now();
+    for key in 0..2000 {
+        node.call(Map::<u64, u64>::new("codes").set(key, 1)).await.expect("it runs");
+    }
+    assert_eq!(Instant::now(), begun);
+}
