@@ -11,8 +11,8 @@ use super::pending::{
 use super::table::PendingCalls;
 use crate::commands::{CollectionCommand, Operation, PopBound};
 use crate::interface::{
-    CommandId, Diagnostic, Event, ExpectedTypes, NotExecuted, Outcome, Output, OutsideField,
-    Patience, Request, RequestKind, WaitsFor,
+    CommandId, Diagnostic, Event, NotExecuted, Outcome, Output, Patience, Request, RequestKind,
+    WaitsFor,
 };
 use crate::replica::ReplicatedState;
 use crate::types::{Name, RequestId, Shape};
@@ -50,9 +50,6 @@ impl PendingCalls {
             RequestKind::NodeRequest(request) => return self.on_node_request(id, request, state),
             RequestKind::Command { ref mut operation, id: command_id, bound } => {
                 operation.set_owner(self.me);
-                if let ExpectedTypes::OfCollections(types) = &types {
-                    self.report_outside_fields(&types.outside);
-                }
                 let Some(shapes) = self.guarded(|| state.compare_types(operation, types)) else {
                     return self.reply(id, Outcome::NotExecuted(NotExecuted::CodecPanicked));
                 };
@@ -73,17 +70,6 @@ impl PendingCalls {
             RequestKind::AdminRequest(request) => PendingKind::Admin(PendingAdmin::new(request)),
         };
         self.add(id, kind, deadline);
-    }
-
-    fn report_outside_fields(&mut self, written: &[OutsideField]) {
-        for outside in written.iter().filter(|outside| self.outside_fields.insert(**outside)) {
-            let OutsideField { type_name, field, fields } = *outside;
-            self.outputs.push(Output::Event(Event::Diagnostic(Diagnostic::FieldOutsideStruct {
-                type_name,
-                field,
-                fields,
-            })));
-        }
     }
 
     /// Returns why this node does not execute a request, if it does not.

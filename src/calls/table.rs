@@ -9,7 +9,7 @@ use super::usage::{Usage, Usages};
 use crate::config::Config;
 use crate::delivery::SendWindows;
 use crate::interface::{
-    AdminRequest, CommandId, Emission, Output, OutsideField, Problem, WaitsFor, move_outputs,
+    AdminRequest, CommandId, Emission, Output, Problem, WaitsFor, move_outputs,
 };
 use crate::types::{
     Identity, Index, List, Name, RecentMap, RemoteCallId, RequestId, Sequence, SessionId,
@@ -48,8 +48,6 @@ pub(crate) struct PendingCalls {
     pub(crate) codec_guard: Option<CodecGuard>,
     /// The collections that are closed on this node.
     pub(super) closed: Arc<SortedSet<Name>>,
-    /// The fields that were reported. Their names are constants of the program, so their number is bounded.
-    pub(super) outside_fields: SortedSet<OutsideField>,
     pub(super) is_stopped: bool,
     /// The latest request to join or leave the group. It replaces earlier ones.
     pub(super) latest_membership_request: Option<AdminRequest>,
@@ -182,7 +180,6 @@ impl PendingCalls {
             send_windows: SendWindows::new(config),
             codec_guard: None,
             closed: Arc::default(),
-            outside_fields: SortedSet::new(),
             is_stopped: false,
             latest_membership_request: None,
             due: Vec::new(),

@@ -16,7 +16,7 @@ use super::transaction::failed::ConditionFailed;
 use super::view_error::ViewError;
 use crate::commands::{Answer, AnswerData, Refusal, RemoteOutcome, StoreError};
 use crate::interface::{ExpectedTypes, NotExecuted, Outcome, Problem, Reply, Request, Unknown};
-use crate::types::{Bytes, HandleTypes, Sequence, SessionId, ShownTypes, Ticks};
+use crate::types::{Bytes, HandleTypes, Name, Sequence, SessionId, ShownTypes, Ticks};
 
 /// A request to the group with a result of type `R`.
 ///
@@ -28,7 +28,7 @@ use crate::types::{Bytes, HandleTypes, Sequence, SessionId, ShownTypes, Ticks};
 #[must_use = "nothing is asked until the request is given to a node"]
 pub struct Call<R> {
     pub(crate) request: Result<Request, EncodeError>,
-    ticket: Ticket<R>,
+    decoder: Decoder<R>,
     pub(crate) shown: ShownTypes,
 }
 
@@ -37,6 +37,8 @@ pub struct Call<R> {
 #[must_use = "a ticket gives the reply its type"]
 pub struct Ticket<R> {
     decoder: Decoder<R>,
+    /// For the text of an error.
+    collection: Name,
 }
 
 /// How an answer becomes a result.
@@ -122,20 +124,12 @@ impl<R> Call<R> {
 
     #[inline]
     pub(super) fn encoded(request: Result<Request, EncodeError>, decode: Decode<R>) -> Self {
-        Self {
-            request,
-            ticket: Ticket { decoder: Decoder::Plain(decode) },
-            shown: ShownTypes::None,
-        }
+        Self { request, decoder: Decoder::Plain(decode), shown: ShownTypes::None }
     }
 
     /// Returns a call whose request is a transaction. `decode` gets the answer of its last command.
     pub(super) fn of_parts(request: Result<Request, EncodeError>, decode: Decode<R>) -> Self {
-        Self {
-            request,
-            ticket: Ticket { decoder: Decoder::LastPart(decode) },
-            shown: ShownTypes::None,
-        }
+        Self { request, decoder: Decoder::LastPart(decode), shown: ShownTypes::None }
     }
 
     pub(super) fn with_keys(
@@ -146,11 +140,7 @@ impl<R> Call<R> {
             Ok((request, keys)) => (Ok(request), keys),
             Err(error) => (Err(error), Vec::new()),
         };
-        Self {
-            request,
-            ticket: Ticket { decoder: Decoder::WithKeys(keys.into(), decode) },
-            shown: ShownTypes::None,
-        }
+        Self { request, decoder: Decoder::WithKeys(keys.into(), decode), shown: ShownTypes::None }
     }
 
     pub(super) fn shown_as(self, shown: ShownTypes) -> Self {
@@ -167,8 +157,11 @@ impl<R> Call<R> {
     }
 
     /// Returns the request, or why it could not be encoded, and the ticket for its reply.
+    #[inline]
     pub(super) fn into_request(self) -> (Result<Request, EncodeError>, Ticket<R>) {
-        (self.request, self.ticket)
+        let name = self.request.as_ref().ok().and_then(|request| request.kind.collection());
+        let collection = name.cloned().unwrap_or_default();
+        (self.request, Ticket { decoder: self.decoder, collection })
     }
 
     /// Returns the request for [`Input::Request`](crate::embedding::Input::Request), and the ticket for its
@@ -178,7 +171,8 @@ impl<R> Call<R> {
     /// If a key or value could not be encoded.
     #[inline]
     pub fn into_parts(self) -> Result<(Request, Ticket<R>), EncodeError> {
-        Ok((self.request?, self.ticket))
+        let (request, ticket) = self.into_request();
+        Ok((request?, ticket))
     }
 
     /// Sets the timeout of this call; see [`Request::with_timeout`].
@@ -245,10 +239,10 @@ impl<R> Ticket<R> {
     /// executed part cannot be decoded.
     pub fn redeem_partial(self, reply: Reply) -> Result<BulkResult<R>, Failure> {
         match reply.outcome {
-            Outcome::Done { answer, .. } => Ok(BulkResult::Done(self.decoder.decode(answer)?)),
+            Outcome::Done { answer, .. } => Ok(BulkResult::Done(self.decode(answer)?)),
             Outcome::Partial { answer, next, reason, .. } => {
                 let reason = Failure::of(*reason);
-                match self.decoder.decode(answer) {
+                match self.decode(answer) {
                     Ok(results) => Ok(BulkResult::Partial { results, next, reason }),
                     Err(removed @ Failure::Value(ValueError::Removed { .. })) => {
                         Err(Failure::Partial { next, reason: Box::new(removed) })
@@ -270,12 +264,12 @@ impl<R> Ticket<R> {
     /// Returns the ticket for the last command, if the call consists of [several](Call::of_parts).
     pub(super) fn of_last_part(&self) -> Option<Self> {
         let Decoder::LastPart(decode) = self.decoder else { return None };
-        Some(Self { decoder: Decoder::Plain(decode) })
+        Some(Self { decoder: Decoder::Plain(decode), collection: self.collection.clone() })
     }
 
-    /// Decodes the answer of a call in a transaction.
+    #[inline]
     pub(super) fn decode(&self, answer: Answer) -> Result<R, Failure> {
-        self.decoder.decode(answer)
+        self.decoder.decode(answer).map_err(|failure| failure.in_collection(&self.collection))
     }
 }
 
@@ -296,6 +290,12 @@ impl<R> Decoder<R> {
 }
 
 impl Failure {
+    #[cold]
+    fn in_collection(self, name: &Name) -> Self {
+        let Self::Value(error) = self else { return self };
+        Self::Value(error.in_collection(name.as_str()))
+    }
+
     /// Converts an outcome without a result.
     fn of(outcome: Outcome) -> Self {
         match outcome {
@@ -314,18 +314,23 @@ impl Failure {
 // Not derived: a ticket may be cloned whatever its result is.
 impl<R> Clone for Call<R> {
     fn clone(&self) -> Self {
-        Self { request: self.request.clone(), ticket: self.ticket.clone(), shown: self.shown }
+        Self { request: self.request.clone(), decoder: self.decoder.clone(), shown: self.shown }
     }
 }
 
 impl<R> Clone for Ticket<R> {
     fn clone(&self) -> Self {
-        let decoder = match &self.decoder {
-            Decoder::Plain(decode) => Decoder::Plain(*decode),
-            Decoder::LastPart(decode) => Decoder::LastPart(*decode),
-            Decoder::WithKeys(keys, decode) => Decoder::WithKeys(Arc::clone(keys), *decode),
-        };
-        Self { decoder }
+        Self { decoder: self.decoder.clone(), collection: self.collection.clone() }
+    }
+}
+
+impl<R> Clone for Decoder<R> {
+    fn clone(&self) -> Self {
+        match self {
+            Self::Plain(decode) => Self::Plain(*decode),
+            Self::LastPart(decode) => Self::LastPart(*decode),
+            Self::WithKeys(keys, decode) => Self::WithKeys(Arc::clone(keys), *decode),
+        }
     }
 }
 
@@ -361,7 +366,10 @@ impl fmt::Display for Failure {
             Self::NotExecuted(reason) => write!(f, "not executed: {reason}"),
             Self::Unknown(reason) => write!(f, "unknown whether it was executed: {reason}"),
             Self::Value(error) => {
-                write!(f, "executed, but its result could not be decoded: {error}")
+                write!(
+                    f,
+                    "executed, so any change has taken effect, but its result could not be decoded: {error}"
+                )
             }
             Self::Store(error) => write!(f, "the external store failed: {error}"),
             Self::Partial { next, reason } => {

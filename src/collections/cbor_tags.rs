@@ -18,6 +18,11 @@ pub(super) fn without_tags(bytes: &[u8]) -> Option<Vec<u8>> {
     (plain.len() < bytes.len()).then_some(plain)
 }
 
+/// Returns an item without its own tag, if that is one of these.
+pub(super) fn without_first_tag(item: &[u8]) -> &[u8] {
+    TAGS.iter().find_map(|tag| item.strip_prefix(*tag)).unwrap_or(item)
+}
+
 /// Returns the number of items in a sequence, with the nested ones. It allocates nothing.
 pub(crate) fn count_cbor_items(mut bytes: &[u8]) -> u64 {
     let mut count = 0;

@@ -9,13 +9,13 @@ use cbor4ii::core::utils::SliceReader;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use self::sealed::Purpose;
+use self::sealed::{Forms, Purpose};
 use super::cbor_tags::without_tags;
 use super::codec_errors::Unreadable;
 pub(super) use super::codec_errors::{EncodeError, ValueError};
 use super::converted_cbor::convert;
-use super::default_codec;
 use super::trace::trace;
+use super::{default_codec, unknown_fields};
 use crate::types::{HandleTypes, Shape, ValueForms};
 
 /// Encodes and decodes values of type `T`.
@@ -110,6 +110,12 @@ pub trait Codec<T> {
     fn is_plain(_bytes: &[u8]) -> bool {
         true
     }
+
+    /// Returns a changed value with the stored fields that `T` lacks, or `None` if there are none to keep.
+    #[doc(hidden)]
+    fn with_unknown_fields(_: Forms<'_>) -> Option<Vec<u8>> {
+        None
+    }
 }
 
 /// Only this crate can name these types, and so implement or call the methods that take them.
@@ -121,6 +127,15 @@ pub(super) mod sealed {
         Store,
         /// It is only compared with stored ones, which may be from before values were checked.
         Find,
+    }
+
+    /// The encodings of a value that an update changes, or of a part of it.
+    #[derive(Clone, Copy, Debug)]
+    pub struct Forms<'a> {
+        pub(crate) stored: &'a [u8],
+        /// The stored value, as this program encodes it.
+        pub(crate) before: &'a [u8],
+        pub(crate) after: &'a [u8],
     }
 
     /// The digest of the simple values in an outline.
@@ -194,6 +209,29 @@ pub enum Postcard {}
 /// Values need more space than with [`Postcard`], mainly for the names. `Some(None)` is read as
 /// `None`, because a missing value and `null` have the same encoding. So is `Some(())`. An `untagged` value
 /// is read as the first variant that fits.
+///
+/// # Unknown fields
+///
+/// A type skips the stored fields that it lacks, such as those of a later version of the program. `set` drops them, and so does
+/// the removal of the entry. An [update](crate::manual::rules) of a map entry keeps them:
+///
+/// | part of the value | keeps its unknown fields |
+/// |---|---|
+/// | the top struct | always. If the type of the value is an enum with `tag` or `untagged`, only while its variant stays the same |
+/// | a nested struct, also the content of any other variant | if the same fields and keys lead to it, and the function leaves all its known fields equal |
+/// | an element of a list, and all that it contains | if the function leaves all its known fields equal, also at another position |
+///
+/// An update only sees the known fields. So if a function replaces the owner of a room by another one with an equal address, that
+/// address counts as unchanged. An element of a list loses its unknown fields if it could be taken for another one:
+///
+/// - The function removes or changes an equal element. Or it adds an equal element, and moves one of them.
+/// - The element takes the place of one that differs from it in only one field, and the function does more than only add or only
+///   remove elements. The scores `[1, 2]` become `[2, 1]` by a swap, but also by two edits.
+/// - The function changes a set that reads its elements in another order than they are stored, as a `HashSet` does.
+///
+/// An update keeps nothing that would change what its type reads, such as the `alias` of a changed field.
+///
+/// # Example
 ///
 /// ```
 /// use hamok::{Cbor, Cluster, Map};
@@ -312,7 +350,7 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
 
     fn decode(bytes: &[u8]) -> Result<T, ValueError> {
         Self::decode_exact(bytes)
-            .or_else(|error| convert(without_tags(bytes).as_deref().unwrap_or(bytes)).ok_or(error))
+            .or_else(|_| convert(without_tags(bytes).as_deref().unwrap_or(bytes)))
     }
 
     fn decode_exact(bytes: &[u8]) -> Result<T, ValueError> {
@@ -338,6 +376,10 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
 
     fn is_plain(bytes: &[u8]) -> bool {
         super::plain_cbor::is_plain::<T>(bytes)
+    }
+
+    fn with_unknown_fields(forms: Forms<'_>) -> Option<Vec<u8>> {
+        unknown_fields::keep::<T, Self>(forms)
     }
 
     // Values contain the names, so each of them shows whether it fits.

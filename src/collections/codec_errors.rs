@@ -1,6 +1,7 @@
 //! Why keys and values cannot be encoded or decoded.
 
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -34,6 +35,16 @@ pub enum EncodeError {
         field: &'static str,
         /// Why.
         reason: Unreadable,
+    },
+    /// The call writes a field that the struct of its [`Record`](crate::Record) lacks, and that the handle does not
+    /// [declare](crate::Record::with_extra_fields).
+    UnknownField {
+        /// The name of the struct.
+        type_name: &'static str,
+        /// The name of the field, unless that is [computed at run time](crate::Field::named).
+        field: Option<&'static str>,
+        /// The names under which the struct stores its fields.
+        fields: &'static [&'static str],
     },
     /// The call would close, reopen or drop a whole map, but its handle is a [prefix](crate::MapPrefix).
     NeedsWholeMap,
@@ -73,6 +84,21 @@ pub enum ValueError {
         /// How many.
         bytes: u64,
     },
+    /// The bytes are valid, but the type cannot hold their value.
+    Mismatch {
+        /// The reason that serde gives, with its field. It contains no part of the value.
+        reason: String,
+    },
+    /// A key or a value of this collection cannot be decoded. Calls, local reads and events return this error in place of
+    /// that of their codec. A [`Field`](crate::Field) and [`Fields`](crate::results::Fields) belong to no collection, so they do not.
+    Undecodable {
+        /// The name of the collection.
+        collection: Box<str>,
+        /// The key of the entry, the name of the field or the event, or the id of the job, as text.
+        key: Option<Box<str>>,
+        /// The error of the codec.
+        reason: Box<ValueError>,
+    },
     /// The collection contains other types. See
     /// [Changing your types](crate::manual::changing_types).
     OtherShape {
@@ -97,6 +123,31 @@ pub enum ValueError {
     NotFollowed,
     /// This is a client without the [details](crate::manual::clients#details) of the collection.
     NotForClients,
+}
+
+impl ValueError {
+    /// Adds the key to the error of a codec. The caller that has the name of the collection must add that, too.
+    #[cold]
+    pub(super) fn at_key(self, key: &dyn fmt::Display) -> Self {
+        let key = Some(alloc::format!("{key}").into());
+        Self::Undecodable { collection: Box::default(), key, reason: Box::new(self) }
+    }
+
+    /// Adds the name of the collection to the error of a codec.
+    #[cold]
+    pub(super) fn in_collection(self, name: &str) -> Self {
+        let collection = name.into();
+        match self {
+            Self::Malformed | Self::LeftOver { .. } | Self::Mismatch { .. } => {
+                Self::Undecodable { collection, key: None, reason: Box::new(self) }
+            }
+            Self::Undecodable { key, reason, .. } => Self::Undecodable { collection, key, reason },
+            Self::Removed { reason, keys, values } => {
+                Self::Removed { reason: Box::new(reason.in_collection(name)), keys, values }
+            }
+            Self::OtherShape { .. } | Self::NotFollowed | Self::NotForClients => self,
+        }
+    }
 }
 
 impl fmt::Display for EncodeError {
@@ -133,6 +184,13 @@ impl fmt::Display for EncodeError {
                 "`{type_name}` could not read its field `{field}`: {reason}; write the type that the struct \
                  has with the default codec, or use a `Field` with the codec `Cbor` outside the struct"
             ),
+            Self::UnknownField { type_name, field, fields } => {
+                match field {
+                    Some(field) => write!(f, "`{type_name}` has no field `{field}`")?,
+                    None => write!(f, "`{type_name}` has no field of that name")?,
+                }
+                write!(f, "; use one of {fields:?}, or declare it with `Record::with_extra_fields`")
+            }
             Self::NotAStruct => f.write_str("the type is not a struct with named fields"),
             Self::NotTransactional => f.write_str("the call cannot be part of a transaction"),
             Self::TooManySteps => f.write_str("the transaction has too many conditions and calls"),
@@ -163,6 +221,13 @@ impl fmt::Display for ValueError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Malformed => f.write_str("the bytes are not the encoding of a value"),
+            Self::Mismatch { reason } => f.write_str(reason),
+            Self::Undecodable { collection, key: Some(key), reason } => {
+                write!(f, "cannot decode {key} in {collection:?}: {reason}")
+            }
+            Self::Undecodable { collection, key: None, reason } => {
+                write!(f, "cannot decode a value in {collection:?}: {reason}")
+            }
             Self::NotFollowed => {
                 f.write_str("this client does not follow the data; call `follow` first")
             }

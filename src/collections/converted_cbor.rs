@@ -7,17 +7,20 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
-use cbor4ii::core::dec::{Decode, IgnoredAny, Read, is_break};
+use cbor4ii::core::dec::{Decode, IgnoredAny, Read, Reference, is_break};
 use cbor4ii::core::utils::SliceReader;
 use cbor4ii::core::{major, marker, types};
-use serde::de::value::{Error, MapAccessDeserializer, SeqDeserializer};
+use serde::de::value::{MapAccessDeserializer, SeqDeserializer};
 use serde::de::{
     DeserializeOwned, DeserializeSeed, IntoDeserializer, MapAccess, SeqAccess, Visitor,
 };
 use serde::{Deserialize, Deserializer, forward_to_deserialize_any};
 
+use super::codec_errors::ValueError;
+use super::mismatch::Mismatch as Error;
+
 /// Returns the value if the bytes are one item that `T` can hold.
-pub(super) fn convert<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+pub(super) fn convert<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ValueError> {
     convert_with(PhantomData::<T>, bytes)
 }
 
@@ -25,10 +28,22 @@ pub(super) fn convert<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 pub(super) fn convert_with<'de, S: DeserializeSeed<'de>>(
     seed: S,
     bytes: &'de [u8],
-) -> Option<S::Value> {
+) -> Result<S::Value, ValueError> {
     let mut reader = SliceReader::new(bytes);
-    let value = seed.deserialize(Item::next(&mut reader).ok()?).ok()?;
-    peek(&mut reader).is_none().then_some(value)
+    let value = Item::next(&mut reader).and_then(|item| seed.deserialize(item));
+    let value = value.map_err(|error| explain(error, bytes))?;
+    match rest(&mut reader).len() as u64 {
+        0 => Ok(value),
+        bytes => Err(ValueError::LeftOver { bytes }),
+    }
+}
+
+/// Blames the type only if the bytes are CBOR.
+fn explain(error: Error, bytes: &[u8]) -> ValueError {
+    match <IgnoredAny as Decode>::decode(&mut SliceReader::new(bytes)) {
+        Ok(_) => error.into(),
+        Err(_) => ValueError::Malformed,
+    }
 }
 
 /// The next item of a reader.
@@ -44,6 +59,10 @@ struct Contents<'a, 'de> {
     reader: &'a mut SliceReader<'de>,
     /// `None` until the end of an indefinite length.
     left: Option<usize>,
+    /// The names of the fields of a struct, or of the variants of an enum.
+    fields: &'static [&'static str],
+    /// The bytes from the last key on.
+    key: &'de [u8],
 }
 
 #[derive(Clone, Copy)]
@@ -55,7 +74,7 @@ enum Number {
 
 impl<'a, 'de> Item<'a, 'de> {
     fn next(reader: &'a mut SliceReader<'de>) -> Result<Self, Error> {
-        let first = peek(reader).ok_or_else(mismatch)?;
+        let first = *rest(reader).first().ok_or_else(mismatch)?;
         Ok(Self { reader, first, is_key: false })
     }
 
@@ -98,7 +117,8 @@ impl<'a, 'de> Item<'a, 'de> {
             types::Array::len(self.reader)
         };
         require(self.reader.step_in())?;
-        Ok(Contents { left: length.map_err(|_| mismatch())?, reader: self.reader })
+        let left = length.map_err(|_| mismatch())?;
+        Ok(Contents { left, reader: self.reader, fields: &[], key: &[] })
     }
 }
 
@@ -113,9 +133,19 @@ impl Contents<'_, '_> {
         Ok(has_next)
     }
 
+    /// Adds the name of the current field to an error. The keys of a map are data, so they are not shown.
+    fn in_field(&self, error: Error) -> Error {
+        match <&str as Decode>::decode(&mut SliceReader::new(self.key)) {
+            Ok(name) if self.fields.contains(&name) => error.in_field(name),
+            Ok(_) | Err(_) => error,
+        }
+    }
+
     /// Returns the value if its type has read all contents.
     fn leave<T>(mut self, value: T) -> Result<T, Error> {
-        require(!self.advance()?)?;
+        if self.advance()? {
+            return Err(Error::new("it has too many elements"));
+        }
         self.reader.step_out();
         Ok(value)
     }
@@ -209,15 +239,17 @@ impl<'de> Deserializer<'de> for Item<'_, 'de> {
     }
 
     fn deserialize_i128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.number()?.whole().visit(visitor)
+        self.number().map_err(|_| Error::expected(&visitor))?.whole().visit(visitor)
     }
 
     fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_f64(self.number()?.float(f64::MANTISSA_DIGITS)?)
+        let number = self.number().map_err(|_| Error::expected(&visitor))?;
+        visitor.visit_f64(number.float(f64::MANTISSA_DIGITS)?)
     }
 
     fn deserialize_f32<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let float = self.number()?.float(f32::MANTISSA_DIGITS)?;
+        let number = self.number().map_err(|_| Error::expected(&visitor))?;
+        let float = number.float(f32::MANTISSA_DIGITS)?;
         // No float is exactly 0.1, so the nearest one must do.
         let nearest = float as f32;
         require(nearest.is_finite() == float.is_finite() && (nearest == 0.0) == (float == 0.0))?;
@@ -225,11 +257,13 @@ impl<'de> Deserializer<'de> for Item<'_, 'de> {
     }
 
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_string(self.read()?)
+        let text = self.read().map_err(|_| Error::expected(&visitor))?;
+        visitor.visit_string(text)
     }
 
     fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_byte_buf(self.bytes()?)
+        let bytes = self.bytes().map_err(|_| Error::expected(&visitor))?;
+        visitor.visit_byte_buf(bytes)
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -246,7 +280,9 @@ impl<'de> Deserializer<'de> for Item<'_, 'de> {
     }
 
     fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        require(self.is_null() || self.first == EMPTY_ARRAY)?;
+        if !self.is_null() && self.first != EMPTY_ARRAY {
+            return Err(Error::expected(&visitor));
+        }
         self.deserialize_ignored_any(visitor)
     }
 
@@ -264,15 +300,28 @@ impl<'de> Deserializer<'de> for Item<'_, 'de> {
                 .deserialize_any(visitor);
         }
 
-        require(self.major() == major::ARRAY)?;
+        if self.major() != major::ARRAY {
+            return Err(Error::expected(&visitor));
+        }
         let mut contents = self.enter()?;
         let value = visitor.visit_seq(&mut contents)?;
         contents.leave(value)
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        require(self.major() == major::MAP)?;
-        let mut contents = self.enter()?;
+        self.deserialize_struct("", &[], visitor)
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        if self.major() != major::MAP {
+            return Err(Error::expected(&visitor));
+        }
+        let mut contents = Contents { fields, ..self.enter()? };
         let value = visitor.visit_map(&mut contents)?;
         contents.leave(value)
     }
@@ -280,14 +329,15 @@ impl<'de> Deserializer<'de> for Item<'_, 'de> {
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         _: &'static str,
-        _: &'static [&'static str],
+        variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
         if self.major() != major::MAP {
-            return visitor.visit_enum(self.read::<String>()?.into_deserializer());
+            let variant: String = self.read().map_err(|_| Error::expected(&visitor))?;
+            return visitor.visit_enum(variant.into_deserializer());
         }
 
-        let mut contents = self.enter()?;
+        let mut contents = Contents { fields: variants, ..self.enter()? };
         let value = visitor.visit_enum(MapAccessDeserializer::new(&mut contents))?;
         contents.leave(value)
     }
@@ -310,7 +360,6 @@ impl<'de> Deserializer<'de> for Item<'_, 'de> {
     forward!(deserialize_bytes: deserialize_byte_buf());
     forward!(deserialize_unit: deserialize_unit_struct(&'static str));
     forward!(deserialize_seq: deserialize_tuple(usize) deserialize_tuple_struct(&'static str, usize));
-    forward!(deserialize_map: deserialize_struct(&'static str, &'static [&'static str]));
 }
 
 impl<'de> SeqAccess<'de> for Contents<'_, 'de> {
@@ -337,11 +386,12 @@ impl<'de> MapAccess<'de> for Contents<'_, 'de> {
         if !self.advance()? {
             return Ok(None);
         }
+        self.key = rest(self.reader);
         seed.deserialize(Item { is_key: true, ..Item::next(self.reader)? }).map(Some)
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Error> {
-        seed.deserialize(Item::next(self.reader)?)
+        seed.deserialize(Item::next(self.reader)?).map_err(|error| self.in_field(error))
     }
 }
 
@@ -365,7 +415,7 @@ impl<'de> Deserializer<'de> for Byte {
     }
 }
 
-impl IntoDeserializer<'_> for Byte {
+impl IntoDeserializer<'_, Error> for Byte {
     type Deserializer = Self;
 
     fn into_deserializer(self) -> Self {
@@ -387,9 +437,11 @@ fn half_float(bits: u16) -> f64 {
     if bits >> 15 == 0 { magnitude } else { -magnitude }
 }
 
-fn peek(reader: &mut SliceReader<'_>) -> Option<u8> {
-    let Ok(rest) = reader.fill(1);
-    rest.as_ref().first().copied()
+fn rest<'de>(reader: &mut SliceReader<'de>) -> &'de [u8] {
+    match reader.fill(usize::MAX) {
+        Ok(Reference::Long(rest)) => rest,
+        Ok(Reference::Short(_)) => unreachable!("a slice outlives its reader"),
+    }
 }
 
 fn require(holds: bool) -> Result<(), Error> {
@@ -397,7 +449,7 @@ fn require(holds: bool) -> Result<(), Error> {
 }
 
 fn mismatch() -> Error {
-    serde::de::Error::custom("the type cannot hold the item")
+    Error::new("the type cannot hold it")
 }
 
 const EMPTY_ARRAY: u8 = 0x80;

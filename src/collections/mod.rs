@@ -15,7 +15,8 @@
 //! - Codecs: `codec.rs` and `codec_errors.rs`. `default_codec/` refuses a value that could not be read back, and
 //!   `trace.rs` describes a type, so that two programs can compare theirs.
 //! - CBOR of other programs: `converted_cbor.rs` reads `1` as a float, `cbor_tags.rs` has the tags of JavaScript, and
-//!   `plain_cbor.rs` checks what untrusted clients write.
+//!   `plain_cbor.rs` checks what untrusted clients write. `unknown_fields.rs` keeps the fields of other versions, and
+//!   `mismatch.rs` says why a type cannot read a value. `untyped/` shows keys and values without their types.
 //! - Local reads: `visible.rs` has the part that a client can read, `local_process.rs` the reading process, and
 //!   `view_error.rs` the failures.
 
@@ -36,6 +37,7 @@ pub(crate) mod lease;
 mod local_process;
 pub(crate) mod lock;
 pub(crate) mod map;
+mod mismatch;
 mod plain_cbor;
 pub(crate) mod queue;
 pub(crate) mod record;
@@ -47,6 +49,8 @@ mod space_calls;
 pub(crate) mod testing;
 mod trace;
 pub(crate) mod transaction;
+mod unknown_fields;
+pub(crate) mod untyped;
 pub mod update;
 mod view_error;
 mod visible;

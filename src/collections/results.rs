@@ -5,8 +5,10 @@ use alloc::vec::Vec;
 
 use super::call::Failure;
 use super::codec::{Codec, ValueError};
+use super::untyped::decoding::Type;
 use crate::commands::{Answer, AnswerData};
-use crate::types::{Bytes, Index, KeyValue, SessionId, Ticks};
+use crate::tables::CollectionRef;
+use crate::types::{Bytes, Index, KeyValue, SessionId, Shape, Ticks};
 
 pub(super) fn nothing(answer: Answer) -> Result<(), Failure> {
     if let AnswerData::Nothing = answer.0 { Ok(()) } else { Err(Failure::WrongReply) }
@@ -63,7 +65,7 @@ pub(super) fn any_found(answer: Answer) -> Result<bool, Failure> {
 
 pub(super) fn all_keys<K, C: Codec<K>>(answer: Answer) -> Result<Vec<K>, Failure> {
     let AnswerData::Keys(keys) = answer.0 else { return Err(Failure::WrongReply) };
-    keys.iter().map(|key| Ok(C::decode_exact(key)?)).collect()
+    keys.iter().map(|key| Ok(decode_key::<K, C>(key)?)).collect()
 }
 
 pub(super) fn all_entries<K, V, C: Codec<K> + Codec<V>>(
@@ -74,11 +76,26 @@ pub(super) fn all_entries<K, V, C: Codec<K> + Codec<V>>(
 }
 
 /// Returns the value in an answer with at most one entry.
-pub(super) fn first_value<V, C: Codec<V>>(answer: Answer) -> Result<Option<V>, Failure> {
+pub(super) fn first_value<K, V, C: Codec<K> + Codec<V>>(
+    answer: Answer,
+) -> Result<Option<V>, Failure> {
+    only_entry(answer, decode_value::<K, V, C>)
+}
+
+/// Returns the value in an answer with at most one field of a record.
+pub(super) fn first_field<V, C: Codec<V>>(answer: Answer) -> Result<Option<V>, Failure> {
+    only_entry(answer, decode_named::<V, C>)
+}
+
+#[inline]
+fn only_entry<V>(
+    answer: Answer,
+    decode: impl FnOnce(&[u8], &[u8]) -> Result<V, ValueError>,
+) -> Result<Option<V>, Failure> {
     let AnswerData::Entries(entries) = answer.0 else { return Err(Failure::WrongReply) };
     match entries.as_slice() {
         [] => Ok(None),
-        [entry] => Ok(Some(C::decode(entry.value())?)),
+        [entry] => Ok(Some(decode(entry.key(), entry.value())?)),
         [..] => Err(Failure::WrongReply),
     }
 }
@@ -93,9 +110,11 @@ pub(super) fn removed_entries<K, V, C: Codec<K> + Codec<V>>(
 }
 
 /// Returns the value of the only entry that a call has removed.
-pub(super) fn removed_value<V, C: Codec<V>>(answer: Answer) -> Result<Option<V>, Failure> {
+pub(super) fn removed_value<K, V, C: Codec<K> + Codec<V>>(
+    answer: Answer,
+) -> Result<Option<V>, Failure> {
     let Some(entry) = at_most_one(entries(answer)?)? else { return Ok(None) };
-    let decoded = C::decode(entry.value()).map(Some);
+    let decoded = decode_value::<K, V, C>(entry.key(), entry.value()).map(Some);
     decoded.map_err(|reason| removed(reason, [entry.to_bytes()].into_iter().unzip()))
 }
 
@@ -111,5 +130,48 @@ pub(super) fn at_most_one<T>(mut items: Vec<T>) -> Result<Option<T>, Failure> {
 pub(super) fn decode_entry<K, V, C: Codec<K> + Codec<V>>(
     entry: &KeyValue,
 ) -> Result<(K, V), ValueError> {
-    Ok((C::decode_exact(entry.key())?, C::decode(entry.value())?))
+    decode_pair::<K, V, C>(entry.key(), entry.value())
+}
+
+#[inline]
+pub(super) fn decode_pair<K, V, C: Codec<K> + Codec<V>>(
+    key: &[u8],
+    value: &[u8],
+) -> Result<(K, V), ValueError> {
+    Ok((decode_key::<K, C>(key)?, decode_value::<K, V, C>(key, value)?))
+}
+
+#[inline]
+pub(super) fn decode_key<K, C: Codec<K>>(key: &[u8]) -> Result<K, ValueError> {
+    C::decode_exact(key).map_err(|error| at_key(error, key, C::shape))
+}
+
+/// Decodes the value of a key. An error names the key.
+#[inline]
+pub(super) fn decode_value<K, V, C: Codec<K> + Codec<V>>(
+    key: &[u8],
+    value: &[u8],
+) -> Result<V, ValueError> {
+    <C as Codec<V>>::decode(value).map_err(|error| at_key(error, key, <C as Codec<K>>::shape))
+}
+
+/// Decodes the value of a field or an event. An error has its name.
+#[inline]
+pub(super) fn decode_named<V, C: Codec<V>>(name: &[u8], value: &[u8]) -> Result<V, ValueError> {
+    C::decode(value).map_err(|error| at_key(error, name, || None))
+}
+
+/// Returns a function that adds the name of a collection to an error. Only an existing collection has such errors.
+pub(super) fn within(
+    collection: Option<CollectionRef<'_>>,
+) -> impl Fn(ValueError) -> ValueError + Copy + use<'_> {
+    move |error| error.in_collection(collection.map_or("", CollectionRef::name))
+}
+
+#[cold]
+fn at_key(error: ValueError, key: &[u8], shape: fn() -> Option<Shape>) -> ValueError {
+    match shape().and_then(|shape| Type::of(shape.as_str()).decode(key)) {
+        Some(key) => error.at_key(&key),
+        None => error.at_key(&Bytes::copy_from(key)),
+    }
 }

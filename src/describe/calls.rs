@@ -4,8 +4,8 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use super::Type;
 use super::catalog::{Catalog, Description, Printer};
-use super::decoding::Type;
 use super::job_outcome::JobOutcome;
 use crate::collections::Call;
 use crate::collections::update::Subject;

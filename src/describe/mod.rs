@@ -4,7 +4,6 @@
 //!
 //! | file | content |
 //! |---|---|
-//! | `value.rs`, `decoding.rs` | values without their Rust type, and how a shape decodes them |
 //! | `catalog.rs` | the types of all collections, and the keys that a text concerns |
 //! | `calls.rs`, `commands.rs` | calls and their results |
 //! | `effects.rs`, `job_outcome.rs` | whether a call has had its effect, and how a job has ended |
@@ -14,15 +13,13 @@ mod calls;
 mod catalog;
 mod changes;
 mod commands;
-mod decoding;
 mod effects;
 mod job_outcome;
-mod value;
 
 pub use self::calls::UntypedCall;
 pub use self::catalog::{Catalog, Description, Edit, Key, Nature};
 pub use self::changes::LocalRead;
-pub use self::decoding::Type;
 pub use self::effects::Effect;
-pub use self::value::Value;
 pub use crate::collections::ReadObserver;
+pub use crate::collections::untyped::decoding::Type;
+pub use crate::collections::untyped::value::Value;

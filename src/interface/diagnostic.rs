@@ -135,18 +135,6 @@ pub enum Diagnostic {
     /// [`Input::PersistFailed`](crate::embedding::Input::PersistFailed) was ignored because no such write is
     /// pending.
     ConfirmationIgnored,
-    /// A call on this node writes a [`Field`](crate::Field) that the struct of its record does not have.
-    ///
-    /// That is allowed. But if serde has renamed the field, the struct does not see the value. A node
-    /// emits this event once for each name.
-    FieldOutsideStruct {
-        /// The name of the struct.
-        type_name: &'static str,
-        /// The name of the written field.
-        field: &'static str,
-        /// The names under which the struct stores its fields.
-        fields: &'static [&'static str],
-    },
 }
 
 impl fmt::Display for Diagnostic {
@@ -171,10 +159,6 @@ impl fmt::Display for Diagnostic {
             Self::EnvelopeDropped { from, reason } => fmt_dropped(f, from, reason),
             Self::RequestIdInUse { id } => write!(f, "request ignored: id {id} is in use"),
             Self::ConfirmationIgnored => f.write_str("confirmation of an unknown write ignored"),
-            Self::FieldOutsideStruct { type_name, field, fields } => write!(
-                f,
-                "`{type_name}` has no field `{field}`; if serde renames it, use one of {fields:?}"
-            ),
         }
     }
 }

@@ -25,8 +25,8 @@ mod status;
 pub(crate) use self::follow::Follow;
 pub(crate) use self::io::move_outputs;
 pub(crate) use self::request::{
-    CommandId, ComparedValue, ExpectedTypes, NodeRequest, OutsideField, Patience, Publish,
-    RemoteRead, RequestKind, UsedTypes,
+    CommandId, ComparedValue, ExpectedTypes, NodeRequest, Patience, Publish, RemoteRead,
+    RequestKind, UsedTypes,
 };
 
 pub use self::client_event::{ClientEvent, Goodbye, MAX_TOKEN_BYTES};

@@ -53,7 +53,6 @@ pub(crate) enum ExpectedTypes {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct UsedTypes {
     pub(crate) handles: Vec<(Name, HandleTypes)>,
-    pub(crate) outside: Vec<OutsideField>,
     pub(crate) compared: Vec<ComparedValue>,
     pub(crate) shown: Vec<ShownPart>,
 }
@@ -74,14 +73,6 @@ pub(crate) struct ComparedValue {
     pub(crate) kind: CollectionKind,
     pub(crate) expected: KeyValue,
     pub(crate) types: HandleTypes,
-}
-
-/// A written field that the struct of its record does not have.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct OutsideField {
-    pub(crate) type_name: &'static str,
-    pub(crate) field: &'static str,
-    pub(crate) fields: &'static [&'static str],
 }
 
 impl UsedTypes {
@@ -123,6 +114,27 @@ pub(crate) enum RequestKind {
     Publish(Publish),
     NodeRequest(NodeRequest),
     AdminRequest(AdminRequest),
+}
+
+impl RequestKind {
+    /// Returns the collection whose contents the answer may have. For a transaction, it is that of the last command.
+    #[inline]
+    pub(crate) fn collection(&self) -> Option<&Name> {
+        match self {
+            Self::Command { operation: Operation::Collection { name, .. }, .. } => Some(name),
+            Self::Command { operation: Operation::Transaction(parts), .. } => {
+                parts.commands.last().map(|(name, _)| name)
+            }
+            Self::Read(query) => query.collection(),
+            Self::RemoteRead(read) => Some(&read.map),
+            Self::Command { .. }
+            | Self::Subscription { .. }
+            | Self::Ready(_)
+            | Self::Publish(_)
+            | Self::NodeRequest(_)
+            | Self::AdminRequest(_) => None,
+        }
+    }
 }
 
 /// A read of an external store.

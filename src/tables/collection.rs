@@ -28,8 +28,9 @@ pub(super) struct Collection {
     /// The shape of its contents, if a command has stated it.
     pub(super) shape: Option<Shape>,
     hash_seed: u64,
+    name: Name,
     /// The digest of its name and its shape.
-    name: Digest,
+    identity: Digest,
     /// The digest of the slots.
     pub(super) slots: SetDigest,
     /// The [size](size_of) of the slots. Digests and snapshots omit it.
@@ -83,7 +84,8 @@ impl Collection {
             contents: Contents::new(metadata.kind, next_position, hash_seed),
             shape: None,
             hash_seed,
-            name: metadata.kind.digest().bytes(name.as_str().as_bytes()),
+            name: name.clone(),
+            identity: metadata.kind.digest().bytes(name.as_str().as_bytes()),
             slots: SetDigest::default(),
             slot_bytes: 0,
             edited: None,
@@ -95,7 +97,10 @@ impl Collection {
 
     #[inline(always)]
     pub(super) fn digest(&self) -> Digest {
-        self.metadata.add_progress(self.name).number(self.next_position).number(self.slots.get())
+        self.metadata
+            .add_progress(self.identity)
+            .number(self.next_position)
+            .number(self.slots.get())
     }
 
     /// Returns the size that the limit of the state counts.
@@ -121,7 +126,7 @@ impl Collection {
     }
 
     pub(super) fn set_shape(&mut self, shape: Shape) {
-        self.name = self.name.bytes(shape.as_str().as_bytes());
+        self.identity = self.identity.bytes(shape.as_str().as_bytes());
         self.shape = Some(shape);
     }
 
@@ -150,6 +155,10 @@ impl Collection {
 }
 
 impl<'a> CollectionRef<'a> {
+    pub(crate) fn name(self) -> &'a str {
+        self.0.name.as_str()
+    }
+
     pub(crate) fn kind(self) -> CollectionKind {
         self.0.metadata.kind
     }

@@ -29,6 +29,11 @@ impl<'a> IndexedRange<'a> {
         Self { source, ranks, is_reversed: range.is_reversed, recent: (&[], 0) }
     }
 
+    /// Returns the map, if it exists.
+    pub(crate) fn map_of_entries(&self) -> Option<CollectionRef<'a>> {
+        self.source.map(|(map, _)| map)
+    }
+
     /// Returns the ranks in this range that `key` occupies: one, or none at the place where it would be.
     /// O(log n).
     pub(crate) fn ranks_of(&self, key: &[u8]) -> Range<usize> {

@@ -8,6 +8,8 @@ use hamok::{
 };
 use serde::{Deserialize, Serialize};
 
+use crate::undecodable::mismatch;
+
 /// The types and collections of the first version.
 mod old {
     use super::*;
@@ -112,7 +114,8 @@ fn versions_share_queues_and_jobs() -> Result<(), Failure> {
     assert_eq!(cluster.call_on(2, new::ORDERS.pop())?, Some(new::Order::Move { x: 5, y: 0 }));
     assert_eq!(cluster.call_on(1, old::ORDERS.pop())?, Some(old::Order::Stop));
     let unknown = cluster.call_on(1, old::ORDERS.read_front());
-    assert_eq!(unknown, Err(Failure::Value(ValueError::Malformed)));
+    let reason = r#"unknown variant, expected one of ["Move", "Stop"]"#;
+    assert_eq!(unknown, Err(Failure::Value(mismatch("orders", None, reason))));
 
     cluster.call_on(2, new::TASKS.push(new_player("bob", 50)))?;
     let claim = cluster.call_on(1, old::TASKS.claim(1, Ticks::new(50)))?;

@@ -33,5 +33,7 @@ mod state_limit;
 mod store;
 mod thresholds;
 mod transactions;
+mod undecodable;
+mod unknown_fields;
 mod updated_values;
 mod values;

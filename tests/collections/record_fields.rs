@@ -3,7 +3,6 @@
 use std::marker::PhantomData;
 
 use hamok::codecs::{Codec, Postcard};
-use hamok::events::{Diagnostic, Event};
 use hamok::{Call, Cbor, Cluster, EncodeError, Failure, Field, Record, Transaction, ValueError};
 use serde::{Deserialize, Serialize};
 
@@ -86,25 +85,55 @@ fn another_type_with_the_same_encoding_is_accepted() -> Result<(), Failure> {
 }
 
 #[test]
-fn a_field_outside_the_struct_is_written_and_reported_once() -> Result<(), Failure> {
+fn a_field_outside_the_struct_is_refused_unless_the_handle_declares_it() -> Result<(), Failure> {
+    #[derive(Serialize)]
+    struct Born {
+        born: u64,
+    }
+
     let mut cluster = Cluster::new(1).unwrap();
     let born: Field<u64> = Field::new("born");
-    cluster.call(PROFILE.create(&Profile::default()))?;
-    cluster.call(PROFILE.set(&born, 1851))?;
-    assert_eq!(cluster.call(PROFILE.set(&born, 1815))?, Some(1851));
-    cluster.call(PROFILE.set(&Field::<u8>::named("computed".into()), 1))?;
     let mut transaction = Transaction::new();
-    transaction.add(PROFILE.set(&Field::<u8, Cbor>::new("extra"), 1));
-    cluster.call(transaction.commit())?.unwrap();
+    transaction.add(PROFILE.set(&born, 1815));
+    let failures = [
+        cluster.call(PROFILE.set(&born, 1815)).err(),
+        cluster.call(PROFILE.insert(&born, 1815)).err(),
+        cluster.call(PROFILE.update_if(&born, 1815, 1851)).err(),
+        cluster.call(PROFILE.create(&Born { born: 1815 })).err(),
+        cluster.call(PROFILE.insert_instance(&Born { born: 1815 })).err(),
+        cluster.call(PROFILE.update_instance_if(&Born { born: 1815 }, &Profile::default())).err(),
+        cluster.call(PROFILE.with_extra_fields(&["other"]).set(&born, 1815)).err(),
+        cluster.call(transaction.commit()).err(),
+    ];
+    for failure in failures {
+        let text = failure.expect("it is refused").to_string();
+        assert!(text.contains("no field `born`") && text.contains("yearOfBirth"), "{text}");
+    }
+    let computed = cluster.call(PROFILE.set(&Field::<u64>::named("born".into()), 1815));
+    assert!(matches!(computed, Err(Failure::Encode(EncodeError::UnknownField { .. }))));
+    assert!(cluster.node(1).record(&PROFILE).is_empty());
 
-    let reported = cluster.take_events(1).into_iter().filter_map(|event| {
-        let Event::Diagnostic(Diagnostic::FieldOutsideStruct { field, .. }) = event else {
-            return None;
-        };
-        assert!(event.to_string().contains("yearOfBirth"), "{event}");
-        Some(field)
-    });
-    assert_eq!(reported.collect::<Vec<_>>(), ["born", "extra"]);
+    let declared = PROFILE.with_extra_fields(&["born"]).clone();
+    cluster.call(declared.insert_instance(&Born { born: 1851 }))?;
+    assert_eq!(cluster.call(declared.set(&born, 1815))?, Some(1851));
+    assert_eq!(cluster.call(PROFILE.delete(&born)), Ok(true), "any handle can remove it");
+    Ok(())
+}
+
+#[test]
+fn a_struct_writes_its_own_field_that_it_does_not_read() -> Result<(), Failure> {
+    #[derive(Default, Serialize, Deserialize)]
+    struct Total {
+        parts: Vec<u8>,
+        #[serde(skip_deserializing)]
+        sum: u8,
+    }
+
+    let (mut cluster, total) = (Cluster::new(1).unwrap(), Record::<Total>::new("total"));
+    cluster.call(total.create(&&Total::default()))?;
+    let add = |total: &mut Option<Total>| total.as_mut().map(|it| it.parts.push(1)).ok_or(());
+    assert_eq!(cluster.update(&total, (), add)?, Ok(()));
+    assert_eq!(cluster.node(1).record(&total).len(), 2);
     Ok(())
 }
 
@@ -155,5 +184,6 @@ fn a_codec_of_the_program_only_writes_a_field_of_the_struct_through_the_default_
     );
 
     assert_eq!(refused(PROFILE.set(&Field::<i32, Through<Postcard>>::new("balance"), 5)), None);
-    assert_eq!(refused(PROFILE.set(&Field::<u64, Digits>::new("outside"), 5)), None);
+    let declared = PROFILE.with_extra_fields(&["outside"]);
+    assert_eq!(refused(declared.set(&Field::<u64, Digits>::new("outside"), 5)), None);
 }

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use super::group::Group;
 
+use crate::undecodable::mismatch;
+
 fn plain() -> Group {
     Group::settled(3, |_| {})
 }
@@ -88,7 +90,7 @@ struct Settings {
 
 #[test]
 fn a_record_stores_zero_and_empty_fields() {
-    let settings: Record<Settings> = Record::new("settings");
+    let settings: Record<Settings> = Record::new("settings").with_extra_fields(&[""]);
     let nil = Settings { number: 0, text: String::new(), flag: false, choice: None, nothing: () };
     let flag: Field<bool> = Field::new("flag");
     let choice: Field<Option<u8>> = Field::new("choice");
@@ -134,7 +136,7 @@ impl Codec<u32> for Digits {
 
 #[test]
 fn fields_and_maps_can_have_custom_codecs() {
-    let settings: Record<Settings> = Record::new("settings");
+    let settings: Record<Settings> = Record::new("settings").with_extra_fields(&["digits"]);
     let digits: Field<u32, Digits> = Field::new("digits");
     let plain_field: Field<u32> = Field::new("digits");
     let scores: Map<u32, u32, Digits> = Map::new("scores");
@@ -224,7 +226,7 @@ fn names_can_be_any_text_and_are_compared_bytewise() {
     let longest = "地".repeat(85);
     assert!(Map::<u8, u8>::named(longest.clone()).is_ok(), "255 bytes");
     assert!(Map::<u8, u8>::named(longest + "a").is_err(), "256 bytes");
-    let record: Record<Settings> = Record::new("プロフィール");
+    let record: Record<Settings> = Record::new("プロフィール").with_extra_fields(&["имя"]);
     let field: Field<String> = Field::new("имя");
     group.call(2, record.set(&field, "Олена")).unwrap();
     assert_eq!(group.call(3, record.read(&field)), Ok(Some("Олена".into())));
@@ -236,7 +238,8 @@ fn a_value_that_does_not_decode_fails_only_its_reader() {
     let narrow: Map<u8, u8, Cbor> = Map::new("map");
     let group = &mut plain();
     group.call(1, wide.set(1, 300)).unwrap();
-    let malformed = Failure::Value(ValueError::Malformed);
+    let too_large = |key| mismatch("map", Some(key), "invalid value, expected u8");
+    let malformed = Failure::Value(too_large("1"));
     assert_eq!(group.call(2, narrow.read(1)), Err(malformed.clone()));
     let set = group.call(2, narrow.set(1, 9));
     assert_eq!(set, Err(malformed), "the command is executed, but its result does not decode");
@@ -244,7 +247,7 @@ fn a_value_that_does_not_decode_fails_only_its_reader() {
     group.call(2, wide.set(2, 70_000)).unwrap();
     group.sync();
     let view = group.map(3, &narrow);
-    assert_eq!(view.get(2), Err(ViewError::Value(ValueError::Malformed)));
+    assert_eq!(view.get(2), Err(ViewError::Value(too_large("2"))));
     assert_eq!(view.contains_key(2), Ok(true));
     assert_eq!(view.iter().filter(Result::is_ok).count(), 1, "other values can be read");
     assert_eq!(view.len(), 2);

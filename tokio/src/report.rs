@@ -73,7 +73,6 @@ impl Report {
             | Event::StorageOutdated { .. }
             | Event::VersionUnsupported { .. }
             | Event::CommandUnreadable { .. }
-            | Event::Diagnostic(Diagnostic::FieldOutsideStruct { .. })
             | Event::RemoteRefused { .. } => {
                 let warning = event.to_string();
                 // Most of them are repeated until an administrator reacts.

@@ -216,8 +216,11 @@ fn an_unreadable_value_hides_no_other_one() {
     group.call(&client, PLAYERS.set(1, player(1)));
 
     let values = client.read(|view| Vec::from_iter(view.map(&PLAYERS).values()));
-    assert_eq!(values, [Err(ValueError::Malformed), Ok(player(1))]);
-    assert_eq!(changes.try_take(), Some(Err(Missed::Undecodable(ValueError::Malformed))));
+    let reason = Box::new(ValueError::Mismatch { reason: "expected struct Player".into() });
+    let error =
+        ValueError::Undecodable { collection: "players".into(), key: Some("0".into()), reason };
+    assert_eq!(values, [Err(error.clone()), Ok(player(1))]);
+    assert_eq!(changes.try_take(), Some(Err(Missed::Undecodable(error))));
     assert_eq!(changes.try_take(), Some(Ok(MapEvent::Insert { key: 1, value: player(1) })));
 }
 

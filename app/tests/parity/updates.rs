@@ -318,7 +318,7 @@ fn a_record_keeps_the_fields_that_its_struct_lacks() {
         level: u64,
         name: String,
     }
-    const GAME: Record<Game> = Record::new("game");
+    const GAME: Record<Game> = Record::new("game").with_extra_fields(&["newer"]);
     const NEWER: Field<u8> = Field::new("newer");
 
     on_both(|group, node| {

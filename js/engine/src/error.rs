@@ -70,7 +70,7 @@ impl From<Failure> for Error {
             Failure::NotExecuted(reason) => Self::of(reason, &failure, NOT_EXECUTED),
             Failure::Store(_) => Self::new("StoreFailed", &failure, NOT_EXECUTED),
             Failure::Unknown(reason) => Self::of(reason, &failure, UNKNOWN),
-            Failure::Value(reason) => Self::of(reason, &failure, EXECUTED),
+            Failure::Value(reason) => Self::of(cause(reason), &failure, EXECUTED),
             Failure::Partial { .. } => Self::new("Partial", &failure, UNKNOWN),
             _ => Self::new("Failed", &failure, UNKNOWN),
         }
@@ -85,8 +85,13 @@ impl From<EncodeError> for Error {
 
 impl From<ValueError> for Error {
     fn from(error: ValueError) -> Self {
-        Self::of(&error, &error, NOT_EXECUTED)
+        Self::of(cause(&error), &error, NOT_EXECUTED)
     }
+}
+
+/// Returns the error whose name is the code. The name of the collection is only part of the message.
+fn cause(error: &ValueError) -> &ValueError {
+    if let ValueError::Undecodable { reason, .. } = error { reason } else { error }
 }
 
 impl From<ViewError> for Error {

@@ -10,7 +10,7 @@ use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode, to_find};
 use crate::collections::handle_basics::handle_basics;
-use crate::collections::results::{count, flag};
+use crate::collections::results::{count, decode_named, flag};
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionKind, EmitterChange, EmitterQuery, Query,
     SubscriptionChange,
@@ -231,7 +231,7 @@ impl<E, M, C: Codec<M>> Emitter<E, M, C> {
     pub fn event(&self, change: &Change) -> Option<Result<EmitterEvent<M>, ValueError>> {
         let kind = change.kind_in(self.name())?;
         if let ChangeKind::Emitter(change) = kind {
-            return Some(event::<M, C>(change));
+            return Some(event::<M, C>(change).map_err(|error| error.in_collection(self.name())));
         }
         kind.drops(CollectionKind::Emitter).then_some(Ok(EmitterEvent::Dropped))
     }
@@ -298,7 +298,7 @@ impl<E, M, C: Codec<E>> Emitter<E, M, C> {
         if emission.emitter() != self.name() {
             return None;
         }
-        Some(emitted::<E, C>(emission))
+        Some(emitted::<E, C>(emission).map_err(|error| error.in_collection(self.name())))
     }
 }
 
@@ -317,19 +317,19 @@ fn event<M, C: Codec<M>>(change: &EmitterChange) -> Result<EmitterEvent<M>, Valu
         EmitterChange::Subscribed { event, subscriber, metadata } => EmitterEvent::Subscribed {
             event: text(event)?,
             node: subscriber.id,
-            metadata: C::decode(metadata)?,
+            metadata: decode_named::<M, C>(event, metadata)?,
         },
         EmitterChange::Unsubscribed { event, subscriber, metadata } => EmitterEvent::Unsubscribed {
             event: text(event)?,
             node: subscriber.id,
-            metadata: C::decode(metadata)?,
+            metadata: decode_named::<M, C>(event, metadata)?,
         },
         EmitterChange::MetadataUpdated { event, subscriber, old, new } => {
             EmitterEvent::MetadataUpdated {
                 event: text(event)?,
                 node: subscriber.id,
-                old: C::decode(old)?,
-                new: C::decode(new)?,
+                old: decode_named::<M, C>(event, old)?,
+                new: decode_named::<M, C>(event, new)?,
             }
         }
     })
@@ -338,7 +338,7 @@ fn event<M, C: Codec<M>>(change: &EmitterChange) -> Result<EmitterEvent<M>, Valu
 fn emitted<E, C: Codec<E>>(emission: &Emission) -> Result<Emitted<E>, ValueError> {
     Ok(Emitted {
         event: text(&emission.event)?,
-        payload: C::decode(&emission.payload)?,
+        payload: decode_named::<E, C>(&emission.event, &emission.payload)?,
         from: emission.from.peer.id,
     })
 }
@@ -468,7 +468,7 @@ mod tests {
         let wide: Emitter<String, u64> = Emitter::new("chat");
         assert_eq!(node.emitter(&wide).subscriptions().next(), Some(Ok((string("said"), one, 7))));
         let text: Emitter<String, String> = Emitter::new("chat");
-        let error = ValueError::Malformed;
+        let error = ValueError::Malformed.at_key(&r#""said""#).in_collection("chat");
         assert_eq!(node.emitter(&text).subscriptions().next(), Some(Err(error)));
     }
 
@@ -560,11 +560,12 @@ mod tests {
             payload: payload.into(),
             from: Identity { peer, life: Life::FIRST },
         };
+        let of_said = |error: ValueError| error.at_key(&r#""said""#).in_collection("chat");
         let cases = [
             (emission(b"said", &[1, b'a']), Ok(said("a"))),
-            (emission(b"said", &[2, b'a']), Err(ValueError::Malformed)),
-            (emission(b"said", &[1, b'a', 0]), Err(ValueError::LeftOver { bytes: 1 })),
-            (emission(b"\xff", &[1, b'a']), Err(ValueError::Malformed)),
+            (emission(b"said", &[2, b'a']), Err(of_said(ValueError::Malformed))),
+            (emission(b"said", &[1, b'a', 0]), Err(of_said(ValueError::LeftOver { bytes: 1 }))),
+            (emission(b"\xff", &[1, b'a']), Err(ValueError::Malformed.in_collection("chat"))),
         ];
         for (emission, emitted) in cases {
             assert_eq!(CHAT.emitted(&emission), Some(emitted), "{emission}");

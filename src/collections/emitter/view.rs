@@ -9,6 +9,7 @@ use super::handle::{named, text};
 use super::state::{self, Subscription};
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError};
+use crate::collections::results::{decode_named, within};
 use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
 use crate::tables::{CollectionRef, Slot};
@@ -71,11 +72,13 @@ impl<'a, E, M, C: Codec<M>> EmitterView<'a, E, M, C> {
         &self,
     ) -> impl DoubleEndedIterator<Item = Result<(String, NodeId, M), ValueError>> + use<'a, E, M, C>
     {
-        self.visible.all_details(self.slots().map(|slot| {
+        let decoded = self.slots().map(|slot| {
             let Subscription { event, subscriber } =
                 Subscription::from_slot(&slot).ok_or(ValueError::Malformed)?;
-            Ok((text(&event)?, subscriber.id, C::decode(&slot.value)?))
-        }))
+            Ok((text(&event)?, subscriber.id, decode_named::<M, C>(&event, &slot.value)?))
+        });
+        let within = within(self.emitter);
+        self.visible.all_details(decoded.map(move |result| result.map_err(within)))
     }
 }
 

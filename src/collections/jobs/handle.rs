@@ -275,7 +275,8 @@ impl<T, C: Codec<T>> Jobs<T, C> {
         let kind = change.kind_in(self.name())?;
         if let ChangeKind::Jobs(what) = kind {
             let checked = check_types(change.shape.as_ref(), types_of_queue::<T, C>());
-            return Some(checked.and_then(|()| event::<T, C>(what)));
+            let decoded = checked.and_then(|()| event::<T, C>(what));
+            return Some(decoded.map_err(|error| error.in_collection(self.name())));
         }
         kind.drops(CollectionKind::Jobs).then_some(Ok(JobsEvent::Dropped))
     }
@@ -288,7 +289,8 @@ fn request(limit: usize, time: Ticks, waits: bool) -> JobsCommand {
 fn event<T, C: Codec<T>>(change: &JobsChange) -> Result<JobsEvent<T>, ValueError> {
     Ok(match change {
         JobsChange::Pushed { job, value } => {
-            JobsEvent::Pushed { job: *job, value: C::decode(value)? }
+            let value = C::decode(value).map_err(|error| error.at_key(job))?;
+            JobsEvent::Pushed { job: *job, value }
         }
         JobsChange::Claimed { claim, owner, jobs } => {
             JobsEvent::Claimed { claim: *claim, owner: *owner, jobs: jobs.clone() }
@@ -298,7 +300,8 @@ fn event<T, C: Codec<T>>(change: &JobsChange) -> Result<JobsEvent<T>, ValueError
             JobsEvent::Returned { job: *job, failure: failure.clone() }
         }
         JobsChange::Failed { job, value, failure } => {
-            JobsEvent::Failed { job: *job, value: C::decode(value)?, failure: failure.clone() }
+            let value = C::decode(value).map_err(|error| error.at_key(job))?;
+            JobsEvent::Failed { job: *job, value, failure: failure.clone() }
         }
         JobsChange::Released { claim } => JobsEvent::Released { claim: *claim },
         JobsChange::Retried { job } => JobsEvent::Retried { job: *job },

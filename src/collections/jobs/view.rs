@@ -118,7 +118,7 @@ impl<'a, T, C: Codec<T>> JobsView<'a, T, C> {
                 fence: fence?,
                 attempt: job.attempts,
                 time_left: Ticks::new(deadline.saturating_sub(time)),
-                value: value::<T, C>(jobs?, &job),
+                value: value::<T, C>(jobs?, id, &job),
                 pusher: job.pusher(),
                 is_asked: job.is_asked(),
             })
@@ -147,13 +147,13 @@ impl<'a, T, C: Codec<T>> JobsView<'a, T, C> {
 }
 
 fn status<T, C: Codec<T>>(jobs: CollectionRef<'_>, id: JobId, job: Job) -> JobStatus<T> {
-    let value = value::<T, C>(jobs, &job);
+    let value = value::<T, C>(jobs, id, &job);
     JobStatus { id, state: job.state, attempts: job.attempts, value }
 }
 
-fn value<T, C: Codec<T>>(jobs: CollectionRef<'_>, job: &Job) -> Result<T, ValueError> {
+fn value<T, C: Codec<T>>(jobs: CollectionRef<'_>, id: JobId, job: &Job) -> Result<T, ValueError> {
     check_types(jobs.shape(), types_of_queue::<T, C>())?;
-    C::decode(&job.value)
+    C::decode(&job.value).map_err(|error| error.at_key(&id).in_collection(jobs.name()))
 }
 
 impl<T, C> Clone for JobsView<'_, T, C> {

@@ -130,14 +130,15 @@ impl<T, C: Codec<T>> Leases<T, C> {
     pub fn event(&self, change: &Change) -> Option<Result<LeaseEvent<T>, ValueError>> {
         let kind = change.kind_in(self.name())?;
         if let ChangeKind::Lease(change) = kind {
-            return Some(match *change {
+            let decoded = match *change {
                 LeaseChange::Opened { lease, ref value } => {
                     C::decode(value).map(|value| LeaseEvent::Opened { lease, value })
                 }
                 LeaseChange::Ended { lease, ref value } => {
                     C::decode(value).map(|value| LeaseEvent::Ended { lease, value })
                 }
-            });
+            };
+            return Some(decoded.map_err(|error| error.in_collection(self.name())));
         }
         kind.drops(CollectionKind::Leases).then_some(Ok(LeaseEvent::Dropped))
     }

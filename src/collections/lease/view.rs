@@ -6,6 +6,7 @@ use core::marker::PhantomData;
 use super::state::{lease_of, value_of};
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError};
+use crate::collections::results::within;
 use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
 use crate::tables::CollectionRef;
@@ -47,7 +48,7 @@ impl<'a, T, C: Codec<T>> LeasesView<'a, T, C> {
             return Err(ValueError::NotFollowed);
         }
         let value = self.leases.and_then(|leases| value_of(leases, lease));
-        value.map(|value| C::decode(&value)).transpose()
+        value.map(|value| C::decode(&value).map_err(within(self.leases))).transpose()
     }
 
     /// Iterates over the open leases and their values, in the order in which they were opened.
@@ -56,7 +57,8 @@ impl<'a, T, C: Codec<T>> LeasesView<'a, T, C> {
         let all = leases.flat_map(|leases| leases.entries().map(move |entry| (leases, entry)));
         self.visible.all(all.filter_map(|(leases, entry)| {
             let lease = lease_of(entry.key())?;
-            Some(C::decode(&value_of(leases, lease)?).map(|value| (lease, value)))
+            let value = C::decode(&value_of(leases, lease)?).map_err(within(Some(leases)));
+            Some(value.map(|value| (lease, value)))
         }))
     }
 }

@@ -188,7 +188,7 @@ impl<T, C: Codec<T>> Lock<T, C> {
     /// If the value cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<LockEvent<T>, ValueError>> {
         let ChangeKind::Lock(change) = change.kind_in(self.name())? else { return None };
-        Some(event::<T, C>(change))
+        Some(event::<T, C>(change).map_err(|error| error.in_collection(self.name())))
     }
 }
 

@@ -9,6 +9,7 @@ use super::state::{Holder, holders, key, permits, request_of};
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError};
 use crate::collections::local_process::LocalProcess;
+use crate::collections::results::within;
 use crate::collections::view_error::ViewError;
 use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
@@ -117,8 +118,10 @@ impl<'a, T, C: Codec<T>> LockView<'a, T, C> {
     pub fn holders(
         &self,
     ) -> impl Iterator<Item = Result<LockHolder<T>, ValueError>> + use<'a, T, C> {
-        self.visible.all(self.holding().map(|Holder { request, owner, value, .. }| {
-            Ok(LockHolder { request: LockRequest(request), owner, value: C::decode(&value)? })
+        let within = within(self.lock);
+        self.visible.all(self.holding().map(move |Holder { request, owner, value, .. }| {
+            let value = C::decode(&value).map_err(within)?;
+            Ok(LockHolder { request: LockRequest(request), owner, value })
         }))
     }
 }

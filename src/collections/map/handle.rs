@@ -16,8 +16,8 @@ use crate::collections::encode_as::{
 use crate::collections::export::{Export, ImportError};
 use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{
-    all_entries, all_keys, any_found, count, decode_entry, first_value, flag, nothing,
-    removed_entries, removed_value, time_left,
+    all_entries, all_keys, any_found, count, decode_entry, decode_value, first_value, flag,
+    nothing, removed_entries, removed_value, time_left,
 };
 use crate::collections::view_error::ViewError;
 use crate::commands::{
@@ -134,7 +134,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// Emits [`MapEvent::Insert`] or [`MapEvent::Update`], also if the values are equal. O(log n).
     pub fn set(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Call<Option<V>> {
         let entry = encode_entry::<K, V, C>(key, value);
-        self.write(entry.map(|entry| MapCommand::Set([entry].into())), first_value::<V, C>)
+        self.write(entry.map(|entry| MapCommand::Set([entry].into())), first_value::<K, V, C>)
     }
 
     /// Like [`set`](Map::set), for a value of which only the latest one matters, such as a cursor.
@@ -179,7 +179,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// Emits one [`MapEvent::Insert`] if it was inserted. O(log n).
     pub fn insert(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Call<Option<V>> {
         let entry = encode_entry::<K, V, C>(key, value);
-        self.write(entry.map(|entry| MapCommand::Insert([entry].into())), first_value::<V, C>)
+        self.write(entry.map(|entry| MapCommand::Insert([entry].into())), first_value::<K, V, C>)
     }
 
     /// Inserts the `entries` whose keys have no value, in order. Returns the existing entries of
@@ -269,7 +269,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
         view.check()?;
         let Some(slot) = view.slot(entry.key())? else { return Ok(None) };
         let version = slot.version;
-        if !predicate(&C::decode(&slot.value)?) {
+        if !predicate(&view.value(&slot)?) {
             return Ok(None);
         }
         Ok(Some(self.write(Ok(MapCommand::UpdateIfVersion { entry, version }), flag)))
@@ -282,7 +282,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// O(log n).
     pub fn remove(&self, key: impl EncodeAs<K, C>) -> Call<Option<V>> {
         let key = to_find::<K, C>(key);
-        self.command(key.map(|key| MapCommand::Remove([key].into())), removed_value::<V, C>)
+        self.command(key.map(|key| MapCommand::Remove([key].into())), removed_value::<K, V, C>)
     }
 
     /// Removes all `keys`, in order. Returns the removed entries.
@@ -356,7 +356,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// Reads the value of `key`, linearizably. O(log n).
     pub fn read(&self, key: impl EncodeAs<K, C>) -> Call<Option<V>> {
         let key = to_find::<K, C>(key);
-        self.query(key.map(|key| MapQuery::Get([key].into())), first_value::<V, C>)
+        self.query(key.map(|key| MapQuery::Get([key].into())), first_value::<K, V, C>)
     }
 
     /// Reads whether `key` has an entry, and if so, the time until its deadline. Only for the command `hamok`.
@@ -382,14 +382,15 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     pub fn event(&self, change: &Change) -> Option<Result<MapEvent<K, V>, ValueError>> {
         let kind = change.kind_in(self.name())?;
         let checked = || check_types(change.shape.as_ref(), types_of_map::<K, V, C>());
-        if let ChangeKind::Map(change) = kind {
-            Some(checked().and_then(|()| event::<K, V, C>(change)))
+        let decoded = if let ChangeKind::Map(change) = kind {
+            checked().and_then(|()| event::<K, V, C>(change))
         } else if let ChangeKind::Expired(entry) = kind {
             let entry = checked().and_then(|()| decode_entry::<K, V, C>(entry));
-            Some(entry.map(|(key, value)| MapEvent::Expired { key, value }))
+            entry.map(|(key, value)| MapEvent::Expired { key, value })
         } else {
-            kind.drops(CollectionKind::Map).then_some(Ok(MapEvent::Dropped))
-        }
+            return kind.drops(CollectionKind::Map).then_some(Ok(MapEvent::Dropped));
+        };
+        Some(decoded.map_err(|error| error.in_collection(self.name())))
     }
 
     fn command<R>(&self, command: Result<MapCommand, EncodeError>, decode: Decode<R>) -> Call<R> {
@@ -438,7 +439,7 @@ fn event<K, V, C: Codec<K> + Codec<V>>(change: &EntryChange) -> Result<MapEvent<
         }
         EntryChange::Update { old, new } => {
             let (key, new) = decode_entry::<K, V, C>(new)?;
-            MapEvent::Update { key, old: C::decode(old.value())?, new }
+            MapEvent::Update { key, old: decode_value::<K, V, C>(old.key(), old.value())?, new }
         }
         EntryChange::Remove(entry) => {
             let (key, value) = decode_entry::<K, V, C>(entry)?;
@@ -577,8 +578,8 @@ mod tests {
         let narrow: Map<String, u8> = Map::new("m");
         group.run(wide.set(text("k"), 300)).unwrap();
         let change = group.changes[0].clone();
-        assert_eq!(narrow.event(&change), Some(Err(ValueError::LeftOver { bytes: 1 })));
-        let error = ValueError::LeftOver { bytes: 1 };
+        let error = ValueError::LeftOver { bytes: 1 }.at_key(&r#""k""#).in_collection("m");
+        assert_eq!(narrow.event(&change), Some(Err(error.clone())));
         assert_eq!(view(group, &narrow).get(text("k")), Err(ViewError::Value(error.clone())));
         assert_eq!(view(group, &narrow).contains_key(text("k")), Ok(true));
         assert_eq!(view(group, &narrow).keys().next(), Some(Ok(text("k"))));

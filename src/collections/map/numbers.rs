@@ -65,7 +65,7 @@ impl<K, C: Codec<K> + CounterCodec> Map<K, i64, C> {
         let key = encode::<K, C>(key);
         let limits = limits.into_inner();
         let command = key.map(|key| addition::<C>(key, number, limits));
-        self.write(command, first_value::<i64, C>)
+        self.write(command, first_value::<K, i64, C>)
     }
 
     /// Like [`add`](Map::add), but a new entry expires after `window`, and later calls keep that time.
@@ -110,7 +110,7 @@ impl<K, C: Codec<K> + CounterCodec> Map<K, i64, C> {
                 ..self.handle().request(RequestKind::Command { operation, id: None, bound: None })
             }
         });
-        Call::of_parts(request, first_value::<i64, C>)
+        Call::of_parts(request, first_value::<K, i64, C>)
     }
 }
 

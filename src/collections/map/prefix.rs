@@ -16,7 +16,7 @@ use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, to_find};
-use crate::collections::results::{decode_entry, flag, nothing};
+use crate::collections::results::{decode_entry, flag, nothing, within};
 use crate::collections::view_error::ViewError;
 use crate::commands::{
     Change, CollectionCommand, CollectionKind, KeyRange, MapQuery, PrefixCommand, RangeQuery,
@@ -170,7 +170,8 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     {
         self.check()?;
         let found = self.indexed(&KeyRange::with_prefix(&prefix.prefix))?;
-        Ok(found.map(decode_entry::<K, V, C>))
+        let within = within(found.map_of_entries());
+        Ok(found.map(move |entry| decode_entry::<K, V, C>(entry).map_err(within)))
     }
 }
 

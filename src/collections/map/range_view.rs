@@ -9,10 +9,11 @@ use super::view::MapView;
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError};
 use crate::collections::encode_as::{EncodeAs, to_find};
-use crate::collections::results::decode_entry;
+use crate::collections::results::{decode_entry, within};
 use crate::collections::view_error::ViewError;
 use crate::commands::Window;
 use crate::tables::IndexedRange;
+use crate::types::KeyValue;
 
 /// Local reads of a [`MapRange`]: what one node has applied. It may lag behind the group.
 ///
@@ -97,7 +98,8 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> RangeView<'a, K, V, C> {
         distance: usize,
     ) -> Result<RangePage<K, V>, ViewError> {
         let window = Window::Around { key: to_find::<K, C>(key)?, distance };
-        Ok(decode_page::<K, V, C>(&RangeAnswer::read(&self.entries, &window))?)
+        let page = decode_page::<K, V, C>(&RangeAnswer::read(&self.entries, &window));
+        Ok(page.map_err(within(self.entries.map_of_entries()))?)
     }
 }
 
@@ -113,15 +115,21 @@ impl<K, V, C> fmt::Debug for RangeView<'_, K, V, C> {
     }
 }
 
+impl<K, V, C: Codec<K> + Codec<V>> Decoded<'_, K, V, C> {
+    fn decode(&self, entry: &KeyValue) -> Result<(K, V), ValueError> {
+        decode_entry::<K, V, C>(entry).map_err(within(self.0.map_of_entries()))
+    }
+}
+
 impl<K, V, C: Codec<K> + Codec<V>> Iterator for Decoded<'_, K, V, C> {
     type Item = Result<(K, V), ValueError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.0.next().map(decode_entry::<K, V, C>)
+        self.0.next().map(|entry| self.decode(entry))
     }
 
     fn nth(&mut self, skipped: usize) -> Option<Self::Item> {
-        self.0.nth(skipped).map(decode_entry::<K, V, C>)
+        self.0.nth(skipped).map(|entry| self.decode(entry))
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
@@ -131,11 +139,11 @@ impl<K, V, C: Codec<K> + Codec<V>> Iterator for Decoded<'_, K, V, C> {
 
 impl<K, V, C: Codec<K> + Codec<V>> DoubleEndedIterator for Decoded<'_, K, V, C> {
     fn next_back(&mut self) -> Option<Self::Item> {
-        self.0.next_back().map(decode_entry::<K, V, C>)
+        self.0.next_back().map(|entry| self.decode(entry))
     }
 
     fn nth_back(&mut self, skipped: usize) -> Option<Self::Item> {
-        self.0.nth_back(skipped).map(decode_entry::<K, V, C>)
+        self.0.nth_back(skipped).map(|entry| self.decode(entry))
     }
 }
 

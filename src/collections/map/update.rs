@@ -3,10 +3,12 @@
 use core::any::TypeId;
 
 use super::handle::Map;
+use crate::collections::codec::sealed::Forms;
 use crate::collections::codec::{Codec, EncodeError, types_of_map};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::encode_as::{EncodeAs, encode};
 use crate::collections::record::field_codec::FieldCodec;
+use crate::collections::results::decode_value;
 use crate::collections::update::subject::{Edit, State, Subject, Updatable};
 use crate::collections::view_error::ViewError;
 use crate::commands::{CollectionKind, Expiry};
@@ -31,8 +33,9 @@ impl<K: 'static, V: 'static, C: Codec<K> + Codec<V> + 'static> Updatable for Map
         })
     }
 
-    fn decode_state(_: &Subject, state: &State) -> Result<V, ViewError> {
-        Ok(C::decode(state.0[0].value())?)
+    fn decode_state(subject: &Subject, state: &State) -> Result<V, ViewError> {
+        let value = decode_value::<K, V, C>(subject.key(), state.0[0].value());
+        Ok(value.map_err(|error| error.in_collection(subject.name()))?)
     }
 
     fn encode_state(subject: &Subject, value: &V) -> Result<State, EncodeError> {
@@ -47,6 +50,15 @@ impl<K: 'static, V: 'static, C: Codec<K> + Codec<V> + 'static> Updatable for Map
         if !<C as Codec<V>>::READS_BACK && Self::decode_state(subject, &edit.after).is_err() {
             return Err(EncodeError::Unencodable);
         }
-        Ok(edit.after)
+        if edit.stored == edit.before {
+            return Ok(edit.after);
+        }
+
+        let [stored, before, after] =
+            [edit.stored, edit.before, &edit.after].map(|state| state.0[0].value());
+        Ok(match <C as Codec<V>>::with_unknown_fields(Forms { stored, before, after }) {
+            Some(value) => State([KeyValue::new(subject.key(), &value)].into()),
+            None => edit.after,
+        })
     }
 }

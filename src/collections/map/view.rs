@@ -8,6 +8,7 @@ use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError, check_types, types_of_map};
 use crate::collections::encode_as::{EncodeAs, to_find};
 use crate::collections::export::Export;
+use crate::collections::results::{decode_key, decode_pair, decode_value, within};
 use crate::collections::view_error::ViewError;
 use crate::collections::visible::Visible;
 use crate::commands::{CollectionKind, Contents, Expiry, KeyRange};
@@ -116,6 +117,10 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
         check_types(self.map.and_then(CollectionRef::shape), types_of_map::<K, V, C>())
     }
 
+    pub(super) fn value(&self, slot: &Slot) -> Result<V, ValueError> {
+        decode_value::<K, V, C>(&slot.key, &slot.value).map_err(within(self.map))
+    }
+
     /// Returns the value of `key`. O(log n).
     ///
     /// # Errors
@@ -124,7 +129,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     pub fn get(&self, key: impl EncodeAs<K, C>) -> Result<Option<V>, ViewError> {
         self.check()?;
         let slot = self.slot(&to_find::<K, C>(key)?)?;
-        Ok(slot.map(|slot| C::decode(&slot.value)).transpose()?)
+        Ok(slot.map(|slot| self.value(&slot)).transpose()?)
     }
 
     /// Returns the entries of `keys` that have a value, in the order of `keys`. O(log n) per key.
@@ -140,7 +145,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
         let mut found = Vec::new();
         for key in keys {
             if let Some(slot) = self.slot(&to_find::<K, C>(key)?)? {
-                found.push(entry::<K, V, C>(slot)?);
+                found.push(entry::<K, V, C>(slot).map_err(within(self.map))?);
             }
         }
         Ok(found)
@@ -190,14 +195,14 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     pub fn keys(
         &self,
     ) -> impl DoubleEndedIterator<Item = Result<K, ValueError>> + use<'a, K, V, C> {
-        self.decoded(|slot| C::decode_exact(&slot.key))
+        self.decoded(|slot| decode_key::<K, C>(&slot.key))
     }
 
     /// Iterates over the values, in the insertion order of their keys. O(n).
     pub fn values(
         &self,
     ) -> impl DoubleEndedIterator<Item = Result<V, ValueError>> + use<'a, K, V, C> {
-        self.decoded(|slot| C::decode(&slot.value))
+        self.decoded(|slot| decode_value::<K, V, C>(&slot.key, &slot.value))
     }
 
     /// Iterates over the entries, in insertion order. O(n).
@@ -211,13 +216,14 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
         &self,
         decode: fn(Slot) -> Result<T, ValueError>,
     ) -> impl DoubleEndedIterator<Item = Result<T, ValueError>> + use<'a, K, V, C, T> {
-        let checked = self.check();
-        self.visible.all(self.slots().map(move |slot| checked.clone().and_then(|()| decode(slot))))
+        let (checked, within) = (self.check(), within(self.map));
+        let decode = move |slot| checked.clone().and_then(|()| decode(slot).map_err(within));
+        self.visible.all(self.slots().map(decode))
     }
 }
 
 fn entry<K, V, C: Codec<K> + Codec<V>>(slot: Slot) -> Result<(K, V), ValueError> {
-    Ok((C::decode_exact(&slot.key)?, C::decode(&slot.value)?))
+    decode_pair::<K, V, C>(&slot.key, &slot.value)
 }
 
 impl<K, V, C> Clone for MapView<'_, K, V, C> {

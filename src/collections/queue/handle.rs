@@ -188,7 +188,8 @@ impl<T, C: Codec<T>> Queue<T, C> {
         let kind = change.kind_in(self.name())?;
         if let ChangeKind::Queue(what) = kind {
             let checked = check_types(change.shape.as_ref(), types_of_queue::<T, C>());
-            return Some(checked.and_then(|()| event::<T, C>(what)));
+            let decoded = checked.and_then(|()| event::<T, C>(what));
+            return Some(decoded.map_err(|error| error.in_collection(self.name())));
         }
         kind.drops(CollectionKind::Queue).then_some(Ok(QueueEvent::Dropped))
     }
@@ -334,7 +335,7 @@ mod tests {
         let wide: Queue<u64> = Queue::new("q");
         let narrow: Queue<u8> = Queue::new("q");
         group.run(wide.push(300)).unwrap();
-        let error = ValueError::LeftOver { bytes: 1 };
+        let error = ValueError::LeftOver { bytes: 1 }.in_collection("q");
         assert_eq!(narrow.event(&group.changes[0]), Some(Err(error.clone())));
         let peek = QueueView::<u8>::new(group.collection("q")).peek();
         assert_eq!(peek, Err(ViewError::Value(error.clone())));

@@ -7,6 +7,7 @@ use core::marker::PhantomData;
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError, check_types, types_of_queue};
 use crate::collections::export::Export;
+use crate::collections::results::within;
 use crate::collections::view_error::ViewError;
 use crate::collections::visible::Visible;
 use crate::commands::{CollectionKind, Contents};
@@ -87,9 +88,10 @@ impl<'a, T, C: Codec<T>> QueueView<'a, T, C> {
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = Result<T, ValueError>> + use<'a, T, C> {
         let stored = self.queue.and_then(CollectionRef::shape);
         let checked = check_types(stored, types_of_queue::<T, C>());
-        self.visible.all(
-            self.slots().map(move |slot| checked.clone().and_then(|()| C::decode(&slot.value))),
-        )
+        let within = within(self.queue);
+        let decode =
+            move |slot: Slot| checked.clone().and_then(|()| C::decode(&slot.value).map_err(within));
+        self.visible.all(self.slots().map(decode))
     }
 }
 

@@ -9,13 +9,14 @@ use super::field_codec::Reader;
 use super::instance::{FieldError, StructDeserializer, field_names};
 use crate::collections::codec_errors::{EncodeError, Unreadable};
 use crate::collections::default_codec::{self, Outline};
-use crate::interface::OutsideField;
 
 /// How the struct of a record reads its fields.
 #[derive(Clone, Copy)]
 pub(super) struct StructCheck {
     type_name: &'static str,
     fields: &'static [&'static str],
+    /// The further fields that the handle declares.
+    extra_fields: &'static [&'static str],
     read: fn(&mut SingleField<'_>),
 }
 
@@ -37,9 +38,14 @@ enum Check<'de> {
 
 impl StructCheck {
     /// Returns `None` if `T` is not a struct with named fields.
-    pub(super) fn of<T: DeserializeOwned>() -> Option<Self> {
+    pub(super) fn of<T: DeserializeOwned>(extra_fields: &'static [&'static str]) -> Option<Self> {
         let read = |field: &mut SingleField<'_>| drop(T::deserialize(StructDeserializer(field)));
-        Some(Self { type_name: type_name::<T>(), fields: field_names::<T>().ok()?, read })
+        Some(Self {
+            type_name: type_name::<T>(),
+            fields: field_names::<T>().ok()?,
+            extra_fields,
+            read,
+        })
     }
 
     /// Returns an error if the struct has this field and does not read the written value.
@@ -95,11 +101,19 @@ impl StructCheck {
         single.outline.unwrap_or(Ok(None))
     }
 
-    /// Returns the field if the struct does not have it. A struct without fields is only a placeholder.
-    pub(super) fn outside(self, field: &'static str) -> Option<OutsideField> {
-        let Self { type_name, fields, .. } = self;
-        let is_outside = !fields.is_empty() && !fields.contains(&field);
-        is_outside.then_some(OutsideField { type_name, field, fields })
+    /// Returns an error if neither the struct nor the handle has this field. `constant` is its name, unless that is computed.
+    pub(super) fn has(self, name: &str, constant: Option<&'static str>) -> Result<(), EncodeError> {
+        let Self { type_name, fields, extra_fields, .. } = self;
+        // A struct without fields is only a placeholder.
+        if fields.is_empty() || fields.contains(&name) || extra_fields.contains(&name) {
+            return Ok(());
+        }
+        Err(EncodeError::UnknownField { type_name, field: constant, fields })
+    }
+
+    /// Returns whether `P` is the struct itself. That may write fields which it does not read.
+    pub(super) fn is_of<P>(self) -> bool {
+        type_name::<P>().trim_start_matches('&') == self.type_name
     }
 }
 

@@ -18,10 +18,8 @@ use crate::types::{Bytes, KeyValue};
 
 /// A field of a [`Record`](crate::Record): its name, and the type and codec of its value.
 ///
-/// The name is the one that serde uses, after `rename` and `rename_all`. Any other name is a separate
-/// field, which the struct does not see. A node reports the first write to it with
-/// [`Diagnostic::FieldOutsideStruct`](crate::events::Diagnostic::FieldOutsideStruct), unless the field is
-/// [`named`](Field::named).
+/// The name is the one that serde uses, after `rename` and `rename_all`. A write with any other name is refused with
+/// [`EncodeError::UnknownField`], unless the handle [declares](crate::Record::with_extra_fields) that name.
 ///
 /// A field of the struct must have the struct's type and [the codec of the record](crate::Record::with_cbor), since the struct reads it
 /// with that codec. Other writes are refused with [`EncodeError::UnreadableField`]. In place of [`Postcard`], your own codec is accepted if

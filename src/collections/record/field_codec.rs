@@ -65,7 +65,7 @@ impl Reader {
                 let Ok(rest) = reader.fill(usize::MAX);
                 whole(value, rest.as_ref())
             }
-            Self::ConvertedCbor => convert_with(seed, bytes).ok_or(ValueError::Malformed),
+            Self::ConvertedCbor => convert_with(seed, bytes),
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::collections::collection::Collection;
 use crate::collections::encode_as::EncodeAs;
 use crate::collections::export::{Export, ImportError};
 use crate::collections::handle_basics::handle_basics;
-use crate::collections::results::{count, first_value, flag, nothing};
+use crate::collections::results::{count, first_field, flag, nothing};
 use crate::collections::trace::trace;
 use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, Query, RecordCommand,
@@ -32,7 +32,7 @@ use crate::types::{Bytes, HandleTypes, KeyValue, Shape, ShownTypes};
 ///
 /// `T` is a struct with named fields that serde supports. Each field is encoded separately, by
 /// postcard, unless the handle [chooses CBOR](Record::with_cbor). A [`Field`] accesses a single field. A record may contain fields that `T` does not
-/// have, and those can have another codec.
+/// have. A handle only writes those that it [declares](Record::with_extra_fields).
 ///
 /// Creating a handle is free, and it may be a constant. Handles with the same name refer to the
 /// same record. The first command on a record creates it.
@@ -109,7 +109,7 @@ pub enum RecordEvent {
     Dropped,
 }
 
-handle_basics!(Record<T> in unchecked: UncheckedRecord, "record", codec: FieldCodec::Postcard);
+handle_basics!(Record<T> in unchecked: UncheckedRecord, "record", codec: FieldCodec::Postcard, extra_fields: &[]);
 
 impl<T> Record<T> {
     /// Returns a handle that stores the fields of `T` with [`Cbor`](crate::Cbor), so that other languages can share them.
@@ -142,6 +142,32 @@ impl<T> Record<T> {
     #[must_use]
     pub const fn with_cbor(mut self) -> Self {
         self.unchecked.codec = FieldCodec::Cbor;
+        self
+    }
+
+    /// Returns a handle that may also write these fields, which `T` lacks. They can have any codec.
+    ///
+    /// A write to any other field outside `T` fails with [`EncodeError::UnknownField`], since its name is probably misspelled.
+    /// For names that are only known at run time, use a `Record<()>` with the same name.
+    ///
+    /// ```
+    /// use hamok::{Cluster, Field, Record};
+    ///
+    /// #[derive(serde::Serialize, serde::Deserialize)]
+    /// struct Stats {
+    ///     visits: u32,
+    /// }
+    ///
+    /// const STATS: Record<Stats> = Record::new("stats").with_extra_fields(&["note"]);
+    ///
+    /// # let mut cluster = Cluster::new(1)?;
+    /// cluster.call(STATS.set(&Field::<String>::new("note"), "since May"))?;
+    /// assert!(cluster.call(STATS.set(&Field::<u32>::new("vists"), 1)).is_err());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub const fn with_extra_fields(mut self, names: &'static [&'static str]) -> Self {
+        self.unchecked.extra_fields = names;
         self
     }
 
@@ -186,7 +212,7 @@ impl<T> Record<T> {
 
     /// Reads the value of a field, linearizably. O(log n).
     pub fn read<V, C: Codec<V>>(&self, field: &Field<V, C>) -> Call<Option<V>> {
-        self.query(Ok([field.key()].into()), first_value::<V, C>)
+        self.query(Ok([field.key()].into()), first_field::<V, C>)
             .shown_as(ShownTypes::Field(C::shape))
     }
 
@@ -230,8 +256,9 @@ impl<T> Record<T> {
 
 /// Calls that write fields.
 ///
-/// They refuse a value that `T` would not read, with [`EncodeError::UnreadableField`]. If `T` does
-/// not implement `Deserialize`, you can call the same methods, but they cannot make this check.
+/// They refuse a value that `T` would not read, with [`EncodeError::UnreadableField`], and a field that
+/// `T` lacks with [`EncodeError::UnknownField`]. If `T` does
+/// not implement `Deserialize`, you can call the same methods, but they cannot make these checks.
 impl<T: DeserializeOwned> Record<T> {
     /// Sets the value of a field. Returns the previous value.
     ///
@@ -308,7 +335,7 @@ impl<T: DeserializeOwned> Record<T> {
     }
 
     fn writes(&self) -> Writes<'_> {
-        Writes::new(&self.handle, self.codec, StructCheck::of::<T>())
+        Writes::new(&self.handle, self.codec, StructCheck::of::<T>(self.extra_fields))
     }
 }
 
@@ -421,7 +448,9 @@ mod tests {
         group.run(PROFILE.set(&AGE, 7)).unwrap();
         assert_eq!(view(group).instance(), missing(&["name"]));
         assert_eq!(view(group).get(&AGE), Ok(Some(7)));
-        group.run(PROFILE.set(&Field::<u8>::new("later"), 1)).unwrap();
+        group
+            .run(PROFILE.with_extra_fields(&["later"]).set(&Field::<u8>::new("later"), 1))
+            .unwrap();
         group.run(PROFILE.set(&NAME, text("a"))).unwrap();
         assert_eq!(view(group).instance(), Ok(profile("a", 7)));
         let held: Vec<_> = view(group).iter().map(|(name, _)| name).collect();

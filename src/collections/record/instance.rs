@@ -60,7 +60,7 @@ pub enum InstanceError {
         reason: ValueError,
     },
     /// The struct's `Deserialize` implementation rejects the decoded values. (An error from the
-    /// `Deserialize` implementation of a field is [`ValueError::Malformed`] instead.)
+    /// `Deserialize` implementation of a field is [`InstanceError::Value`] instead.)
     Refused {
         /// The message of the implementation.
         reason: String,

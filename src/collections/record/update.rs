@@ -46,7 +46,7 @@ impl<T: Serialize + DeserializeOwned + 'static> Updatable for Record<T> {
     }
 
     fn encode_state(subject: &Subject, value: &T) -> Result<State, EncodeError> {
-        let mut writes = Writes::new(&subject.handle, subject.field_codec, StructCheck::of::<T>());
+        let writes = Writes::new(&subject.handle, subject.field_codec, StructCheck::of::<T>(&[]));
         let written = State(writes.fields(value)?);
 
         // A field that the struct writes but does not read was not compared, so it keeps its value.

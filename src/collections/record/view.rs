@@ -13,6 +13,7 @@ use crate::collections::call::Types;
 use crate::collections::codec::Codec;
 use crate::collections::export::Export;
 use crate::collections::record::instance;
+use crate::collections::results::{decode_named, within};
 use crate::collections::view_error::ViewError;
 use crate::collections::visible::Visible;
 use crate::commands::{CollectionKind, Contents};
@@ -68,7 +69,8 @@ impl<'a, T> RecordView<'a, T> {
     /// If the value cannot be decoded, or the name belongs to a collection of another kind.
     pub fn get<V, C: Codec<V>>(&self, field: &Field<V, C>) -> Result<Option<V>, ViewError> {
         let value = self.record()?.and_then(|record| record.get(&field.key()));
-        Ok(value.map(|slot| C::decode(&slot.value)).transpose()?)
+        let value = value.map(|slot| decode_named::<V, C>(&slot.key, &slot.value));
+        Ok(value.transpose().map_err(within(self.record))?)
     }
 
     /// Returns the whole object. O(m log n) for the *m* fields of `T`.

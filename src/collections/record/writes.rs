@@ -16,9 +16,9 @@ use crate::collections::codec::{Codec, EncodeError, shape_of_cbor, types_of_valu
 use crate::collections::collection::Handle;
 use crate::collections::default_codec::Written;
 use crate::collections::encode_as::{EncodeAs, encode};
-use crate::collections::results::{first_value, flag};
+use crate::collections::results::{first_field, flag};
 use crate::commands::{CollectionCommand, CollectionKind, Contents, RecordCommand};
-use crate::interface::{ComparedValue, OutsideField, UsedTypes};
+use crate::interface::{ComparedValue, UsedTypes};
 use crate::types::{KeyValue, ShownTypes};
 
 /// The writing calls of a [`Record`](crate::Record) whose struct does not implement `Deserialize`.
@@ -29,6 +29,7 @@ use crate::types::{KeyValue, ShownTypes};
 pub struct UncheckedRecord {
     pub(super) handle: Handle,
     pub(super) codec: FieldCodec,
+    pub(super) extra_fields: &'static [&'static str],
 }
 
 /// Builds one call that writes fields.
@@ -36,7 +37,6 @@ pub(super) struct Writes<'a> {
     handle: &'a Handle,
     codec: FieldCodec,
     check: Option<StructCheck>,
-    outside: Vec<OutsideField>,
     compared: Vec<ComparedValue>,
 }
 
@@ -95,26 +95,26 @@ impl UncheckedRecord {
 
 impl<'a> Writes<'a> {
     pub(super) fn new(handle: &'a Handle, codec: FieldCodec, check: Option<StructCheck>) -> Self {
-        Self { handle, codec, check, outside: Vec::new(), compared: Vec::new() }
+        Self { handle, codec, check, compared: Vec::new() }
     }
 
     pub(super) fn set<V, C: Codec<V>>(
-        mut self,
+        self,
         field: &Field<V, C>,
         value: impl EncodeAs<V, C>,
     ) -> Call<Option<V>> {
         let command = self.field(field, value).map(RecordCommand::Set);
-        self.call(command.map(CollectionCommand::Record), first_value::<V, C>)
+        self.call(command.map(CollectionCommand::Record), first_field::<V, C>)
             .shown_as(ShownTypes::Field(C::shape))
     }
 
     pub(super) fn insert<V, C: Codec<V>>(
-        mut self,
+        self,
         field: &Field<V, C>,
         value: impl EncodeAs<V, C>,
     ) -> Call<Option<V>> {
         let command = self.field(field, value).map(|field| RecordCommand::Insert([field].into()));
-        self.call(command.map(CollectionCommand::Record), first_value::<V, C>)
+        self.call(command.map(CollectionCommand::Record), first_field::<V, C>)
             .shown_as(ShownTypes::Field(C::shape))
     }
 
@@ -139,14 +139,14 @@ impl<'a> Writes<'a> {
             .shown_as(ShownTypes::Field(C::shape))
     }
 
-    pub(super) fn insert_instance<P: Serialize>(mut self, partial: &P) -> Call<Fields> {
+    pub(super) fn insert_instance<P: Serialize>(self, partial: &P) -> Call<Fields> {
         let command = self.fields(partial).map(|fields| RecordCommand::Insert(fields.into()));
         let decode = Fields::decoder(self.codec);
         self.call(command.map(CollectionCommand::Record), decode)
     }
 
     pub(super) fn update_instance_if<P: Serialize, Q: Serialize>(
-        mut self,
+        self,
         new: &P,
         expected: &Q,
     ) -> Call<bool> {
@@ -158,14 +158,14 @@ impl<'a> Writes<'a> {
         self.call(command.map(CollectionCommand::Record), flag)
     }
 
-    pub(super) fn create<P: Serialize>(mut self, initial: &P) -> Call<bool> {
+    pub(super) fn create<P: Serialize>(self, initial: &P) -> Call<bool> {
         let contents = self.fields(initial).map(Contents::Record);
         self.call(contents.map(CollectionCommand::Create), flag)
     }
 
     /// Encodes a field, if the struct reads the same value.
     fn field<V, C: Codec<V>>(
-        &mut self,
+        &self,
         field: &Field<V, C>,
         value: impl EncodeAs<V, C>,
     ) -> Result<KeyValue, EncodeError> {
@@ -178,18 +178,14 @@ impl<'a> Writes<'a> {
                     check.reads_cbor(field.name(), &value, C::shape() == Some(shape_of_cbor()))?
                 }
             }
-            if let Cow::Borrowed(name) = field.name {
-                self.outside.extend(check.outside(name));
-            }
+            let constant = if let Cow::Borrowed(name) = field.name { Some(name) } else { None };
+            check.has(field.name(), constant)?;
         }
         Ok(KeyValue::new(field.name().as_bytes(), &value))
     }
 
     /// Encodes the fields of an instance, if the struct reads the same values.
-    pub(super) fn fields<P: Serialize>(
-        &mut self,
-        instance: &P,
-    ) -> Result<Vec<KeyValue>, EncodeError> {
+    pub(super) fn fields<P: Serialize>(&self, instance: &P) -> Result<Vec<KeyValue>, EncodeError> {
         let mut entries = Vec::new();
         for EncodedField { name, entry, written } in to_fields(instance, self.codec)? {
             if let Some(reason) = written.as_ref().and_then(Written::omission) {
@@ -207,7 +203,9 @@ impl<'a> Writes<'a> {
                     }
                     None => check.reads_cbor(name, entry.value(), true)?,
                 }
-                self.outside.extend(check.outside(name));
+                if !check.is_of::<P>() {
+                    check.has(name, Some(name))?;
+                }
             }
             entries.push(entry);
         }
@@ -221,14 +219,9 @@ impl<'a> Writes<'a> {
     ) -> Call<R> {
         let mut request = command.map(|command| self.handle.command(command));
         if let Ok(request) = &mut request
-            && !(self.outside.is_empty() && self.compared.is_empty())
+            && !self.compared.is_empty()
         {
-            request.types = UsedTypes {
-                outside: self.outside,
-                compared: self.compared,
-                ..UsedTypes::default()
-            }
-            .into();
+            request.types = UsedTypes { compared: self.compared, ..UsedTypes::default() }.into();
         }
         Call::encoded(request, decode)
     }

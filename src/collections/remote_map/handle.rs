@@ -16,7 +16,7 @@ use crate::collections::encode_as::{
     EncodeAs, all_to_find, encode_entries, encode_entry, entry_to_find, to_find,
 };
 use crate::collections::handle_basics::handle_basics;
-use crate::collections::results::decode_entry;
+use crate::collections::results::{decode_entry, decode_value};
 use crate::commands::{
     Answer, Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, RemoteCommand,
     RemoteOperation, RemoteQuery, StoreError,
@@ -232,9 +232,8 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     /// Emits [`RemoteMapEvent::Insert`] or [`RemoteMapEvent::Update`], also if the values are
     /// equal.
     pub fn set(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Call<Option<V>> {
-        let entry = encode_entry::<K, V, C>(key, value);
-        let operation = entry.map(|entry| RemoteOperation::Set([entry.to_bytes()].into()));
-        self.command(operation, self::value::<V, C>).shown_as(shown_types::<K, V, C>())
+        let operation = with_keys(encode_entries::<K, V, C>([(key, value)]), RemoteOperation::Set);
+        self.bulk(operation, self::value::<K, V, C>).shown_as(shown_types::<K, V, C>())
     }
 
     /// Sets all `entries`, in order and in one operation. Returns the previous entries of the keys
@@ -255,9 +254,9 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     ///
     /// Emits one [`RemoteMapEvent::Insert`] if it was inserted.
     pub fn insert(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Call<Option<V>> {
-        let entry = encode_entry::<K, V, C>(key, value);
-        let operation = entry.map(|entry| RemoteOperation::Insert([entry.to_bytes()].into()));
-        self.command(operation, self::value::<V, C>).shown_as(shown_types::<K, V, C>())
+        let operation =
+            with_keys(encode_entries::<K, V, C>([(key, value)]), RemoteOperation::Insert);
+        self.bulk(operation, self::value::<K, V, C>).shown_as(shown_types::<K, V, C>())
     }
 
     /// Inserts the `entries` whose keys have no value, in order and in one operation. Returns the
@@ -310,7 +309,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         let keys = all_to_find::<K, C>([key]);
         self.bulk(
             keys.map(|keys| (RemoteOperation::Remove(keys.clone()), keys)),
-            removed_value::<V, C>,
+            removed_value::<K, V, C>,
         )
     }
 
@@ -364,7 +363,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     pub fn event(&self, change: &Change) -> Option<Result<RemoteMapEvent<K, V>, ValueError>> {
         let kind = change.kind_in(self.name())?;
         if let ChangeKind::RemoteMap { change, .. } = kind {
-            Some(event::<K, V, C>(change))
+            Some(event::<K, V, C>(change).map_err(|error| error.in_collection(self.name())))
         } else if let ChangeKind::RemoteFailed { operation, error } = kind {
             Some(Ok(RemoteMapEvent::ApplyFailed { index: *operation, error: error.clone() }))
         } else {
@@ -416,7 +415,11 @@ fn event<K, V, C: Codec<K> + Codec<V>>(
         }
         EntryChange::Update { old, new } => {
             let (key, new) = decode_entry::<K, V, C>(new)?;
-            RemoteMapEvent::Update { key, old: C::decode(old.value())?, new }
+            RemoteMapEvent::Update {
+                key,
+                old: decode_value::<K, V, C>(old.key(), old.value())?,
+                new,
+            }
         }
         EntryChange::Remove(entry) => {
             let (key, value) = decode_entry::<K, V, C>(entry)?;

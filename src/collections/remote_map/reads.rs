@@ -11,10 +11,10 @@ use super::page::{Cursor, Page, StoredValue};
 use super::results::{
     count, entries, has_value, page_of_entries, page_of_keys, stored_value, value,
 };
-use crate::collections::call::{Call, Decode};
+use crate::collections::call::{Call, Failure};
 use crate::collections::codec::{Codec, EncodeError};
-use crate::collections::encode_as::{EncodeAs, all_to_find, to_find};
-use crate::commands::RemoteQuery;
+use crate::collections::encode_as::{EncodeAs, all_to_find};
+use crate::commands::{Answer, RemoteQuery};
 use crate::types::Bytes;
 
 impl<K, V, C> RemoteMap<K, V, C> {
@@ -48,7 +48,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     /// with increasing delays, until the call times out with
     /// [`NotExecuted::StoreUnavailable`](crate::NotExecuted).
     pub fn get(&self, key: impl EncodeAs<K, C>) -> Call<Option<V>> {
-        self.value_of(key, false, value::<V, C>)
+        self.value_of(key, false, value::<K, V, C>)
     }
 
     /// Reads the value of `key`, linearizably.
@@ -57,13 +57,13 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     /// round of heartbeats, waits for the operations that are queued by then, and ignores the
     /// response of a replica that lags behind.
     pub fn read(&self, key: impl EncodeAs<K, C>) -> Call<Option<V>> {
-        self.value_of(key, true, value::<V, C>)
+        self.value_of(key, true, value::<K, V, C>)
     }
 
     /// Reads the value of `key`, directly, for
     /// [`update_if_unchanged`](RemoteMap::update_if_unchanged).
     pub fn get_stored(&self, key: impl EncodeAs<K, C>) -> Call<Option<StoredValue<V>>> {
-        self.value_of(key, false, stored_value::<V, C>)
+        self.value_of(key, false, stored_value::<K, V, C>)
     }
 
     /// Reads whether `key` has a value, which need not be decodable, directly. The external store
@@ -124,15 +124,27 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         keys: Result<Vec<Bytes>, EncodeError>,
         ordered: bool,
     ) -> Call<Vec<(K, V)>> {
-        let request = keys.map(|keys| (self.query(RemoteQuery::Get(keys.clone()), ordered), keys));
-        Call::with_keys(request, entries::<K, V, C>)
+        self.get_keys(keys, ordered, entries::<K, V, C>)
     }
 
     /// Makes a read of one key.
-    fn value_of<R>(&self, key: impl EncodeAs<K, C>, ordered: bool, decode: Decode<R>) -> Call<R> {
-        let key = to_find::<K, C>(key);
-        let request = key.map(|key| self.query(RemoteQuery::Get([key].into()), ordered));
-        Call::encoded(request, decode)
+    fn value_of<R>(
+        &self,
+        key: impl EncodeAs<K, C>,
+        ordered: bool,
+        decode: fn(&[Bytes], Answer) -> Result<R, Failure>,
+    ) -> Call<R> {
+        self.get_keys(all_to_find::<K, C>([key]), ordered, decode)
+    }
+
+    fn get_keys<R>(
+        &self,
+        keys: Result<Vec<Bytes>, EncodeError>,
+        ordered: bool,
+        decode: fn(&[Bytes], Answer) -> Result<R, Failure>,
+    ) -> Call<R> {
+        let request = keys.map(|keys| (self.query(RemoteQuery::Get(keys.clone()), ordered), keys));
+        Call::with_keys(request, decode)
     }
 
     fn page_of_keys(&self, from: Option<&Cursor>, limit: u64, ordered: bool) -> Call<Page<K>> {

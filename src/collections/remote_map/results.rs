@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::page::{Cursor, Page, StoredValue};
 use crate::collections::call::Failure;
 use crate::collections::codec::{Codec, ValueError};
-use crate::collections::results::removed;
+use crate::collections::results::{decode_key, decode_pair, decode_value, removed};
 use crate::commands::{Answer, AnswerData, RemoteAnswer, RemoteOutcome};
 use crate::interface::Unknown;
 use crate::types::Bytes;
@@ -36,22 +36,26 @@ pub(super) fn flag(answer: Answer) -> Result<bool, Failure> {
 }
 
 /// Returns the value of the only key.
-pub(super) fn value<V, C: Codec<V>>(answer: Answer) -> Result<Option<V>, Failure> {
-    Ok(only(answer)?.map(|value| C::decode(&value)).transpose()?)
+pub(super) fn value<K, V, C: Codec<K> + Codec<V>>(
+    keys: &[Bytes],
+    answer: Answer,
+) -> Result<Option<V>, Failure> {
+    Ok(only(answer)?.map(|value| decode_value::<K, V, C>(&keys[0], &value)).transpose()?)
 }
 
 /// Returns the value of the only key, with its encoding.
-pub(super) fn stored_value<V, C: Codec<V>>(
+pub(super) fn stored_value<K, V, C: Codec<K> + Codec<V>>(
+    keys: &[Bytes],
     answer: Answer,
 ) -> Result<Option<StoredValue<V>>, Failure> {
     let held = |bytes: Bytes| -> Result<StoredValue<V>, ValueError> {
-        Ok(StoredValue { value: C::decode(&bytes)?, bytes })
+        Ok(StoredValue { value: decode_value::<K, V, C>(&keys[0], &bytes)?, bytes })
     };
     Ok(only(answer)?.map(held).transpose()?)
 }
 
 /// Returns whether the only key has a value.
-pub(super) fn has_value(answer: Answer) -> Result<bool, Failure> {
+pub(super) fn has_value(_: &[Bytes], answer: Answer) -> Result<bool, Failure> {
     Ok(only(answer)?.is_some())
 }
 
@@ -61,17 +65,18 @@ pub(super) fn entries<K, V, C: Codec<K> + Codec<V>>(
     answer: Answer,
 ) -> Result<Vec<(K, V)>, Failure> {
     let found = keys.iter().zip(values(answer)?).filter_map(|(key, value)| Some((key, value?)));
-    let entry = |(key, value): (&Bytes, Bytes)| Ok((C::decode_exact(key)?, C::decode(&value)?));
+    let entry = |(key, value): (&Bytes, Bytes)| Ok(decode_pair::<K, V, C>(key, &value)?);
     found.map(entry).collect()
 }
 
 /// Returns the value of the only key, which the call has removed.
-pub(super) fn removed_value<V, C: Codec<V>>(
+pub(super) fn removed_value<K, V, C: Codec<K> + Codec<V>>(
     keys: &[Bytes],
     answer: Answer,
 ) -> Result<Option<V>, Failure> {
     let Some(value) = only(answer)? else { return Ok(None) };
-    C::decode(&value).map(Some).map_err(|reason| removed(reason, (keys.into(), [value].into())))
+    let decoded = decode_value::<K, V, C>(&keys[0], &value);
+    decoded.map(Some).map_err(|reason| removed(reason, (keys.into(), [value].into())))
 }
 
 /// Returns the entries that a call has removed.
@@ -94,7 +99,7 @@ pub(super) fn keys_with_value<K, C: Codec<K>>(
     answer: Answer,
 ) -> Result<Vec<K>, Failure> {
     let found = keys.iter().zip(had_values(answer)?).filter(|(_, there)| *there);
-    found.map(|(key, _)| Ok(C::decode_exact(key)?)).collect()
+    found.map(|(key, _)| Ok(decode_key::<K, C>(key)?)).collect()
 }
 
 /// Returns whether the only key had a value.
@@ -109,7 +114,7 @@ pub(super) fn page_of_keys<K, C: Codec<K>>(answer: Answer) -> Result<Page<K>, Fa
     let RemoteAnswer::Keys { keys, next } = outcome(answer)? else {
         return Err(Failure::WrongReply);
     };
-    let items = keys.iter().map(|key| C::decode_exact(key)).collect::<Result<_, _>>()?;
+    let items = keys.iter().map(|key| decode_key::<K, C>(key)).collect::<Result<_, _>>()?;
     Ok(Page { items, next: next.map(Cursor) })
 }
 
@@ -119,9 +124,7 @@ pub(super) fn page_of_entries<K, V, C: Codec<K> + Codec<V>>(
     let RemoteAnswer::Entries { entries, next } = outcome(answer)? else {
         return Err(Failure::WrongReply);
     };
-    let entry = |(key, value): &(Bytes, Bytes)| {
-        Ok::<_, ValueError>((C::decode_exact(key)?, C::decode(value)?))
-    };
+    let entry = |(key, value): &(Bytes, Bytes)| decode_pair::<K, V, C>(key, value);
     let items = entries.iter().map(entry).collect::<Result<_, _>>()?;
     Ok(Page { items, next: next.map(Cursor) })
 }

@@ -7,6 +7,7 @@ use crate::collections::codec::{Codec, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode, to_find};
 use crate::collections::handle_basics::handle_basics;
+use crate::collections::results::decode_key;
 use crate::collections::results::flag;
 use crate::collections::transaction::builder::Transaction;
 use crate::commands::{
@@ -172,14 +173,15 @@ impl<K, C: Codec<K>> Schedule<K, C> {
     pub fn event(&self, change: &Change) -> Option<Result<ScheduleEvent<K>, ValueError>> {
         let kind = change.kind_in(self.name())?;
         if let ChangeKind::Schedule(change) = kind {
-            return Some(match *change {
+            let decoded = match *change {
                 ScheduleChange::Executed { ref key } => {
-                    C::decode_exact(key).map(|key| ScheduleEvent::Executed { key })
+                    decode_key::<K, C>(key).map(|key| ScheduleEvent::Executed { key })
                 }
                 ScheduleChange::Failed { ref key, failure } => {
-                    C::decode_exact(key).map(|key| ScheduleEvent::Failed { key, failure })
+                    decode_key::<K, C>(key).map(|key| ScheduleEvent::Failed { key, failure })
                 }
-            });
+            };
+            return Some(decoded.map_err(|error| error.in_collection(self.name())));
         }
         kind.drops(CollectionKind::Schedule).then_some(Ok(ScheduleEvent::Dropped))
     }

@@ -6,6 +6,7 @@ use core::marker::PhantomData;
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::encode_as::{EncodeAs, to_find};
+use crate::collections::results::{decode_key, within};
 use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
 use crate::tables::CollectionRef;
@@ -57,7 +58,9 @@ impl<'a, K, C: Codec<K>> ScheduleView<'a, K, C> {
     /// Iterates over the keys, in the order in which they were first scheduled.
     pub fn keys(&self) -> impl Iterator<Item = Result<K, ValueError>> + use<'a, K, C> {
         let entries = self.schedule.into_iter().flat_map(CollectionRef::entries);
-        self.visible.all_details(entries.map(|entry| C::decode_exact(entry.key())))
+        let within = within(self.schedule);
+        self.visible
+            .all_details(entries.map(move |entry| decode_key::<K, C>(entry.key()).map_err(within)))
     }
 }
 

@@ -167,7 +167,6 @@ impl Transaction {
 
     fn add_types(&mut self, types: UsedTypes) {
         self.types.handles.extend(types.handles);
-        self.types.outside.extend(types.outside);
         self.types.compared.extend(types.compared);
         self.types.shown.extend(types.shown);
     }

@@ -25,6 +25,8 @@ use crate::types::{Bytes, HandleTypes, KeyValue, ShownTypes};
 /// | [`MapWindow<K, V>`](crate::Map::in_window) | a `K` | the key has no value | the entry |
 /// | `Record<T>` | `()` | no field of `T` has a value | the fields of `T` |
 ///
+/// With [`Cbor`](crate::Cbor#unknown-fields), an entry keeps the fields that `V` lacks.
+///
 /// A record keeps the fields that `T` lacks, even if the function removes all others. Only its changed fields emit events.
 /// `T` can have up to 511 fields. If the function changes a field that is stored under an `alias`, the update moves that
 /// field to its name.

@@ -816,7 +816,11 @@ fn removed_values_that_do_not_decode_are_returned_as_bytes() {
     let mut group = Group::settled(1, |_| {});
     assert_eq!(group.call(1, texts.set_all([("a", "x"), ("b", "y")])), Ok(vec![]));
     let removed = |key: &[u8], value: &[u8]| {
-        let reason = Box::new(hamok::ValueError::LeftOver { bytes: 1 });
+        let reason = Box::new(hamok::ValueError::Undecodable {
+            collection: "users".into(),
+            key: Some(format!(r#""{}""#, char::from(key[1])).into()),
+            reason: Box::new(hamok::ValueError::LeftOver { bytes: 1 }),
+        });
         let (keys, values) = (vec![key.into()], vec![value.into()]);
         Failure::Value(hamok::ValueError::Removed { reason, keys, values })
     };

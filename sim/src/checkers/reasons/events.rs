@@ -244,8 +244,7 @@ fn is_of_state(event: &Event, cluster: &Cluster<'_>, step: &Step<'_>) -> bool {
         | Event::CommandUnreadable { .. }
         | Event::Diagnostic(Diagnostic::ConfirmationIgnored)
         | Event::VersionUnsupported { .. }
-        | Event::Diagnostic(Diagnostic::RequestIdInUse { .. })
-        | Event::Diagnostic(Diagnostic::FieldOutsideStruct { .. }) => true,
+        | Event::Diagnostic(Diagnostic::RequestIdInUse { .. }) => true,
         _ => false,
     }
 }

@@ -28,7 +28,7 @@ tests! {
 }
 
 const COUNTS: Map<Key, i64> = Map::new("counts");
-const LAST: Record<Shipment> = Record::new("last");
+const LAST: Record<Shipment> = Record::new("last").with_extra_fields(&["is_open"]);
 const IS_OPEN: Field<bool> = Field::new("is_open");
 const TASKS: Jobs<()> = Jobs::new("tasks");
 const INBOX: Queue<()> = Queue::new("inbox");

@@ -27,7 +27,7 @@ tests! {
 
 /// By their row and their number.
 const SEATS: Map<Seat, u8> = Map::new("seats");
-const LAST: Record<Shipment> = Record::new("last");
+const LAST: Record<Shipment> = Record::new("last").with_extra_fields(&["is_open"]);
 const IS_OPEN: Field<bool> = Field::new("is_open");
 const ARCHIVE: RemoteMap<u8, u8> = RemoteMap::new("archive");
 const NEWS: Emitter<u8> = Emitter::new("news");

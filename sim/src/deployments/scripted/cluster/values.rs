@@ -144,11 +144,13 @@ fn check_foreign(stage: &mut Stage) -> Checked {
     let bytes = item.encode(rng);
     stage.call(FOREIGN_LETTERS.set(vec![0], bytes))?;
 
-    let expected = match flaw {
-        None => Ok(Some(letter)),
-        Some(_) => Err(ViewError::Value(ValueError::Malformed)),
+    let read = stage.any_node().map(&LETTERS).get(0);
+    let Some((field, _)) = flaw else {
+        return same(format_args!("the value of {item:?}"), read, Ok(Some(letter)));
     };
-    same(format_args!("the value of {item:?}"), stage.any_node().map(&LETTERS).get(0), expected)
+    let names_field = matches!(&read, Err(ViewError::Value(error @ ValueError::Undecodable { .. }))
+        if error.to_string().contains(&format!("`shipment.{field}")));
+    require(names_field, format_args!("the value of {item:?} gives {read:?}"))
 }
 
 /// A program with other types gets an error, and removes nothing.

@@ -54,7 +54,7 @@ impl Type {
 
     /// Decodes the complete elements at the start of a tuple. Returns their text, which the text of
     /// the whole tuple begins with.
-    pub(super) fn start_of_tuple(&self, mut bytes: &[u8]) -> String {
+    pub(crate) fn start_of_tuple(&self, mut bytes: &[u8]) -> String {
         let mut budget = Budget::of(bytes);
         let mut text = String::new();
         if let Self::Compound("(", parts) = self {
