@@ -15,17 +15,27 @@ use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visit
 pub(crate) struct Converter {
     pub(crate) bytes: Vec<u8>,
     limit: usize,
+    numbers: Numbers,
     pub(crate) is_too_large: bool,
-    /// Whether an object has repeated a name. Only the last value is kept.
+    /// Whether an object has repeated a name.
     pub(crate) repeats_name: bool,
+}
+
+/// Which part of a number must be kept.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Numbers {
+    /// Its text, since `1.10` or `1.0` may be the name of a release. So `1.0` remains a float, unlike in TypeScript.
+    AsTyped,
+    /// Only its value. `1.0` becomes the integer 1.
+    ByValue,
 }
 
 /// The greatest whole number that JavaScript writes as an integer.
 const MAX_SAFE_INTEGER: f64 = ((1_u64 << 53) - 1) as f64;
 
 impl Converter {
-    pub(crate) fn new(limit: usize) -> Self {
-        Self { bytes: Vec::new(), limit, is_too_large: false, repeats_name: false }
+    pub(crate) fn new(limit: usize, numbers: Numbers) -> Self {
+        Self { bytes: Vec::new(), limit, numbers, is_too_large: false, repeats_name: false }
     }
 
     fn make_room<E: de::Error>(&mut self, length: usize) -> Result<(), E> {
@@ -83,7 +93,10 @@ impl<'de> Visitor<'de> for &mut Converter {
 
     fn visit_f64<E: de::Error>(self, number: f64) -> Result<(), E> {
         let is_integer = number.fract() == 0.0 && number.abs() <= MAX_SAFE_INTEGER;
-        if is_integer { self.append(&(number as i64)) } else { self.append(&number) }
+        if is_integer && self.numbers == Numbers::ByValue {
+            return self.append(&(number as i64));
+        }
+        self.append(&number)
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<(), E> {
@@ -113,14 +126,11 @@ impl<'de> Visitor<'de> for &mut Converter {
             next = self.bytes.len();
         }
 
-        // The sort is stable, so the last field with a name comes first, and remains.
-        let written = fields.len();
-        fields.reverse();
         fields.sort_by(|one, other| {
             self.name_of(one).encode_utf16().cmp(self.name_of(other).encode_utf16())
         });
-        fields.dedup_by(|one, other| self.name_of(one) == self.name_of(other));
-        self.repeats_name |= fields.len() < written;
+        self.repeats_name |=
+            fields.array_windows().any(|[one, next]| self.name_of(one) == self.name_of(next));
 
         let mut header = BufWriter::new(Vec::new());
         Map::bounded(fields.len(), &mut header).expect("it is written to memory");

@@ -14,6 +14,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
+use crate::cbor::Numbers;
 use crate::encoded::Data;
 use crate::exit::{Code, Failure, Result};
 use crate::input::{MAX_VALUE_BYTES, Mistake, Role, check_json};
@@ -33,8 +34,6 @@ pub(crate) struct Dumped {
     pub(crate) items: Vec<Item>,
     /// The number of the other items.
     pub(crate) owned: usize,
-    /// Describes the first line whose JSON is stored with a change.
-    pub(crate) remark: Option<String>,
     /// The first unknown fields of its lines.
     pub(crate) ignored: BTreeSet<String>,
     types: Types,
@@ -124,7 +123,7 @@ impl Line<'_> {
 
 impl Dumped {
     /// Returns the bytes of a key or a value, or `None` if its JSON is too large.
-    fn bytes_of(&mut self, role: Role, line: &Line<'_>, number: usize) -> Result<Option<Vec<u8>>> {
+    fn bytes_of(&self, role: Role, line: &Line<'_>) -> Result<Option<Vec<u8>>> {
         let (field, digits, printed, known) = match role {
             Role::Key => ("key", &line.key_hex, line.key, &self.types.key),
             Role::Value => ("value", &line.value_hex, line.value, &self.types.value),
@@ -138,21 +137,19 @@ impl Dumped {
             (None, None) => return Err(foreign(&format!("the line has no `{field}`"))),
         };
 
-        let checked = match check_json(role, field, printed.get()) {
-            Ok(checked) => checked,
+        let numbers = if role == Role::Key { Numbers::AsTyped } else { Numbers::ByValue };
+        let refusal = match check_json(numbers, field, printed.get()) {
+            Ok(data) => return Ok(Some(data.0)),
             Err(Mistake::TooLarge) => return Ok(None),
-            Err(Mistake::Invalid(error)) => {
-                return Err(Code::BadFile.with(format!("{field}: {error}")));
-            }
+            Err(Mistake::Invalid(error)) => format!("{field}: {error}"),
             Err(Mistake::Number(change)) => {
-                return Err(Code::BadFile.with(format!("{change}; make it a string")));
+                format!("{change}; write that number, or make it a string")
+            }
+            Err(Mistake::RepeatedName) => {
+                format!("an object in the {field} repeats a name; remove one of those fields")
             }
         };
-        let repetition = || "an object repeats a name; only its last value is kept".to_owned();
-        if let Some(change) = checked.repeats_name.then(repetition).or(checked.respelled) {
-            self.remark.get_or_insert_with(|| format!("line {number}: {change}"));
-        }
-        Ok(Some(checked.data.0))
+        Err(Code::BadFile.with(refusal))
     }
 }
 
@@ -243,7 +240,6 @@ fn add(dump: &mut Dump, number: usize, text: &str, default_name: Option<&str>) -
         has_index: line.indexed,
         items: Vec::new(),
         owned: 0,
-        remark: None,
         ignored: BTreeSet::new(),
         types: Types::new(kind, shape.as_ref()),
     });
@@ -258,8 +254,8 @@ fn add(dump: &mut Dump, number: usize, text: &str, default_name: Option<&str>) -
         ignored.difference(&collection.ignored).take(room).cloned().collect();
     collection.ignored.extend(new_fields);
 
-    let key = collection.bytes_of(Role::Key, &line, number)?;
-    let bytes = key.zip(collection.bytes_of(Role::Value, &line, number)?);
+    let key = collection.bytes_of(Role::Key, &line)?;
+    let bytes = key.zip(collection.bytes_of(Role::Value, &line)?);
     let is_too_large = bytes.is_none();
     let (key, value) = bytes.unwrap_or_default();
     let item = Item {

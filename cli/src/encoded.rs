@@ -10,7 +10,7 @@ use hamok::{Cbor, EncodeError, Map, ValueError};
 use serde::de::DeserializeSeed;
 use serde_json::Value;
 
-use crate::cbor::{Converter, encode};
+use crate::cbor::{Converter, Numbers, encode};
 use crate::readable::decode;
 
 /// A key or a value in CBOR.
@@ -37,8 +37,8 @@ impl Data {
         Self(encode(&Bytes(bytes)))
     }
 
-    pub(crate) fn of_value(value: Value) -> Self {
-        let mut converter = Converter::new(usize::MAX);
+    pub(crate) fn of_value(value: &Value, numbers: Numbers) -> Self {
+        let mut converter = Converter::new(usize::MAX, numbers);
         converter.deserialize(value).expect("it has no limit");
         Self(converter.bytes)
     }
@@ -61,7 +61,9 @@ impl Data {
 
     /// Whether `get` prints this data and that of the JSON `other` alike.
     pub(crate) fn looks_like(&self, other: &Self) -> bool {
-        self.to_json().is_some_and(|json| Self::of_value(json).0 == other.0)
+        let Some(json) = self.to_json() else { return false };
+        Self::of_value(&json, Numbers::ByValue).0 == other.0
+            || Self::of_value(&json, Numbers::AsTyped).0 == other.0
     }
 
     /// Whether a program would read another type after the data has been printed and stored again.

@@ -75,9 +75,6 @@ enum Raw {}
 
 pub(crate) async fn import(console: Console, options: &Import) -> Result {
     let mut dump = options.read()?;
-    for remark in dump.values().filter_map(|dumped| dumped.remark.as_ref()) {
-        console.note(format_args!("note: {remark}"));
-    }
     for (name, Dumped { ignored, .. }) in
         dump.iter().filter(|(_, dumped)| !dumped.ignored.is_empty())
     {

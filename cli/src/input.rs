@@ -1,4 +1,4 @@
-//! Reads keys and values from arguments and the standard input, and reports whatever changes on the way.
+//! Reads keys and values from arguments and the standard input, and refuses those that would change on the way.
 
 use std::io::{ErrorKind, stdin};
 use std::iter;
@@ -7,7 +7,7 @@ use clap::Args;
 use serde::de::DeserializeSeed;
 use serde_json::Value;
 
-use crate::cbor::Converter;
+use crate::cbor::{Converter, Numbers};
 use crate::console::note;
 use crate::encoded::Data;
 use crate::exit::{Code, Failure, Result};
@@ -42,19 +42,12 @@ pub(crate) enum Role {
     Value,
 }
 
-/// JSON whose numbers keep their values.
-pub(crate) struct Checked {
-    pub(crate) data: Data,
-    /// Describes a number that is stored with other digits.
-    pub(crate) respelled: Option<String>,
-    pub(crate) repeats_name: bool,
-}
-
 /// Why a text is refused as JSON.
 pub(crate) enum Mistake {
     Invalid(serde_json::Error),
-    /// The text describes the number that would lose its value.
+    /// The text describes the number that would change.
     Number(String),
+    RepeatedName,
     /// Its CBOR exceeds [`MAX_VALUE_BYTES`].
     TooLarge,
 }
@@ -133,8 +126,18 @@ impl Syntax {
             return Ok(Data::of_text(text));
         }
         let content = text.trim_start_matches(BYTE_ORDER_MARK);
-        if content.trim_start().starts_with(['[', '{', '"']) || content.parse::<Value>().is_ok() {
+        if begins_like_json(content) {
             return json(role, what, content);
+        }
+        if content.parse::<Value>().is_ok() {
+            let word = content.trim();
+            if word != text {
+                return Err(Code::Usage.with(format!(
+                    "the {what} {text:?} would become {word}; write it without the characters around \
+                     it, or keep them in a string: pass --string"
+                )));
+            }
+            return json(role, what, word);
         }
 
         if let Some(doubt) = doubt_about(text) {
@@ -151,6 +154,10 @@ fn from_hex(what: &str, digits: &str) -> Result<Data> {
     bytes
         .map(Data)
         .map_err(|error| Code::Usage.with(format!("--hex: the {what} is invalid: {error}")))
+}
+
+fn begins_like_json(text: &str) -> bool {
+    text.trim_start().starts_with(['[', '{', '"'])
 }
 
 /// Returns why a text that is not JSON is probably a mistake.
@@ -173,7 +180,11 @@ fn doubt_about(text: &str) -> Option<&'static str> {
 }
 
 fn json(role: Role, what: &str, text: &str) -> Result<Data> {
-    let checked = check_json(role, what, text).map_err(|mistake| match mistake {
+    // Within a value such as {"price": 2.50}, the writer has chosen a number, and other programs spell it in many ways.
+    let is_within_value = role == Role::Value && begins_like_json(text);
+    let numbers = if is_within_value { Numbers::ByValue } else { Numbers::AsTyped };
+
+    check_json(numbers, what, text).map_err(|mistake| match mistake {
         Mistake::Invalid(error) => Code::Usage.with(format!(
             "the {what} is not valid JSON: {error}; JSON needs double quotes, and has no comments and \
              no NaN; for a string, pass --string"
@@ -182,26 +193,19 @@ fn json(role: Role, what: &str, text: &str) -> Result<Data> {
             "{change}; write that number, or keep the digits in a string: pass --string, or put them in \
              double quotes within JSON"
         )),
+        Mistake::RepeatedName => Code::Usage.with(format!(
+            "an object in the {what} repeats a name; remove one of those fields, or pass --string"
+        )),
         Mistake::TooLarge => Code::Refused.with(format!("the {what} is too large; {NO_LARGER_VALUE}")),
-    })?;
-
-    if let Some(change) = checked.respelled {
-        note(format!("note: {change}; to keep the text, pass --string"));
-    }
-    if checked.repeats_name {
-        note(format!(
-            "warning: an object in the {what} repeats a name; only its last value is kept"
-        ));
-    }
-    Ok(checked.data)
+    })
 }
 
 pub(crate) fn check_json(
-    role: Role,
+    numbers: Numbers,
     what: &str,
     text: &str,
-) -> std::result::Result<Checked, Mistake> {
-    let mut converter = Converter::new(MAX_VALUE_BYTES);
+) -> std::result::Result<Data, Mistake> {
+    let mut converter = Converter::new(MAX_VALUE_BYTES, numbers);
     let mut parser = serde_json::Deserializer::from_str(text);
     if let Err(error) = converter.deserialize(&mut parser).and_then(|()| parser.end()) {
         return Err(if converter.is_too_large {
@@ -210,28 +214,27 @@ pub(crate) fn check_json(
             Mistake::Invalid(error)
         });
     }
+    if converter.repeats_name {
+        return Err(Mistake::RepeatedName);
+    }
 
-    let mut respelled = None;
     // An integer with fewer than 19 digits is stored as it is written.
     let is_plain =
         |number: &&str| number.len() < 19 && number.bytes().all(|byte| byte.is_ascii_digit());
     for number in numbers_in(text).filter(|number| !is_plain(number)) {
-        let stored = stored_number(number);
-        if stored == number {
-            continue;
-        }
-        let is_equal = significant_digits(&stored) == significant_digits(number);
-        // As keys, two such numbers would overwrite each other.
-        if !(is_equal || role == Role::Value && is_printed_float(number)) {
-            let change = format!("the number {number} in the {what} would become {stored}");
+        let stored = stored_number(number, numbers);
+        let is_kept = match numbers {
+            Numbers::AsTyped => stored == number,
+            Numbers::ByValue => significant_digits(&stored) == significant_digits(number),
+        };
+        if !is_kept {
+            // The remedy for 1e3 is 1000, and not the float 1000.0.
+            let plain = stored_number(number, Numbers::ByValue);
+            let change = format!("the number {number} in the {what} would become {plain}");
             return Err(Mistake::Number(change));
         }
-        // Within an array or an object, 1.10 is certainly meant as a number.
-        if respelled.is_none() && (number == text.trim() || !is_equal) {
-            respelled = Some(format!("{number} in the {what} is taken as the number {stored}"));
-        }
     }
-    Ok(Checked { data: Data(converter.bytes), repeats_name: converter.repeats_name, respelled })
+    Ok(Data(converter.bytes))
 }
 
 /// Returns the numbers of a text as they are written. It must be valid JSON.
@@ -260,8 +263,8 @@ fn numbers_in(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns what `get` prints for a number.
-fn stored_number(number: &str) -> String {
-    let data = Data::of_value(number.parse().expect("it is a part of valid JSON"));
+fn stored_number(number: &str, numbers: Numbers) -> String {
+    let data = Data::of_value(&number.parse().expect("it is a part of valid JSON"), numbers);
     data.to_json().expect("it was JSON").to_string()
 }
 
@@ -271,19 +274,9 @@ fn significant_digits(number: &str) -> String {
     mantissa.replace(['-', '.'], "").trim_matches('0').into()
 }
 
-/// Whether a number is a float with more digits than it needs. C prints 0.1 as 0.10000000000000001.
-fn is_printed_float(number: &str) -> bool {
-    let digits = significant_digits(number);
-    let Ok(float) = number.parse::<f64>() else { return false };
-    let decimals = digits.len().clamp(1, MAX_FLOAT_DIGITS) - 1;
-    number.contains('.') && significant_digits(&format!("{float:.decimals$e}")) == digits
-}
-
 const INPUT: &str = "standard input";
 const NO_LARGER_VALUE: &str = "no server accepts a value above 16 MiB";
 /// The highest `--max-entry-bytes` of a server.
 pub(crate) const MAX_VALUE_BYTES: usize = 16 << 20;
 /// Leaves room for UTF-16, escapes and spaces.
 const MAX_TEXT_BYTES: usize = 4 * MAX_VALUE_BYTES;
-/// No `f64` has more significant digits.
-const MAX_FLOAT_DIGITS: usize = 767;

@@ -10,7 +10,7 @@ use cbor4ii::core::utils::BufWriter;
 use hamok::{Collection, NotExecuted};
 use serde_json::{Map as Object, Value};
 
-use crate::cbor::encode;
+use crate::cbor::{Numbers, encode};
 use crate::connection::{Connection, Outcome};
 use crate::encoded::{Data, DataMap};
 use crate::exit::{Code, Result};
@@ -40,6 +40,13 @@ const MAX_LOOKALIKE_BYTES: usize = 4 << 20;
 const KEYS_PER_READ: usize = 16;
 /// A limited client may send 16 KiB.
 const BYTES_PER_READ: usize = 12 << 10;
+
+impl GivenKey {
+    /// Returns the encoding with 1 in place of 1.0. TypeScript writes that, and reads both keys as one number.
+    fn with_integers(&self) -> Option<Data> {
+        self.printed.as_ref().map(|printed| Data::of_value(printed, Numbers::ByValue))
+    }
+}
 
 impl<'a> Finder<'a> {
     pub(crate) fn new(connection: &'a Connection, map: &'a DataMap) -> Self {
@@ -115,6 +122,21 @@ fn unless_denied<T: Default>(outcome: Outcome<T>) -> Result<T> {
 }
 
 fn choose(key: &GivenKey, mut matches: Vec<Data>) -> Result<Data> {
+    // The user may mean the entry of 1, or a new one of 1.0. A guess would overwrite the first, or hide it.
+    if let Some(other) = key.with_integers()
+        && let Some(position) = matches.iter().position(|it| it.0 == other.0)
+    {
+        matches.remove(position);
+        if matches.is_empty() {
+            return Err(Code::Refused.with(format!(
+                "the map has the key {}, but not {}; write that key for its entry, or use a string \
+                 for another entry: pass --string, or put the number in double quotes within JSON",
+                other.to_json().unwrap_or_default(),
+                key.data.to_json().unwrap_or_default(),
+            )));
+        }
+    }
+
     if matches.len() < 2 {
         return Ok(matches.pop().unwrap_or_else(|| key.data.clone()));
     }
@@ -127,9 +149,10 @@ fn choose(key: &GivenKey, mut matches: Vec<Data>) -> Result<Data> {
     )))
 }
 
-/// Returns the lookalikes other than the key's own encoding, or `None` if there are too many.
+/// Returns the lookalikes other than the key's own encoding, and its form with integers. `None` if there are too many.
 fn others_of(key: &GivenKey) -> Option<Encodings> {
     let mut all = key.printed.as_ref().map_or(Some(Vec::new()), encodings)?;
+    all.extend(key.with_integers().map(|it| it.0));
     all.sort();
     all.dedup();
     all.retain(|encoding| *encoding != key.data.0);
@@ -144,7 +167,7 @@ fn encodings(printed: &Value) -> Option<Encodings> {
         Value::Array(items) => of_array(items),
         Value::Object(fields) => of_object(fields),
         Value::Null | Value::Bool(_) | Value::Number(_) => {
-            Some(vec![Data::of_value(printed.clone()).0])
+            Some(vec![Data::of_value(printed, Numbers::AsTyped).0])
         }
     }
 }

@@ -142,8 +142,8 @@ pub(crate) enum Command {
     },
     /// Add JSON Lines, such as those of `get` or `dump`, to a running group. Repeat it if it was interrupted
     ///
-    /// A line needs only a key and a value: {"key": "ada", "value": 7}. They are stored like those of `set`. key_hex and
-    /// value_hex give their CBOR instead.
+    /// A line needs only a key and a value: {"key": "ada", "value": 7}. They are stored like those of `set`, but a
+    /// value such as 2.50 is a number. key_hex and value_hex give their CBOR instead.
     ///
     /// ticks_left lets an entry expire. In `hamok serve`, a second has 20 ticks. Unknown fields are ignored, with a warning.
     ///

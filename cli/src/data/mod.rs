@@ -43,11 +43,15 @@ pub(crate) enum DataCommand {
     /// A key or a value is JSON. Any other argument is a string, unless it begins with {, [ or ". So ada and 007 are
     /// strings.
     ///
-    /// A number that would lose its value is refused, such as 89000000000000000001. A note reports a number that is
-    /// stored with other digits, such as 1.10 or 12345e7. So it does for 0.10000000000000001, which is refused in a
-    /// key.
+    /// A number is stored as typed, or refused: `get` must print it with the same characters. So 1.1 and 2.0 are numbers,
+    /// but 1.10, 1e3, -0 and 89000000000000000001 need --string. So does a number, true, false or null with spaces around it.
     ///
-    /// A warning reports a string that looks like broken JSON, such as True, and an object that repeats a name.
+    /// 2.0 is a float, and 2 is an integer. The key 2.0 is refused if the map has only the key 2.
+    ///
+    /// Within an array or an object of a value, a number must only keep its value. So [2.50, 1.0] is stored as [2.5, 1],
+    /// and [0.10000000000000001] is refused. An object that repeats a name is refused, too.
+    ///
+    /// A warning reports a string that looks like broken JSON, such as True.
     ///
     /// Standard input is UTF-8, or UTF-16 with a byte order mark. --string keeps its last line break.
     ///

@@ -203,6 +203,9 @@ fn plain_lines_are_imported_or_change_nothing() -> Result {
         (r#"{"key":"b"}"#, "has no `value`"),
         (r#"{"value":1}"#, "has no `key`"),
         (r#"{"key":89000000000000000001,"value":1}"#, "would become"),
+        (r#"{"key":1.10,"value":1}"#, "would become 1.1;"),
+        (r#"{"key":"b","value":[0.10000000000000001]}"#, "would become 0.1;"),
+        (r#"{"key":"b","value":{"a":1,"a":2}}"#, "repeats a name"),
         (r#"{"event":"remove","key":"b","value":1}"#, "is an event"),
         (r#"{"types":"String => u8","key":"b","value":1}"#, "other types than CBOR"),
         (r#"["b",1]"#, "not an object"),
@@ -230,7 +233,7 @@ fn plain_lines_are_imported_or_change_nothing() -> Result {
     assert_eq!(served.output(&["get", "m", "[1]"]).trim(), deepest);
     assert_eq!(served.output(&["get", "m", "long", "--bytes"]), long);
 
-    fs::write(served.root.path().join("queue"), r#"{"collection":"q","kind":"queue","value":7}"#)?;
+    fs::write(served.root.path().join("queue"), r#"{"collection":"q","kind":"queue","value":7.00}"#)?;
     served.output(&["import", "queue"]);
     assert_eq!(served.output(&["pop", "q"]), "7\n");
     Ok(())

@@ -172,6 +172,8 @@ fn a_number_that_would_lose_its_value_is_refused() -> Result {
         "9007199254740993.0",
         "3.14159265358979323846",
         "1e-400",
+        "0.10000000000000001",
+        "[0.10000000000000001]",
         r#"{"a\"":[89000000000000000001]}"#,
     ] {
         served.run(&["set", "m", "k", text]).ends(2, "pass --string");
@@ -186,19 +188,79 @@ fn a_number_that_would_lose_its_value_is_refused() -> Result {
 }
 
 #[test]
-fn each_change_of_a_text_is_reported_and_string_prevents_it() -> Result {
+fn an_argument_that_would_change_is_refused_and_string_keeps_it() -> Result {
+    let served = Served::start()?;
+    for (text, reason) in [
+        ("1.10", "would become 1.1;"),
+        ("1.00", "would become 1;"),
+        ("1e3", "would become 1000;"),
+        ("-0", "would become 0;"),
+        ("100000000000000000000", "would become 1e+20;"),
+        (" 7", "would become 7;"),
+        ("7\r", "would become 7;"),
+        ("\u{feff}7", "would become 7;"),
+        ("true ", "would become true;"),
+        (r#"[{"a":1,"b":2,"\u0061":3}]"#, "repeats a name"),
+    ] {
+        for line in [
+            "set m -- @ v",
+            "set m -- k @",
+            "set m k v --if-value=@",
+            "get m -- @",
+            "get m --prefix=@",
+            "count m --prefix=@",
+            "watch m --prefix=@",
+            "delete m -- @",
+            "delete m k --if-value=@",
+            "delete m --prefix=@ --yes",
+            "add m -- @",
+            "expire m -- @ 1",
+            "ttl m -- @",
+            "push q -- @",
+            "publish chat news -- @",
+        ] {
+            let words: Vec<String> = line.split(' ').map(|it| it.replace('@', text)).collect();
+            let words: Vec<&str> = words.iter().map(String::as_str).collect();
+            served.run(&words).ends(2, reason).ends(2, "pass --string");
+        }
+
+        let set = served.run(&["set", "texts", "--string", "--json", "--", text, text]);
+        assert_eq!(set.json(), json!({ "key": text, "value": text }));
+    }
+    served.pipe("1.10\n", &["set", "m", "k", "-"]).ends(2, "would become 1.1;");
+    served.run(&["set", "m", r#"["app", 1.10]"#, "v"]).ends(2, "would become 1.1;");
+    assert!(served.dump().lines().all(|line| line.contains("texts")));
+    Ok(())
+}
+
+#[test]
+fn a_whole_float_is_stored_as_typed_and_never_replaces_an_integer() {
+    with_server(
+        r#"for number in 2.0 -0.0 '{"a":[3.0]}'; do hamok set m $number 2.0; prints 2.0 hamok get m $number; done
+        hamok set m 2 integer
+        prints $'2.0\n-0.0\n{"a":[3.0]}\n2' hamok get m --keys
+        hamok set m 2.0 float --if-value 2.0; prints integer hamok get m 2 --raw
+        hamok push q 2.0; prints 2.0 hamok pop q
+
+        hamok set m 1 first; hamok set m '[1,"a"]' first
+        for line in 'set m 1.0 other' 'get m 1.0' 'delete m 1.0' 'add m [1.0,"a"]'; do
+            exits 5 hamok $line 2>errors; grep 'has the key .*1.*, but not .*1\.0.* --string' errors
+        done
+        prints 0 hamok delete m --prefix 1.0 --yes
+        prints first hamok get m 1 --raw; prints 6 hamok count m"#,
+    );
+}
+
+#[test]
+fn a_doubtful_text_is_reported_and_string_prevents_that() -> Result {
     let served = Served::start()?;
     for (text, stored, report) in [
-        ("1.10", "1.1", "is taken as the number 1.1;"),
-        ("12345e7", "123450000000", "is taken as the number 123450000000;"),
-        ("[0.10000000000000001]", "[0.1]", "is taken as the number 0.1;"),
-        (r#"[{"a":1,"a":2}]"#, r#"[{"a":2}]"#, "repeats a name"),
         ("'{a:1}'", r#""'{a:1}'""#, "broken JSON"),
         ("// a\n[1]", r#""// a\n[1]""#, "broken JSON"),
         ("“a”", r#""“a”""#, "broken JSON"),
         ("True", r#""True""#, "broken JSON"),
         ("ada\r", r#""ada\r""#, "carriage return"),
-        ("[1.10]", "[1.1]", ""),
+        ("[1.10, 2.0, 1e3]", "[1.1,2,1000]", ""),
         ("12e4567", r#""12e4567""#, ""),
         ("007", r#""007""#, ""),
         ("/users/{id}", r#""/users/{id}""#, ""),
@@ -249,6 +311,8 @@ fn rust_converts_the_values_of_the_command_but_not_its_keys() -> Result {
         served.node.read(|view| view.map(&PRICES).keys().next()),
         Some(Err(ValueError::Malformed))
     );
+    served.run(&["set", "m", "2.0", "[2, 2, 2]"]).ends(0, "");
+    assert_eq!(served.node.blocking_retry(PRICES.read(2.0))?, Some((2.0, 2.0, 2)));
     Ok(())
 }
 
