@@ -6,11 +6,12 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use hamok::backup::{Image, Outline};
 use hamok::codecs::Shape;
+use hamok::operating::CollectionKind;
 use hamok_tokio::admin::{self, AdminError, Inspection, Origin, Taken};
 use serde_json::{Value, json};
 
 use crate::arguments::is_stream;
-use crate::console::{Console, from_input, is_pipe, list, print_lines, table, unless_closed};
+use crate::console::{Console, from_input, is_pipe, list, note, print_lines, table, unless_closed};
 use crate::dump::lines_of;
 use crate::exit::{Code, Result};
 use crate::progress;
@@ -33,6 +34,9 @@ pub(crate) const FIELDS: &[&str] = &[
 const GAP: &str = "The end of the log has a gap of zeros, as after a power cut. A server cuts the log after its valid \
     bytes, and starts.";
 
+const IN_STORE: &str = "the entries of a remote map are in its external store; its items here are only the \
+    operations that wait for that store";
+
 pub(crate) fn describe(file: &Path, outline: &Outline, taken: Option<Taken>) -> Value {
     // Later years than 9999 cannot be formatted.
     let time = |it: Taken| UNIX_EPOCH + Duration::from_secs(it.unix_time.min(1 << 37));
@@ -53,6 +57,13 @@ pub(crate) fn describe(file: &Path, outline: &Outline, taken: Option<Taken>) -> 
                 changes may never have been acknowledged",
         },
     })
+}
+
+/// Explains the items of remote maps, if one of these collections is one.
+pub(crate) fn note_remote_maps(collections: &[Value]) {
+    if collections.iter().any(|it| it["kind"] == CollectionKind::RemoteMap.to_string()) {
+        note(format_args!("note: {IN_STORE}"));
+    }
 }
 
 fn read(path: &Path) -> Result<Inspection> {
@@ -84,6 +95,8 @@ pub(crate) fn inspect(console: Console, path: &Path) -> Result {
         })
     });
     let (members, collections): (Vec<_>, Vec<_>) = (members.collect(), collections.collect());
+    note_remote_maps(&collections);
+
     let mut all = describe(&path, &outline, taken);
     all["damage"] = json!(fault.as_ref().map(ToString::to_string));
     all["gap"] = json!(outline.has_gap);
@@ -117,9 +130,18 @@ pub(crate) fn dump(path: &Path, only: Option<&str>) -> Result {
         let total = selected.iter().map(|it| it.items().count()).sum();
         unless_closed(print_lines(progress::items("Writing", total).wrap_iter(lines)))?;
     }
-    match (fault, only.filter(|_| selected.is_empty())) {
-        (Some(fault), _) => Err(AdminError::File { path: Some(path), fault }.into()),
-        (None, Some(name)) => Err(Code::Usage.with(format!("there is no collection {name:?}"))),
-        (None, None) => Ok(Code::Done),
+    if let Some(fault) = fault {
+        return Err(AdminError::File { path: Some(path), fault }.into());
     }
+
+    let has_remote_map = selected.iter().any(|it| it.kind() == CollectionKind::RemoteMap);
+    match only {
+        Some(name) if selected.is_empty() => {
+            return Err(Code::Usage.with(format!("there is no collection {name:?}")));
+        }
+        Some(_) if has_remote_map => return Err(Code::Refused.with(IN_STORE)),
+        None if has_remote_map => note(format_args!("note: {IN_STORE}")),
+        Some(_) | None => {}
+    }
+    Ok(Code::Done)
 }

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use crate::arguments::{Limit, Removal, Server};
 use crate::connect::{Chosen, choose, client};
 use crate::console::{Console, list, table};
+use crate::contents::note_remote_maps;
 use crate::exit::{Code, Result};
 
 /// The fields of [`describe`], in the order in which they are shown.
@@ -20,6 +21,7 @@ pub(crate) fn collections(console: Console, server: &Server, removal: Option<Rem
         Some(Removal::Drop { name }) => (name, "drop"),
         None => {
             let all: Vec<Value> = all.iter().map(describe).collect();
+            note_remote_maps(&all);
             return console.result(table(COLUMNS, &all), &json!({ "collections": all }));
         }
     };

@@ -132,6 +132,8 @@ pub(crate) enum Command {
     ///
     /// index, job: the log index of the last write; the id and the state of a job.
     ///
+    /// Of a remote map, it has only the operations that wait for the external store. So --collection exits with 5 for one.
+    ///
     /// Of a damaged log, it prints what is intact.
     Dump {
         /// A data folder, a backup, or - for a backup on standard input

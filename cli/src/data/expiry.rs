@@ -72,8 +72,10 @@ impl Ttl {
         let connection = Connection::open(&self.target.servers).await?;
         let key = self.target.find(&connection, &given).await?;
 
-        let left = connection.call(map.read_time_left(&key)).await?;
-        let left = left.ok_or_else(|| self.target.missing(&given))?;
+        let Some(left) = connection.call(map.read_time_left(&key)).await? else {
+            self.target.confirm_absence(&connection, &key).await?;
+            return Err(self.target.missing(&given));
+        };
 
         let Some(left) = left else { return console.result("never", &json!({ "seconds": null })) };
         let nanos = u128::from(left.get()) * nanos_per_tick(&connection);

@@ -2,8 +2,9 @@
 //!
 //! `reads.rs` has `get` and `count`, and `writes.rs` has `set`, `delete` and `add`. `watch.rs`, `expiry.rs`,
 //! `index.rs`, `queues.rs`, `events.rs` and `jobs.rs` have the other subcommands. Those for maps share `target.rs`, and
-//! `selection.rs` for `--prefix`. `output.rs` prints one value.
+//! `selection.rs` for `--prefix`. `absence.rs` checks an empty result, and `output.rs` prints one value.
 
+mod absence;
 mod events;
 mod expiry;
 mod index;
@@ -33,6 +34,9 @@ pub(crate) enum DataCommand {
     ///
     /// A printed key also finds a struct, a byte string, a date, a set or a float that is printed like it. If the
     /// map has the plain JSON key too, that one is meant.
+    ///
+    /// It exits with 5 for a map with other types than CBOR, and for another kind, such as a record or a remote map. It
+    /// also exits with 5 if a key or a prefix finds nothing in a map that has recorded no codec.
     ///
     /// To find a key with more than six fields, the command may load the whole map. --hex avoids that.
     ///
@@ -99,6 +103,8 @@ pub(crate) enum DataCommand {
     /// clear: all entries are removed.
     ///
     /// It decides at its start whether --prefix selects arrays or strings.
+    ///
+    /// It exits with 5 if the map has other types than CBOR or another kind, also if the map is created later.
     ///
     /// It reconnects until it is stopped or its reader ends. If the servers only refuse it for 10 s, as after a restore or with
     /// a removed token, it exits with 5.

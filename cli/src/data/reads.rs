@@ -49,6 +49,7 @@ impl Get {
         let connection = Connection::open(&self.target.servers).await?;
         let key = self.target.find(&connection, &given).await?;
         let Some(value) = connection.call(map.read(&key)).await? else {
+            self.target.confirm_absence(&connection, &key).await?;
             return Err(self.target.missing(&given));
         };
 

@@ -10,6 +10,7 @@ use hamok::codecs::TupleCodec;
 use hamok::results::Denial;
 use hamok::{Cbor, Collection, MapPrefix, NotExecuted, ViewError};
 
+use super::absence::require_recorded_codec;
 use super::target::Target;
 use crate::connection::{Connection, Outcome};
 use crate::console::Console;
@@ -28,6 +29,8 @@ pub(super) struct Selection {
     /// Whether the prefix is a string, and not other JSON.
     is_text: bool,
     strings_are: Strings,
+    /// A key that no map of CBOR has, within the rights that the selection needs. A read of it checks the kind and the types.
+    pub(super) probe: Key,
 }
 
 type Part = MapPrefix<Key, Data, Encoded>;
@@ -85,6 +88,7 @@ impl Selection {
             text: String::new(),
             strings_are,
             is_text: false,
+            probe: (Data(vec![NO_KEY]), ()),
         };
         if elements.is_empty() {
             return Ok(selection);
@@ -97,6 +101,7 @@ impl Selection {
         for len in (2..=4).filter(|len| usize::from(*len) >= elements.len()) {
             selection.arrays.push(selection.prefix(&Cbor::tuple_header(len), &start));
         }
+        selection.probe = (Data([&Cbor::tuple_header(4), &start[..], &[NO_KEY]].concat()), ());
 
         if let [element] = elements.as_slice() {
             // `2026` is a number, and also the beginning of the string "2026-01".
@@ -136,6 +141,7 @@ impl Selection {
         let (matches, loaded) =
             connection.client.read(|view| (self.matches(view), self.count_long_strings(view)));
         let matches = matches?;
+        self.confirm_if_empty(connection, &matches).await?;
         self.note_cost(console, connection, loaded.saturating_sub(matches.len())).await?;
 
         let left_out = self.choose_strings(&matches);
@@ -154,6 +160,7 @@ impl Selection {
     ) -> Result<Vec<(Key, Data)>> {
         let mut entries = match self.read_pages(connection, limit).await? {
             Some(mut entries) => {
+                self.confirm_if_empty(connection, &entries).await?;
                 if self.choose_strings(&entries) > 0 {
                     self.note_strings(console, "");
                 }
@@ -168,6 +175,20 @@ impl Selection {
         }
         entries.truncate(limit);
         Ok(entries)
+    }
+
+    /// Fails if the codec of the map may be the reason why the prefix has no matches.
+    async fn confirm_if_empty(
+        &self,
+        connection: &Connection,
+        matches: &[(Key, Data)],
+    ) -> Result<()> {
+        if !matches.is_empty() || self.arrays.is_empty() {
+            return Ok(());
+        }
+        // A follow compares no types, and a client only receives them with an entry.
+        connection.call(self.map.read(&self.probe)).await?;
+        require_recorded_codec(connection, &self.map, &self.probe).await
     }
 
     async fn follow_strings(&mut self, connection: &Connection) -> Result<Outcome<()>> {

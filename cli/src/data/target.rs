@@ -6,6 +6,7 @@ use clap::Args;
 use hamok::Map;
 use serde_json::Value;
 
+use super::absence::require_recorded_codec;
 use crate::connection::{Connection, Servers};
 use crate::encoded::{Data, DataMap, Key};
 use crate::exit::{Code, Failure, Result};
@@ -44,6 +45,14 @@ impl Target {
     ) -> Result<Vec<Key>> {
         let found = Finder::new(connection, &self.map()?).find_all(keys).await?;
         Ok(found.into_iter().map(|key| (key, ())).collect())
+    }
+
+    /// Fails if the codec of the map may be the reason why a read has not found this key.
+    pub(super) async fn confirm_absence(&self, connection: &Connection, key: &Key) -> Result<()> {
+        if self.syntax.hex {
+            return Ok(());
+        }
+        require_recorded_codec(connection, &self.map()?, key).await
     }
 
     pub(super) fn missing(&self, GivenKey { data, .. }: &GivenKey) -> Failure {

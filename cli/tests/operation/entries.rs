@@ -5,10 +5,23 @@ use std::io::{BufRead, BufReader};
 use std::process::Command;
 
 use hamok::codecs::{Bytes, Codec};
-use hamok::{Cbor, EncodeError, Map, Queue, Ticks, ValueError};
+use hamok::{Cbor, EncodeError, Map, Queue, Record, RemoteMap, Ticks, ValueError};
 use hamok_tokio::{ClientPort, Collection, Node};
 
 use crate::support::*;
+use crate::values::{RawMap, Served};
+
+/// The subcommands that look for some keys of the map `@`.
+const SEARCHES: [&str; 8] = [
+    "get @ ada",
+    "ttl @ ada",
+    "get @ --prefix a",
+    "get @ --prefix a --limit 1",
+    "get @ --prefix a --prefix 1 --keys",
+    "count @ --prefix a",
+    "watch @ --prefix a",
+    "delete @ --prefix a --yes",
+];
 
 /// Keeps the bytes as they are.
 enum Raw {}
@@ -98,6 +111,98 @@ fn each_failure_has_its_exit_code() -> Result {
     }
     stop(&node);
     hamok(&root, &format!("get {at} m --timeout 1")).ends(4, "no server has accepted");
+    Ok(())
+}
+
+#[test]
+fn no_read_shows_another_codec_or_kind_as_empty() -> Result {
+    #[derive(serde::Serialize, serde::Deserialize)]
+    struct Settings {
+        ada: u8,
+    }
+    const INDEXED: Map<String, u64> = Map::new("indexed");
+    let served = Served::start()?;
+    let node = &served.node;
+    node.blocking_retry(SCORES.set("ada", 7))?;
+    node.blocking_retry(INDEXED.set_all((0..1100).map(|number| (format!("a{number}"), 7))))?;
+    while node.blocking_retry(INDEXED.build_index())? {}
+    node.blocking_retry(Queue::<u8>::new("queue").push(1))?;
+    node.blocking_retry(Record::<Settings>::new("record").create(&Settings { ada: 7 }))?;
+    // Without a store, the operation stays queued.
+    let set = RemoteMap::<String, u8, Cbor>::new("remote").set("ada", 7);
+    drop(node.blocking_call(set.with_timeout(Ticks::new(10))));
+
+    let refused = |name: &str, line: &str, reason: &str| {
+        let line = line.replace('@', name);
+        let ran = served.pipe("", &line.split(' ').collect::<Vec<_>>());
+        assert_eq!(ran.ends(5, reason).output, "", "{line}");
+    };
+    for (name, reason) in [
+        ("scores", "the codec `Cbor`"),
+        ("indexed", "the codec `Cbor`"),
+        ("queue", "kind queue"),
+        ("record", "kind record"),
+        ("remote", "kind remote map"),
+    ] {
+        for line in SEARCHES.into_iter().chain(["get @", "get @ --keys --limit 1", "watch @"]) {
+            refused(name, line, reason);
+        }
+        for line in ["jobs @", "holder @", "subscribe @", "subscribe @ news"] {
+            refused(name, line, "the collection is of kind");
+        }
+        refused(name, "pop @", "the collection ");
+    }
+    refused("record", "count @", "kind record");
+    refused("remote", "count @", "kind remote map");
+    assert_eq!(served.pipe("", &["count", "scores"]).json(), 1);
+    assert_eq!(served.pipe("", &["count", "queue"]).json(), 1);
+
+    hamok(&served.root, "dump data --collection remote").ends(5, "external store");
+    for line in ["dump data", "inspect data", &format!("collections {}", served.address)] {
+        hamok(&served.root, line).ends(0, "external store");
+    }
+    Ok(())
+}
+
+#[test]
+fn no_key_is_shown_as_absent_in_a_map_without_a_recorded_codec() -> Result {
+    let served = Served::start()?;
+    let entries = (0..1100).map(|number| (format!("ada{number}").into_bytes(), vec![7]));
+    let (small, indexed) = (RawMap::new("small"), RawMap::new("indexed"));
+    served.node.blocking_retry(small.set(b"ada".to_vec(), vec![7]))?;
+    served.node.blocking_retry(indexed.set_all(entries))?;
+    while served.node.blocking_retry(indexed.build_index())? {}
+
+    for name in ["small", "indexed"] {
+        for line in SEARCHES.map(|line| line.replace('@', name)) {
+            served.pipe("", &line.split(' ').collect::<Vec<_>>()).ends(5, "recorded no codec");
+        }
+    }
+    served.pipe("", &["get", "small"]).ends(0, "616461");
+    served.pipe("", &["get", "small", "--hex", "616461"]).ends(0, "07");
+    served.pipe("", &["get", "small", "--hex", "61"]).ends(7, "has no key");
+    Ok(())
+}
+
+#[test]
+fn watch_ends_if_its_map_is_created_with_another_codec_or_kind() -> Result {
+    let (root, node, at) = start()?;
+    let mut watchers = Vec::new();
+    for (line, reason) in [("scores --prefix a", "the codec `Cbor`"), ("queue", "kind queue")] {
+        let mut command = Command::new("timeout");
+        command.args(["60", HAMOK, "watch", &at]).args(line.split(' ')).current_dir(&root);
+        let mut watch = spawn(command.env_remove("HAMOK_CA").env_remove("HAMOK_TOKEN_FILE"))?;
+        BufReader::new(watch.stdout.as_mut().ok_or("no output")?).read_line(&mut String::new())?;
+        watchers.push((watch, reason));
+    }
+
+    node.blocking_retry(SCORES.set("ada", 7))?;
+    node.blocking_retry(Queue::<u8>::new("queue").push(1))?;
+    for (watch, reason) in watchers {
+        let ended = watch.wait_with_output()?;
+        assert_eq!(ended.status.code(), Some(5));
+        assert!(String::from_utf8(ended.stderr)?.contains(reason));
+    }
     Ok(())
 }
 

@@ -233,7 +233,10 @@ fn plain_lines_are_imported_or_change_nothing() -> Result {
     assert_eq!(served.output(&["get", "m", "[1]"]).trim(), deepest);
     assert_eq!(served.output(&["get", "m", "long", "--bytes"]), long);
 
-    fs::write(served.root.path().join("queue"), r#"{"collection":"q","kind":"queue","value":7.00}"#)?;
+    fs::write(
+        served.root.path().join("queue"),
+        r#"{"collection":"q","kind":"queue","value":7.00}"#,
+    )?;
     served.output(&["import", "queue"]);
     assert_eq!(served.output(&["pop", "q"]), "7\n");
     Ok(())

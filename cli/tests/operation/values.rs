@@ -14,7 +14,7 @@ use crate::support::*;
 pub(crate) struct Served {
     pub(crate) node: Node,
     pub(crate) root: TempDir,
-    address: String,
+    pub(crate) address: String,
     port: String,
 }
 
