@@ -202,7 +202,7 @@ impl<R> Call<R> {
         self
     }
 
-    /// States the types of a collection, for a program that only has their shape. For `hamok import`.
+    /// States the types of a collection, for a program that only has their shape. For the command `hamok`.
     #[doc(hidden)]
     pub fn with_shape(mut self, collection: &impl Collection, shape: Shape) -> Self {
         if let Ok(request) = &mut self.request {
