@@ -1,5 +1,6 @@
 import { compareBytes, isBytes, textOf } from './bytes.js';
 import { any } from './cbor/any.js';
+import { type Purpose, encodeFor } from './cbor/purpose.js';
 import type { HamokCodec } from './cbor/type.js';
 import { HamokError, messageOf, show } from './error.js';
 
@@ -30,24 +31,30 @@ export function createHamokJsonBinaryCodec<T>(): HamokCodec<T> {
 export class Coder<T> {
   readonly #codec: HamokCodec<T>;
   readonly #subject: string;
+  readonly #purpose: Purpose;
 
   /** `subject` is for messages: `a key of "scores"`. */
-  constructor(codec: HamokCodec<T> | undefined, subject: string) {
+  constructor(codec: HamokCodec<T> | undefined, subject: string, purpose: Purpose = 'Value') {
     this.#codec = codec ?? (any as HamokCodec<T>);
     this.#subject = subject;
+    this.#purpose = purpose;
   }
 
-  readonly encode = (value: T): Uint8Array => {
+  readonly encode = (value: T): Uint8Array => this.#encodeFor(this.#purpose, value);
+
+  /** Returns bytes that are the same for all equal values. */
+  encodeCanonical(value: T): Uint8Array {
+    return this.#encodeFor('Canonical', value);
+  }
+
+  /** Encodes a value that is not written, such as a row of a remote store. It may be one that a write refuses. */
+  encodeExisting(value: T): Uint8Array {
     try {
-      const bytes: unknown = this.#codec.encode(value);
-      if (!isBytes(bytes)) throw new TypeError(`the codec has returned ${show(bytes)}`);
-      // A codec of the application may use its buffer again.
-      return this.#codec === any ? bytes : new Uint8Array(bytes);
-    } catch (cause) {
-      const message = `cannot encode ${this.#subject}: ${messageOf(cause)}`;
-      throw new HamokError('Unencodable', message, 'not-executed', { cause });
+      return this.encode(value);
+    } catch {
+      return this.encodeCanonical(value);
     }
-  };
+  }
 
   readonly decode = (bytes: unknown): T => {
     try {
@@ -61,16 +68,29 @@ export class Coder<T> {
   readonly decodeOptional = (bytes: unknown): T | undefined =>
     bytes === undefined ? undefined : this.decode(bytes);
 
-  /** Returns whether the stored bytes have the encoded value in another form, such as another order of fields. */
-  isOtherForm(stored: Uint8Array, encoded: Uint8Array): boolean {
-    if (compareBytes(stored, encoded) === 0) return false;
+  /** Returns whether the stored bytes have this value in any form, such as another order of fields. */
+  hasValue(stored: Uint8Array, canonical: Uint8Array): boolean {
+    if (compareBytes(stored, canonical) === 0) return true;
     try {
-      return compareBytes(this.encode(this.decode(stored)), encoded) === 0;
+      return compareBytes(this.encodeCanonical(this.decode(stored)), canonical) === 0;
     } catch {
       return false;
     }
   }
 
   /** Compares by the encoding. */
-  readonly equals: Equality<T> = (a, b) => compareBytes(this.encode(a), this.encode(b)) === 0;
+  readonly equals: Equality<T> = (a, b) =>
+    compareBytes(this.encodeCanonical(a), this.encodeCanonical(b)) === 0;
+
+  #encodeFor(purpose: Purpose, value: T): Uint8Array {
+    try {
+      const bytes: unknown = encodeFor(purpose, this.#codec, value);
+      if (!isBytes(bytes)) throw new TypeError(`the codec has returned ${show(bytes)}`);
+      // A codec of the application may use its buffer again.
+      return this.#codec === any ? bytes : new Uint8Array(bytes);
+    } catch (cause) {
+      const message = `cannot encode ${this.#subject}: ${messageOf(cause)}`;
+      throw new HamokError('Unencodable', message, 'not-executed', { cause });
+    }
+  }
 }

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
+import { inspect } from 'node:util';
+import { runInNewContext } from 'node:vm';
 import { cbor } from 'hamok';
 import { nativeProgram } from './support/native.js';
 
@@ -104,46 +106,62 @@ test('a struct reads older and newer forms', () => {
   assert.deepEqual(Old.decode(Buffer.from('bf646e616d656161ff', 'hex')), { name: 'a' });
 });
 
-test('the default codec returns what it was given, or refuses it', () => {
+test('the default codec returns what it was given', () => {
   const { encode, decode } = cbor.any;
+  const edges = [0n, 7n, 2n ** 32n - 1n, 2n ** 32n, 2n ** 53n - 1n, 2n ** 53n, 2n ** 64n - 1n];
+  // prettier-ignore
   const values = [
-    [
-      null,
-      undefined,
-      true,
-      false,
-      -1,
-      0.5,
-      NaN,
-      2 ** 53,
-      2n ** 60n,
-      -(2n ** 64n),
-      'ä',
-      Uint8Array.of(1),
-    ],
-    { date: new Date(0), map: new Map([['a', new Set([1, 2])]]), empty: {} },
-    JSON.parse('{"__proto__": {"polluted": true}}'),
+    null, undefined, true, false, -1, 0.5, NaN, -Infinity, 2 ** 32, -(2 ** 32) - 1, 2 ** 53, 'ä',
+    7n, -(2n ** 32n), 2n ** 60n, edges, edges.map((it) => -1n - it),
+    Uint8Array.of(1), new Date(0), new Date(8.64e15), [undefined], {},
+    new Map<unknown, unknown>([['zoe', new Set([2, 1, 1n])], ['ada', 7n], [7n, 1], [7, 2]]),
+    JSON.parse('{"__proto__": {"polluted": true}, "constructor": 1, "toJSON": 2}'),
   ];
-  for (const value of values) assert.deepEqual(decode(encode(value)), value);
-  assert.deepEqual(
-    encode({ a: 1, b: new Set([1, 2]) }),
-    encode({ b: new Set([2, 1]), a: 1, c: undefined }),
-  );
+  for (const value of values) {
+    assert.deepEqual(decode(encode(value)), value);
+    // Unlike `deepEqual`, this compares the order of a Map and a Set.
+    assert.equal(inspect(decode(encode(value))), inspect(value));
+  }
+
+  const foreign = runInNewContext('[{ a: new Set([2, 1]) }, new Date(0), Uint8Array.of(1)]');
+  assert.deepEqual(decode(encode(foreign)), structuredClone(foreign));
+});
+
+test('the default codec changes only what the manual lists', () => {
+  const copyOf = (value: unknown) => cbor.any.decode(cbor.any.encode(value));
+  assert.deepEqual(Object.keys(copyOf({ b: 1, c: undefined, a: 2 }) as object), ['a', 'b']);
+  assert.deepEqual(copyOf([-0, new Array(1), { __proto__: null }]), [0, [undefined], {}]);
+});
+
+test('the default codec refuses any other value with a remedy', () => {
+  const refuses = (value: unknown, message: RegExp) =>
+    assert.throws(() => cbor.any.encode(value), message, inspect(value));
+  class Player {
+    name = 'ada';
+  }
+  // prettier-ignore
+  const unsupported = [
+    () => {}, Symbol(), /a/, new Error(), new Float32Array(1), new ArrayBuffer(1), Object(1),
+    new Player(), new URL('ws://a'), { toJSON: () => 1 }, { [Symbol()]: 1 }, /a/.exec('a'),
+    new (class extends Array {})(), new (class extends Map {})(), new (class extends Set {})(),
+    new (class extends Date {})(), new (class extends Uint8Array {})(),
+  ];
+  for (const value of unsupported) refuses({ value }, /plain data, or use your own codec/);
+
   const circle: unknown[] = [];
   circle.push(circle);
-  for (const value of [
-    circle,
-    () => {},
-    Symbol(),
-    2n ** 64n,
-    /a/,
-    new Error(),
-    new (class Id {})(),
-    new Float32Array(1),
-    new Date(NaN),
-  ]) {
-    assert.throws(() => encode(value));
-  }
+  refuses(circle, /contains itself/);
+  refuses({ data: Buffer.from('hi') }, /cbor\.withBuffers/);
+  refuses(2n ** 32n, /cbor\.bigI64/);
+  refuses(2n ** 64n, /cbor\.u128/);
+  refuses('half \ud83e', /lone surrogate/);
+  refuses(new Date(NaN), /Invalid time/);
+});
+
+test('declared types read a bigint of the default codec', () => {
+  const bytes = cbor.any.encode([7n, -7n, 2n ** 40n, -(2n ** 40n)]);
+  assert.deepEqual(array(cbor.bigI64).decode(bytes), [7n, -7n, 2n ** 40n, -(2n ** 40n)]);
+  assert.deepEqual(array(cbor.i64).decode(bytes), [7, -7, 2 ** 40, -(2 ** 40)]);
 });
 
 test('damaged bytes cause an error, and neither a hang nor a crash', () => {
@@ -223,9 +241,9 @@ test('Rust reads the deepest values, dates, sets and maps that TypeScript writes
   const values = {
     nest: deepest(Nest, [], (inner) => [inner]),
     link: deepest(Link, {}, (next) => ({ next })),
-    untyped: deepest(cbor.any, 1, (inner) => [inner]),
+    untyped: deepest(cbor.any, [7n, 2n ** 40n], (inner) => [inner]),
     ignored: deepest(mixed, lists, (inner) => [inner]),
-    tagged: hexOf(cbor.any.encode([new Date(0), new Set([192]), new Map([[1, true]])])),
+    tagged: hexOf(cbor.any.encode([new Date(0), new Set([192, 7n]), new Map([[1n, true]])])),
   };
   for (const [name, hex] of Object.entries(values))
     assert.equal(native('reads', name, hex), 'true', name);
@@ -289,16 +307,13 @@ test('short and long strings are UTF-8, whatever their last character is', () =>
   }
 });
 
-test('a codec returns a Buffer, and the first Buffer without it causes a warning', (t) => {
-  const [warn, data] = [t.mock.method(console, 'warn', () => {}), Buffer.from('hi')];
-  const File = cbor.withBuffers<{ parts: Buffer[] }>();
+test('a codec returns a Buffer, which has the bytes of a Uint8Array', () => {
+  const data = Buffer.from('hi');
+  const File = cbor.withBuffers<{ parts: Buffer[]; size: bigint }>();
   const copy: Buffer = cbor.buffer.decode(cbor.buffer.encode(data));
   assert.equal(copy.toString('base64'), 'aGk=');
-  assert.deepEqual(File.decode(File.encode({ parts: [data] })), { parts: [data] });
-  cbor.any.encode(new Uint8Array(data));
-  assert.equal(warn.mock.callCount(), 0);
-  assert.deepEqual(cbor.any.encode({ parts: [data] }), File.encode({ parts: [data] }));
-  assert.deepEqual(cbor.any.decode(cbor.any.encode(data)), new Uint8Array(data));
-  assert.equal(warn.mock.callCount(), 1);
-  assert.match(`${warn.mock.calls[0]!.arguments[0]}`, /cbor\.buffer/);
+
+  const file = { parts: [data], size: 2n };
+  assert.deepEqual(File.decode(File.encode(file)), file);
+  assert.deepEqual(cbor.any.encode({ ...file, parts: [new Uint8Array(data)] }), File.encode(file));
 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Hamok, type HamokError, cbor } from 'hamok';
+import * as client from 'hamok/client';
 import { Group, record } from './support/group.js';
 
 const scores = (node: Hamok) => node.createMap<string, number>({ mapId: 'scores' });
@@ -374,4 +375,60 @@ test('a split call with an undecodable result does not claim to be executed', as
     ),
     { code: 'Partial', outcome: 'unknown' },
   );
+});
+
+const RAW = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
+
+test('equal keys have the same bytes, also if a codec calls cbor.any', async (t) => {
+  const warn = t.mock.method(console, 'warn', () => {});
+  const group = await Group.of(t, 1);
+  class Id {
+    toJSON = () => 'a';
+  }
+  const key = [7n, 2n ** 32n, new Set([2, 1]), Buffer.of(1), new Id()];
+  const own = { encode: (it: unknown) => cbor.any.encode(it), decode: cbor.any.decode };
+  const codecs = [undefined, own, cbor.array(cbor.any), cbor.withBuffers(), client.cbor.any];
+
+  for (const [at, keyCodec] of codecs.entries()) {
+    const mapId = `map ${at}`;
+    const map = group.leader.createMap({ mapId, keyCodec: keyCodec as typeof own });
+    await group.run(map.set(key, 1));
+    map.close();
+
+    const [stored] = group.leader.createMap({ mapId, keyCodec: RAW }).keys();
+    assert.equal(stored!.toHex(), '85071b0000000100000000d9010282010241016161', mapId);
+  }
+  // Once for `hamok`, and once for `hamok/client`.
+  assert.equal(warn.mock.callCount(), 2);
+  assert.match(`${warn.mock.calls[0]!.arguments[0]}`, /in a key, a Buffer/);
+});
+
+test('a comparison ignores the order of a Set, and whether an integer is a bigint', async (t) => {
+  const group = await Group.of(t, 1);
+  const map = group.leader.createMap<string, unknown>({ mapId: 'map' });
+  const emitter = group.leader.createEmitter<{ news: [] }, unknown>({ emitterId: 'emitter' });
+  // The second one has the bytes that 0.1.6 stored for both.
+  const [exact, sorted] = [new Set([2n, 1n]), new Set([1, 2])];
+  const calls = async () => {
+    await map.set('a', sorted);
+    assert(await map.updateIf('a', exact, exact));
+    assert.deepEqual([...((await map.read('a')) as Set<bigint>)], [2n, 1n]);
+    assert(!(await map.removeIf('a', new Set([1n]))));
+    assert(await map.removeIf('a', sorted));
+    assert(map.equalValues(exact, sorted));
+
+    // This is made before the local copy has the value.
+    const [, isUpdated] = await Promise.all([map.set('a', exact), map.updateIf('a', 7n, exact)]);
+    assert(isUpdated);
+    await assert.rejects(map.add('a', 1n), { code: 'InvalidArgument', message: /cbor\.bigI64/ });
+    assert.equal(await map.add('a', 1), 8);
+
+    await map.set('a', new Set([1, 2]));
+    await map.update('a', (entry) => (entry.value = new Set([2, 1])));
+    assert.deepEqual([...(map.get('a') as Set<number>)], [2, 1]);
+
+    await emitter.subscribe('news', () => {}, exact);
+    assert(await emitter.updateMetadata('news', 1, sorted));
+  };
+  await group.run(calls());
 });

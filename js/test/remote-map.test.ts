@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
-import { type RemoteChange, type RemoteMap, cbor } from 'hamok';
+import { type HamokRemoteMap, type RemoteChange, type RemoteMap, cbor } from 'hamok';
 import { Group, record } from './support/group.js';
 
 class Store implements RemoteMap<string, number> {
@@ -31,6 +31,24 @@ async function setUp(t: TestContext, store = new Store(), noEvents = false) {
   const maps = group.each((node) => node.createRemoteMap(config));
   return { group, store, maps, errors: maps.map((map) => record(map, 'error')) };
 }
+
+test('a store keeps the form of a value, and may return what a write refuses', async (t) => {
+  const { group, store, maps } = await setUp(t);
+  const map = maps[1] as unknown as HamokRemoteMap<string, unknown>;
+  const entries: Map<string, unknown> = store.entries;
+  class Row {
+    data = Buffer.of(1);
+  }
+  entries.set('row', new Row());
+
+  const calls = async () => {
+    assert.deepEqual(await map.get('row'), { data: Uint8Array.of(1) });
+    assert(await map.updateIf('row', new Set([2n, 1n]), new Row()));
+    assert.deepEqual([...((await map.get('row')) as Set<bigint>)], [2n, 1n]);
+    assert(await map.removeIf('row', new Set([1n, 2n])));
+  };
+  await group.run(calls());
+});
 
 test('a remote map changes its store, and emits events on all nodes', async (t) => {
   const { group, store, maps } = await setUp(t);

@@ -20,6 +20,7 @@ const FLOAT16 = 0xf9;
 export const FLOAT32 = 0xfa;
 export const FLOAT64 = 0xfb;
 const BREAK = 0xff;
+const EIGHT_BYTES = 27;
 const INDEFINITE = 31;
 
 /** The tag of §3.4.3 for a large integer. The next one is for a negative one. */
@@ -55,12 +56,24 @@ export class Writer extends ByteWriter {
   }
 
   integer(value: number | bigint): void {
-    const major = value < 0 ? NEGATIVE : UNSIGNED;
-    const argument = value >= 0 ? value : typeof value === 'number' ? -1 - value : -1n - value;
-    if (argument < 2 ** 64) return this.head(major, argument);
+    const argument = argumentOf(value);
+    if (argument < 2 ** 64) this.head(majorOf(value), argument);
+    else this.bignum(value);
+  }
+
+  /** Writes an integer with 8 bytes, even if fewer would do. */
+  wideInteger(value: bigint): void {
+    this.byte((majorOf(value) << 5) | EIGHT_BYTES);
+    const at = this.reserve(8);
+    this.view.setBigUint64(at, BigInt(argumentOf(value)));
+  }
+
+  bignum(value: number | bigint): void {
     const bytes: number[] = [];
-    for (let rest = BigInt(argument); rest > 0; rest >>= 8n) bytes.unshift(Number(rest & 255n));
-    this.head(TAG, BIGNUM + major);
+    for (let rest = BigInt(argumentOf(value)); rest > 0; rest >>= 8n) {
+      bytes.unshift(Number(rest & 255n));
+    }
+    this.head(TAG, BIGNUM + majorOf(value));
     this.byteString(Uint8Array.from(bytes));
   }
 
@@ -89,6 +102,20 @@ export class Writer extends ByteWriter {
     this.head(BYTES, bytes.length);
     this.append(bytes);
   }
+}
+
+function majorOf(integer: number | bigint): number {
+  return integer < 0 ? NEGATIVE : UNSIGNED;
+}
+
+function argumentOf(integer: number | bigint): number | bigint {
+  if (integer >= 0) return integer;
+  return typeof integer === 'number' ? -1 - integer : -1n - integer;
+}
+
+/** Returns whether the shortest form of an integer needs fewer than 8 bytes. */
+export function isShort(integer: number | bigint): boolean {
+  return argumentOf(integer) < 2 ** 32;
 }
 
 /** The writer that is not in use. A getter of a value may encode another value. */
@@ -167,6 +194,14 @@ export class Reader {
     }
     if (this.peek() >> 5 !== NEGATIVE) return this.head(UNSIGNED);
     return narrowed(-1n - BigInt(this.head(NEGATIVE)));
+  }
+
+  /** Like {@link integer}, but also returns a `bigint` for a bignum, and for 8 bytes where fewer would do. */
+  integerAsWritten(): number | bigint {
+    const first = this.peek();
+    const value = this.integer();
+    const isBig = first >> 5 === TAG || ((first & 31) === EIGHT_BYTES && isShort(value));
+    return isBig ? BigInt(value) : value;
   }
 
   /** Also accepts an integer, since a value without a declared type may be one. */

@@ -3,7 +3,7 @@
 import { compareBytes, isBytes } from '../bytes.js';
 import type { SomeCodec } from '../codec.js';
 import { messageOf, show } from '../error.js';
-import { type NodeBuffer, any, bufferOf, withBuffers } from './any.js';
+import { type NodeBuffer, any, bufferOf, canonical, withBuffers } from './any.js';
 import * as format from './format.js';
 import { ARRAY, MAP, type Reader, define } from './format.js';
 import { type Type, type } from './type.js';
@@ -139,7 +139,8 @@ function sorted<T extends number | bigint>(number: Type<T>, isDescending: boolea
     expect(stored.length === 8, '8 bytes', stored);
     const code = BigInt.asUintN(64, new DataView(stored.buffer).getBigUint64(0) ^ mask);
     view.setBigUint64(0, code < SIGN ? ~code : code ^ SIGN);
-    const encoded = kind === 'float' ? f64.encode(view.getFloat64(0)) : any.encode(code - offset);
+    const encoded =
+      kind === 'float' ? f64.encode(view.getFloat64(0)) : canonical.encode(code - offset);
     const value = number.decode(encoded);
     expect(compareBytes(bytesOf(value), stored) === 0, 'a sorted number of this type', stored);
     return value;
@@ -184,7 +185,7 @@ export const bytes: Type<Uint8Array> = type(
   compareBytes,
 );
 
-/** Like {@link bytes}, but returns a `Buffer` of Node.js. The default codec has the same encoding. */
+/** Like {@link bytes}, but returns a `Buffer` of Node.js. The default codec has the same encoding for a `Uint8Array`. */
 export const buffer: Type<NodeBuffer> = type<NodeBuffer>(
   bytes.write,
   (from) => bufferOf(from.byteString()),

@@ -1,5 +1,6 @@
 // Keeps one owned entry in a map while a page is open.
 
+import type { Purpose } from '../cbor/purpose.js';
 import { Coder, type HamokCodec } from '../codec.js';
 import { nothing } from '../collections/collection.js';
 import type { HamokMap } from '../collections/map.js';
@@ -258,9 +259,14 @@ function entryOf(map: AnyMap, key: unknown, value: unknown): Entry {
   const removal = map.calls.delete(key);
 
   const { keyCodec, valueCodec } = map.declared;
-  const encode = (codec: unknown, part: unknown): string =>
-    keyOf(new Coder(codec as HamokCodec<unknown>, map.description).encode(part));
-  return { key: encode(keyCodec, key), value: encode(valueCodec, value), write, removal };
+  const encode = (codec: unknown, purpose: Purpose, part: unknown): string =>
+    keyOf(new Coder(codec as HamokCodec<unknown>, map.description, purpose).encode(part));
+  return {
+    key: encode(keyCodec, 'Key', key),
+    value: encode(valueCodec, 'Value', value),
+    write,
+    removal,
+  };
 }
 
 const PAGE_EVENTS = ['pagehide', 'pageshow'];

@@ -1,3 +1,4 @@
+import { compareBytes } from '../bytes.js';
 import type { Coder } from '../codec.js';
 import { asyncDispose } from '../disposal.js';
 import type { Host, Receiver } from '../engine/driver.js';
@@ -286,10 +287,14 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
 
   /** @internal Returns the bytes to compare with. Those are the stored ones if they have the value in another form. */
   protected expected<T>(key: Uint8Array | string, coder: Coder<T>, value: T): Uint8Array {
-    const bytes = coder.encode(value);
-    if (this.kind === 'remoteMap') return bytes;
+    const canonical = coder.encodeCanonical(value);
+    // The node that has the store compares with `hasValue`.
+    if (this.kind === 'remoteMap') return canonical;
 
-    const matches = (stored: Uint8Array): boolean => coder.isOtherForm(stored, bytes);
+    // The local copy may lag behind. The value then most likely has the form that a write gives it.
+    const bytes = coder.encodeExisting(value);
+    const matches = (stored: Uint8Array): boolean =>
+      compareBytes(stored, bytes) !== 0 && coder.hasValue(stored, canonical);
     try {
       const stored = this.local<Uint8Array | undefined>('get', key);
       return stored && matches(stored) ? stored : bytes;

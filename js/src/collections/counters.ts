@@ -1,6 +1,6 @@
 // The arguments of additions, as decimal text for the engine.
 
-import { any } from '../cbor/any.js';
+import { any, canonical } from '../cbor/any.js';
 import type { Type } from '../cbor/type.js';
 import { HamokError, invalid } from '../error.js';
 import { optionsOf, requireObject } from './arguments.js';
@@ -23,6 +23,11 @@ export function additionOf(codec: unknown, amount: unknown, limits: Limits): str
     const message = 'counters need the default valueCodec, or an integer such as cbor.i64';
     throw new HamokError('InvalidArgument', message);
   }
+  // The group stores a sum in its shortest form, which the default codec reads as a `number`.
+  if (kind === undefined && typeof amount === 'bigint') {
+    const message = 'to add a bigint, give the map the valueCodec cbor.bigI64 or cbor.bigU64';
+    throw new HamokError('InvalidArgument', message);
+  }
   const greatest = typeof amount === 'bigint' ? MAX_I64 : Number.MAX_SAFE_INTEGER;
   const given = optionsOf('limits', requireObject('limits', limits), ['min', 'max']);
   const { min = kind === 'unsigned' ? 0 : -greatest, max = greatest } = given;
@@ -31,7 +36,7 @@ export function additionOf(codec: unknown, amount: unknown, limits: Limits): str
 
 /** Returns the encoding of a sum. */
 export function sumOf(result: string | undefined): Uint8Array | undefined {
-  return result === undefined ? undefined : any.encode(BigInt(result));
+  return result === undefined ? undefined : canonical.encode(BigInt(result));
 }
 
 function decimal(name: string, value: unknown): string {

@@ -173,10 +173,13 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
   /** Changes the metadata of this node if it equals `oldMetadata`. Returns whether it did. */
   updateMetadata(event: Name<T>, metadata: M, oldMetadata: M): Promise<boolean> {
     return this.run(() => {
-      const encoded = [metadata, oldMetadata].map(this.#metadata.encode);
+      const coder = this.#metadata;
+      const encoded = coder.encode(metadata);
       const own = this.#own.get(requireText('event', event));
-      return this.call('updateMetadata', [event, ...encoded], (isUpdated: boolean) => {
-        if (isUpdated && own) own.metadata = encoded[0]!;
+      const isOwn = own && coder.hasValue(own.metadata, coder.encodeCanonical(oldMetadata));
+      const expected = isOwn ? own.metadata : coder.encodeExisting(oldMetadata);
+      return this.call('updateMetadata', [event, encoded, expected], (isUpdated: boolean) => {
+        if (isUpdated && own) own.metadata = encoded;
         return isUpdated;
       });
     });

@@ -78,7 +78,7 @@ export abstract class Keyed<
   /** @internal */
   constructor(driver: Host, kind: 'map' | 'remoteMap', config: KeyedConfig<K, V>) {
     super(driver, kind, config);
-    this.key = new Coder(config.keyCodec, `a key of "${this.id}"`);
+    this.key = new Coder(config.keyCodec, `a key of "${this.id}"`, 'Key');
     this.value = new Coder(config.valueCodec, `a value of "${this.id}"`);
     this.equalValues = config.equalValues ?? this.value.equals;
     this.#limits = limitsOf(config);

@@ -327,7 +327,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
    * It changes nothing and returns `undefined` if the sum is no safe integer, or exceeds 64 bits for a
    * `bigint`. With an unsigned `valueCodec`, the same holds for a negative sum.
    *
-   * The map needs the default `valueCodec`, or an integer type.
+   * The map needs the default `valueCodec`, or an integer type. A `bigint` needs `cbor.bigI64` or `cbor.bigU64`.
    */
   add(key: K, amount: Amount<V>, options?: WriteOptions): Promise<V | undefined> {
     return this.run(() => this.calls.add(key, amount, options));

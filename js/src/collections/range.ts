@@ -226,7 +226,7 @@ export class MapPrefix<K, V> extends MapRange<K, V> {
     }
     requireInteger('the number of elements', elements.length, 1, items.length - 1);
     const encode = (element: unknown, i: number) =>
-      new Coder(items[i], `element ${i} of a key of "${source.id}"`).encode(element);
+      new Coder(items[i], `element ${i} of a key of "${source.id}"`, 'Key').encode(element);
     const prefix = Uint8Array.from([
       ARRAY | items.length,
       ...elements.flatMap((it, i) => [...encode(it, i)]),
@@ -288,7 +288,7 @@ export function rangeOf<K, V>(
     if (name === included && given[excluded] !== undefined) {
       throw invalid(excluded, `undefined together with ${included}`, given[excluded]);
     }
-    const coder = new Coder(codec as Type<unknown>, `the bound ${name}`);
+    const coder = new Coder(codec as Type<unknown>, `the bound ${name}`, 'Key');
     return [coder.encode(given[name]), name === included];
   };
   const [low, high] = [bound('min', 'above'), bound('max', 'below')];

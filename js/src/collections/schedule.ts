@@ -46,7 +46,7 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
   /** @internal */
   constructor(driver: Host, config: HamokScheduleConfig<K>) {
     super(driver, 'schedule', config);
-    this.#key = new Coder(config.keyCodec, `a key of "${this.id}"`);
+    this.#key = new Coder(config.keyCodec, `a key of "${this.id}"`, 'Key');
     this.#owned = driver.ownedKeys?.({
       driver,
       key: this.#key,

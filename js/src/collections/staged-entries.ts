@@ -1,6 +1,5 @@
 // Executes the operations of a remote map in memory, on entries that were read from its store.
 
-import { compareBytes } from '../bytes.js';
 import type { Coder } from '../codec.js';
 import type { Value } from '../engine/values.js';
 import { messageOf } from '../error.js';
@@ -68,7 +67,7 @@ export class StagedEntries<K, V> {
         entries = [entry];
         entry.isStored = true;
         entry.value = new Uint8Array();
-        entry.value = this.#value.encode(value);
+        entry.value = this.#value.encodeExisting(value);
       } catch (error) {
         // If the codec rejects the key, it may belong to any operation.
         for (const entry of entries) entry.failure = failure(error);
@@ -101,7 +100,8 @@ export class StagedEntries<K, V> {
       const written = new Map<string, Entry<K>>();
       const results = names.map((name, i) => {
         const entry = written.get(name) ?? entries.get(name)!;
-        const [result, value] = apply(kind, entry.value, values[i], values.at(-1));
+        const isExpected = (stored: Uint8Array) => this.#value.hasValue(stored, values.at(-1)!);
+        const [result, value] = apply(kind, entry.value, values[i], isExpected);
         if (value !== entry.value) {
           const { key, isStored } = entry;
           written.set(name, { key, value, failure: undefined, isStored, isWritten: true });
@@ -156,17 +156,21 @@ export class StagedEntries<K, V> {
 }
 
 /** Returns the answer for one key, and its next value. */
-function apply(kind: string, current: Stored, value: Stored, expected: Stored): [Value, Stored] {
-  const matches = !!current && !!expected && compareBytes(current, expected) === 0;
+function apply(
+  kind: string,
+  current: Stored,
+  value: Stored,
+  isExpected: (stored: Uint8Array) => boolean,
+): [Value, Stored] {
   switch (kind) {
     case 'set':
       return [current, value];
     case 'insert':
       return [current, current ?? value];
     case 'updateIf':
-      return [matches, matches ? value : current];
+      return current && isExpected(current) ? [true, value] : [false, current];
     case 'removeIf':
-      return [matches, matches ? undefined : current];
+      return current && isExpected(current) ? [true, undefined] : [false, current];
     case 'remove':
       return [current, undefined];
     case 'delete':

@@ -1,6 +1,7 @@
 // Describes rights for `engine/src/server/clients.rs`, and keeps their declared types.
 
 import { check } from '../browser/protocol.js';
+import { encodeFor } from '../cbor/purpose.js';
 import type { Type } from '../cbor/type.js';
 import type { Declared } from '../collections/collection.js';
 import type { Value } from '../engine/values.js';
@@ -152,7 +153,7 @@ export class Rights {
     const grant = onKeys('write', map, requireOptions(options, ENDING));
     check(grant.prefix.length === 0, 'the target of writeKey', 'a whole map');
     // In CBOR, no other key begins with these bytes.
-    return this.#grant({ ...grant, prefix: grant.key!.encode(key) });
+    return this.#grant({ ...grant, prefix: encodeFor('Key', grant.key!, key) });
   }
 
   /** Permits to read counters and to add to them. A client can reach any sum, so declare `cbor.bigI64`. */

@@ -8,6 +8,7 @@
 // The engine has limited the depth of all bytes that arrive here.
 
 import { ARRAY, MAP, NEGATIVE, NULL, Reader, TAG, UNDEFINED } from '../cbor/format.js';
+import { encodeFor } from '../cbor/purpose.js';
 import type { Type } from '../cbor/type.js';
 import { cbor } from '../index.js';
 
@@ -58,10 +59,10 @@ interface Field {
   readonly value: Item;
 }
 
-/** Returns whether these are exactly the bytes that the type writes for some value. */
+/** Returns whether these are exactly the bytes that the type writes for some key. */
 export function isOwnForm<T>(type: Type<T>, bytes: Uint8Array): boolean {
   try {
-    return areEqual(type.encode(type.decode(bytes)), bytes);
+    return areEqual(encodeFor('Canonical', type, type.decode(bytes)), bytes);
   } catch {
     return false;
   }

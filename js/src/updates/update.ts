@@ -97,7 +97,7 @@ export function encodeUpdated<V>(
   const encoded = coder.encode(after);
   if (stored && before !== undefined) {
     // The function may have changed `before` in place.
-    if (isEqual(encoded, stored) || isEqual(encoded, coder.encode(coder.decode(stored))))
+    if (isEqual(encoded, stored) || isEqual(encoded, coder.encodeExisting(coder.decode(stored))))
       return stored;
   }
 

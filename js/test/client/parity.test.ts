@@ -67,6 +67,16 @@ const PROGRAMS: Record<string, Program> = {
     await note(map.size);
   },
 
+  async values(node, note) {
+    const map = node.createMap<unknown, unknown>({ mapId: 'values' });
+    const value = new Set([2n ** 40n, 7n]);
+    await note(map.set(1n, value), map.set(2, Buffer.of(1)), map.add(3, 1n));
+    assert.deepEqual([...((await map.read(1)) as Set<bigint>)], [...value]);
+
+    await node.sync();
+    assert(await map.removeIf(1, new Set([7, 2 ** 40])));
+  },
+
   async counters(node, note) {
     const map = node.createMap<string, number>({ mapId: 'counters' });
     const big = node.createMap({ mapId: 'big', keyCodec: cbor.u8, valueCodec: cbor.bigI64 });

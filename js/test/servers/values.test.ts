@@ -32,6 +32,8 @@ const ACCEPTED: Case[] = [
   ['an older item of a tuple', cbor.tuple(cbor.u8, cbor.option(New)), plain([1, MILK])],
   ['an older value of a map', cbor.map(cbor.string, New), plain({ a: MILK })],
   ['an integer with the width of its type', cbor.array(cbor.i32), hex('82 1a00000001 390001')],
+  ['a bigint without a declared type', cbor.array(cbor.bigI64), plain([7n, -7n, 2n ** 60n])],
+  ['a value without a declared type', cbor.tuple(cbor.any), plain([new Set([2n ** 40n, 7n])])],
   ['an older variant', State, plain({ Open: MILK })],
   ['an older inner struct', cbor.struct({ todo: cbor.lazy(() => New) }), plain({ todo: MILK })],
 ];
@@ -120,4 +122,18 @@ scenario('each right accepts an older value, but a key has only one form', [], a
 
   const withOldKey = page.createMap({ mapId: 'byTodo', keyCodec: Old }).set(MILK, 1);
   await assert.rejects(withOldKey, { code: 'Denied', message: /WrongType/ });
+});
+
+scenario('a bigint has only one form in a key without a declared type', [], async (world) => {
+  const { hamok, admit } = await serve(world);
+  const types = { keyCodec: cbor.any, valueCodec: cbor.any };
+  const page = await admit(
+    Rights.user('ada')
+      .writeKey(hamok.createMap({ mapId: 'one', ...types }), 7n)
+      .write(hamok.createMap({ mapId: 'all', ...types }), UNLIMITED),
+  );
+
+  await page.createMap({ mapId: 'one' }).set(7n, 7n);
+  const withFormOfValue = page.createMap({ mapId: 'all', keyCodec: RAW }).set(plain(7n), 1);
+  await assert.rejects(withFormOfValue, { code: 'Denied', message: /WrongType/ });
 });

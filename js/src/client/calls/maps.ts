@@ -1,6 +1,6 @@
 // The calls of maps and of their counters. Their first arguments state when the written entries end.
 
-import { any } from '../../cbor/any.js';
+import { canonical } from '../../cbor/any.js';
 import { notForClients } from '../errors.js';
 import { type WireVariant, asFlag, asInteger } from '../protocol/wire.js';
 import * as answers from './answers.js';
@@ -112,7 +112,10 @@ function addInWindow({ name, args }: CollectionCall, toTicks: ToTicks): TypedReq
   const amount = BigInt(args.text());
   const window = toTicks(args.number());
 
-  const begin = [name, ['ExpiringMap', ['After', window], ['Insert', [[key, any.encode(0)]]]]];
+  const begin = [
+    name,
+    ['ExpiringMap', ['After', window], ['Insert', [[key, canonical.encode(0)]]]],
+  ];
   const add = [name, ['Map', ['AddCbor', key, amount, [MIN_I64, MAX_I64]]]];
   const commands = [begin, add];
 

@@ -1,6 +1,6 @@
 // The outputs of a step, and the frames that wait for the connection.
 
-import { any } from '../../cbor/any.js';
+import { canonical } from '../../cbor/any.js';
 import { Writer } from '../../cbor/format.js';
 import type { Goodbye } from '../protocol/messages.js';
 import type { Outcome } from '../protocol/outcome.js';
@@ -27,14 +27,14 @@ export class Outbox {
 
   /** Adds a variant of `ToGateway` to the frame. */
   send(message: WireVariant): void {
-    any.write(this.#frame, message);
+    canonical.write(this.#frame, message);
     if (this.#frame.length >= FRAME_BYTES) this.#endFrame();
   }
 
   /** Sends a message before the frames that wait. It stays behind a `Resume` of the same step. */
   overtake(message: WireVariant): void {
     const overtakes = this.sender.usesPieces && this.#frame.length === 0;
-    any.write(overtakes ? this.#overtaking : this.#frame, message);
+    canonical.write(overtakes ? this.#overtaking : this.#frame, message);
   }
 
   /** Emits the frames that can be sent now. */

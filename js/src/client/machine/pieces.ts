@@ -4,7 +4,7 @@
 // last second. `src/clients/pieces.rs` has the same rules, and explains them.
 
 import { ByteWriter } from '../../bytes.js';
-import { any } from '../../cbor/any.js';
+import { canonical } from '../../cbor/any.js';
 import { assert } from '../assert.js';
 import { malformed } from '../protocol/wire.js';
 
@@ -96,7 +96,7 @@ export class Sender {
       this.#waiting.shift();
       this.#offset = 0;
     }
-    return any.encode(['Piece', part, isLast]);
+    return canonical.encode(['Piece', part, isLast]);
   }
 
   #window(): number {
