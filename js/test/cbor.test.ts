@@ -236,12 +236,12 @@ test('Rust reads the deepest values, dates, sets and maps that TypeScript writes
   );
   let inner = 0;
   const mixed = { ...Mixed, encode: (value: unknown) => ((inner = 200), Mixed.encode(value)) };
-  let lists: unknown = new Date(0);
+  let lists: unknown = [new Date(0), 2n ** 40n];
   for (let i = 0; i < 200; i++) lists = [lists];
   const values = {
     nest: deepest(Nest, [], (inner) => [inner]),
     link: deepest(Link, {}, (next) => ({ next })),
-    untyped: deepest(cbor.any, [7n, 2n ** 40n], (inner) => [inner]),
+    untyped: deepest(cbor.any, 7n, (inner) => [inner]),
     ignored: deepest(mixed, lists, (inner) => [inner]),
     tagged: hexOf(cbor.any.encode([new Date(0), new Set([192, 7n]), new Map([[1n, true]])])),
   };

@@ -73,7 +73,6 @@ const PROGRAMS: Record<string, Program> = {
     await note(map.set(1n, value), map.set(2, Buffer.of(1)), map.add(3, 1n));
     assert.deepEqual([...((await map.read(1)) as Set<bigint>)], [...value]);
 
-    await node.sync();
     assert(await map.removeIf(1, new Set([7, 2 ** 40])));
   },
 
