@@ -1,7 +1,7 @@
 import { compareBytes, isBytes, textOf } from './bytes.js';
 import { any } from './cbor/any.js';
 import { type Purpose, encodeFor } from './cbor/purpose.js';
-import type { HamokCodec } from './cbor/type.js';
+import type { HamokCodec, Type } from './cbor/type.js';
 import { HamokError, messageOf, show } from './error.js';
 
 export type { HamokCodec };
@@ -42,15 +42,25 @@ export class Coder<T> {
 
   readonly encode = (value: T): Uint8Array => this.#encodeFor(this.#purpose, value);
 
+  /** Encodes what the function of an update has left, with the unknown fields of its structs. */
+  encodeUpdate(value: T): Uint8Array {
+    return this.#encodeFor('Update', value);
+  }
+
+  /** Lets a value keep the unknown fields of the top struct that it replaces. */
+  inherit(from: T | undefined, to: T | undefined): void {
+    (this.#codec as Partial<Type<T>>).inherit?.(from, to);
+  }
+
   /** Returns bytes that are the same for all equal values. */
   encodeCanonical(value: T): Uint8Array {
     return this.#encodeFor('Canonical', value);
   }
 
   /** Encodes a value that is not written, such as a row of a remote store. It may be one that a write refuses. */
-  encodeExisting(value: T): Uint8Array {
+  encodeExisting(value: T, purpose = this.#purpose): Uint8Array {
     try {
-      return this.encode(value);
+      return this.#encodeFor(purpose, value);
     } catch {
       return this.encodeCanonical(value);
     }

@@ -166,7 +166,7 @@ test('an unreadable value remains, and a record keeps its other fields', async (
   assert.equal(await group.run(endOf(outside)), 'InvalidArgument');
 });
 
-test('an old program keeps a new field unless it changes the value', async (t) => {
+test('an update of an old program keeps a new field, and its set drops that', async (t) => {
   const group = await Group.of(t, 3);
   const lots = group.leader.createMap({ mapId: 'lots' });
   const valueCodec = cbor.struct({ price: cbor.u32 });
@@ -178,10 +178,32 @@ test('an old program keeps a new field unless it changes the value', async (t) =
   await group.run(bid(5));
   assert.deepEqual(await group.run(lots.read('vase')), { price: 10, reserve: 500 });
   await group.run(bid(20));
-  assert.deepEqual(await group.run(lots.read('vase')), { price: 20 });
+  assert.deepEqual(await group.run(lots.read('vase')), { price: 20, reserve: 500 });
+  await group.run(old.update('vase', (entry) => (entry.value = { price: 25 })));
+  assert.deepEqual(await group.run(lots.read('vase')), { price: 25, reserve: 500 });
+  await group.run(old.set('vase', (await group.run(old.read('vase')))!));
+  assert.deepEqual(await group.run(lots.read('vase')), { price: 25 });
 
   const mistaken = old.update('vase', (entry) => Object.assign(entry, { price: 30 }));
   await assert.rejects(group.run(mistaken), TypeError);
+});
+
+test('a nested struct takes its unknown fields along, and passes them to no other one', async (t) => {
+  const group = await Group.of(t, 3);
+  const rooms = group.leader.createMap({ mapId: 'rooms' });
+  const Player = cbor.struct({ name: cbor.string });
+  const valueCodec = cbor.struct({ owner: Player, guests: cbor.array(Player) });
+  const old = group.followers[0].createMap({ mapId: 'rooms', valueCodec });
+  const player = (gold: number) => ({ name: 'twin', gold });
+  await group.run(rooms.set('hall', { owner: player(1), guests: [2, 3, 4].map(player) }));
+
+  const change = old.update('hall', ({ value }) => {
+    value!.owner = { name: 'eve' };
+    value!.guests = value!.guests.slice(1).reverse();
+  });
+  await group.run(change);
+  const expected = { owner: { name: 'eve' }, guests: [4, 3].map(player) };
+  assert.deepEqual(await group.run(rooms.read('hall')), expected);
 });
 
 test('a refusal on an outdated member is not returned', async (t) => {

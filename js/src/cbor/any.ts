@@ -85,6 +85,7 @@ interface Rules {
 
 const RULES: Record<Purpose, Rules> = {
   Value: { isExact: true, onBuffer: refuseBuffer },
+  Update: { isExact: true, onBuffer: refuseBuffer },
   Key: { isExact: false, onBuffer: warnOfBuffer },
   Canonical: { isExact: false, onBuffer: () => {} },
 };

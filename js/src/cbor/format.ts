@@ -245,6 +245,11 @@ export class Reader {
     else if (!this.#chunks(major)) this.#skip(Number(this.head(major)));
   }
 
+  /** Returns a copy of the bytes that were read since `start`. */
+  since(start: number): Uint8Array {
+    return new Uint8Array(this.#bytes.subarray(start, this.at));
+  }
+
   /** Reads a string if it is in chunks (§3.2.3). */
   #chunks(major: number): Uint8Array | undefined {
     if (!this.takes((major << 5) | INDEFINITE)) return undefined;

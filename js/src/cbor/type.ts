@@ -19,6 +19,8 @@ export interface Type<T> extends HamokCodec<T> {
   read(from: Reader): T;
   /** @internal Compares as `Ord` does in Rust. Only types that may be keys of a map have it. */
   compare?: ((a: never, b: never) => number) | undefined;
+  /** @internal Only structs have it. Gives the unknown fields of a decoded value to the one that replaces it. */
+  inherit?: ((from: unknown, to: unknown) => void) | undefined;
   /** @internal Only numbers have it. */
   kind?: 'unsigned' | 'signed' | 'float';
   /** @internal Only tuples have it. */

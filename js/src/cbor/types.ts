@@ -6,6 +6,7 @@ import { messageOf, show } from '../error.js';
 import { type NodeBuffer, any, bufferOf, canonical, withBuffers } from './any.js';
 import * as format from './format.js';
 import { ARRAY, MAP, type Reader, define } from './format.js';
+import { currentPurpose } from './purpose.js';
 import { type Type, type } from './type.js';
 
 export { any, withBuffers };
@@ -300,27 +301,41 @@ export type Struct<F extends Fields> = Flat<
  *
  * As in Rust, unknown fields are ignored, and a missing one is an error unless it is an `option`.
  *
+ * `set` drops the unknown fields, but `update` keeps them. Those of an entry's top struct always stay. Those of a nested
+ * struct stay with its object, so a copy of that object, such as `{ ...owner }`, has none.
+ *
  * @example
  * const Player = cbor.struct({ name: cbor.string, level: cbor.u32, team: cbor.option(cbor.string) });
  */
 export function struct<F extends Fields>(fields: F): Type<Struct<F>> {
   const entries = Object.entries(fields);
   const types = new Map(entries);
-  return nested(
+  /** The encoded name and value of each field that a decoded object lacks. */
+  const unknownOf = new WeakMap<object, Uint8Array[]>();
+
+  const plain = nested(
     (to, value) => {
       expect(typeof value === 'object' && value !== null, 'an object', value);
-      to.head(MAP, entries.length);
+      const unknown = currentPurpose() === 'Update' ? unknownOf.get(value) : undefined;
+      to.head(MAP, entries.length + (unknown?.length ?? 0));
       for (const [name, field] of entries) {
         to.text(name);
         within(name, () => field.write(to, (value as Record<string, unknown>)[name]));
       }
+      unknown?.forEach((field) => to.append(field));
     },
     (from) => {
       const [object, missing] = [{}, new Set(types.keys())];
       from.each(MAP, () => {
+        const start = from.at;
         // A flattened map of Rust may have other keys than strings.
         const name = from.peek() >> 5 === format.TEXT ? from.text() : void from.ignore();
-        if (name === undefined || !types.has(name)) return from.ignore();
+        if (name === undefined || !types.has(name)) {
+          from.ignore();
+          if (!unknownOf.has(object)) unknownOf.set(object, []);
+          unknownOf.get(object)!.push(from.since(start));
+          return;
+        }
         const value = within(name, () => types.get(name)!.read(from));
         if (missing.delete(name) && value !== undefined) define(object, name, value);
       });
@@ -330,6 +345,11 @@ export function struct<F extends Fields>(fields: F): Type<Struct<F>> {
       return object as Struct<F>;
     },
   );
+
+  // `Object` lets the write report a value that is no object.
+  const inherit = (from: unknown, to: unknown): void =>
+    void unknownOf.set(Object(to) as object, unknownOf.get(from as object) ?? []);
+  return { ...plain, inherit };
 }
 
 function acceptsNothing(field: SomeType): boolean {

@@ -309,6 +309,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       const before = this.value.decodeOptional(stored);
       const entry = Object.preventExtensions({ value: before });
       const result = checked(entry, also);
+      this.value.inherit(before, entry.value);
       return { state: [encodeUpdated(this.value, stored, before, entry.value)], result };
     };
     return update(this.driver, subject, encoded, signal);

@@ -94,11 +94,11 @@ export function encodeUpdated<V>(
 ): Uint8Array | undefined {
   if (after === undefined) return before === undefined ? stored : undefined;
 
-  const encoded = coder.encode(after);
+  const encoded = coder.encodeUpdate(after);
   if (stored && before !== undefined) {
     // The function may have changed `before` in place.
-    if (isEqual(encoded, stored) || isEqual(encoded, coder.encodeExisting(coder.decode(stored))))
-      return stored;
+    const unchanged = (): Uint8Array => coder.encodeExisting(coder.decode(stored), 'Update');
+    if (isEqual(encoded, stored) || isEqual(encoded, unchanged())) return stored;
   }
 
   try {
