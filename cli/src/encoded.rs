@@ -68,7 +68,9 @@ impl Data {
 
     /// Whether a program would read another type after the data has been printed and stored again.
     pub(crate) fn loses_type_in_json(&self) -> bool {
-        Item::decode(&mut SliceReader::new(&self.0)).is_ok_and(|item| !is_json(&item))
+        let Ok(item) = Item::decode(&mut SliceReader::new(&self.0)) else { return false };
+        // A `bigint` of TypeScript has more bytes than the same `number`.
+        !is_json(&item) || encode(&item).len() < self.0.len()
     }
 
     /// Sets the field `name` of an object, or `name_hex` if JSON cannot express the data.

@@ -1,10 +1,11 @@
 //! Converts keys and values to JSON, by the [shape](hamok::codecs::Shape) that their collection has recorded.
 //!
-//! A value only counts as readable if encoding it again gives the same bytes.
+//! A value only counts as readable if encoding it again gives the same bytes, or if it is a `bigint` of TypeScript.
 
 use cbor4ii::core::Value as Cbor;
+use cbor4ii::core::dec::Decode;
 use cbor4ii::core::enc::Encode;
-use cbor4ii::core::utils::BufWriter;
+use cbor4ii::core::utils::{BufWriter, SliceReader};
 use hamok::internal::describe::{Type, Value as Decoded};
 use serde_json::{Map as Object, Value};
 
@@ -47,6 +48,10 @@ fn convert(value: Decoded) -> Option<Value> {
 fn match_cbor(value: &Cbor, bytes: &mut &[u8], key_levels: u8) -> Option<Value> {
     use cbor4ii::core::types::{Array, Map};
 
+    if let Some(number) = match_bigint(bytes) {
+        return Some(number.into());
+    }
+
     let mut start = BufWriter::new(Vec::new());
     if let Cbor::Array(values) = value {
         Array::bounded(values.len(), &mut start).ok()?;
@@ -70,6 +75,17 @@ fn match_cbor(value: &Cbor, bytes: &mut &[u8], key_levels: u8) -> Option<Value> 
     }
     *bytes = bytes.strip_prefix(start.buffer())?;
     number.map(float).or_else(|| serde_json::to_value(value).ok())
+}
+
+/// Takes an integer in one of the longer forms in which TypeScript writes a `bigint` below 2⁵³.
+fn match_bigint(bytes: &mut &[u8]) -> Option<i64> {
+    let length = match **bytes {
+        [0x1b | 0x3b, 0, 0, 0, 0, ..] => 9,
+        [0xc2 | 0xc3, head @ 0x45..=0x47, ..] => 2 + usize::from(head - 0x40),
+        _ => return None,
+    };
+    let number = i128::decode(&mut SliceReader::new(bytes.split_off(..length)?)).ok()?;
+    number.try_into().ok()
 }
 
 /// A key that is not a string becomes its JSON text.

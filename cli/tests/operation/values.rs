@@ -307,9 +307,11 @@ fn rust_converts_the_values_of_the_command_but_not_its_keys() -> Result {
 
     // `get(1.0)` would not find this key.
     served.run(&["set", "m", "1", "[1, 1, 1]"]).ends(0, "");
+    let key = served.node.read(|view| view.map(&PRICES).keys().next());
+    let (collection, reason) = ("m".into(), Box::new(ValueError::Malformed));
     assert_eq!(
-        served.node.read(|view| view.map(&PRICES).keys().next()),
-        Some(Err(ValueError::Malformed))
+        key,
+        Some(Err(ValueError::Undecodable { collection, key: Some("1".into()), reason }))
     );
     served.run(&["set", "m", "2.0", "[2, 2, 2]"]).ends(0, "");
     assert_eq!(served.node.blocking_retry(PRICES.read(2.0))?, Some((2.0, 2.0, 2)));
@@ -373,4 +375,14 @@ fn no_control_character_is_logged() {
     if let Some(ran) = script("bash", commands) {
         assert_printable(&ran.ends(0, r"a\u000d\u000ab"));
     }
+}
+
+#[test]
+fn a_small_bigint_of_typescript_is_printed_as_its_number() -> Result {
+    let served = Served::start()?;
+    let bigints =
+        hex::decode("841b00000000000000073b0000000000000006c2450100000000c3450100000000")?;
+    served.store("m", "CBOR => CBOR", bigints)?;
+    assert_eq!(served.get(), "[7,-7,4294967296,-4294967297]");
+    Ok(())
 }
