@@ -3,19 +3,21 @@
 use alloc::vec::Vec;
 use core::any::type_name;
 use core::marker::PhantomData;
+use core::mem::discriminant;
 
 use cbor4ii::core::dec::{Decode, IgnoredAny, Read};
 use cbor4ii::core::utils::SliceReader;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use self::sealed::{Forms, Purpose};
+use self::sealed::Purpose;
 use super::cbor_tags::without_tags;
 use super::codec_errors::Unreadable;
 pub(super) use super::codec_errors::{EncodeError, ValueError};
 use super::converted_cbor::convert;
+use super::default_codec;
 use super::trace::trace;
-use super::{default_codec, unknown_fields};
+use super::unknown_fields::{self, Forms};
 use crate::types::{HandleTypes, Shape, ValueForms};
 
 /// Encodes and decodes values of type `T`.
@@ -127,15 +129,6 @@ pub(super) mod sealed {
         Store,
         /// It is only compared with stored ones, which may be from before values were checked.
         Find,
-    }
-
-    /// The encodings of a value that an update changes, or of a part of it.
-    #[derive(Clone, Copy, Debug)]
-    pub struct Forms<'a> {
-        pub(crate) stored: &'a [u8],
-        /// The stored value, as this program encodes it.
-        pub(crate) before: &'a [u8],
-        pub(crate) after: &'a [u8],
     }
 
     /// The digest of the simple values in an outline.
@@ -379,7 +372,14 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
     }
 
     fn with_unknown_fields(forms: Forms<'_>) -> Option<Vec<u8>> {
-        unknown_fields::keep::<T, Self>(forms)
+        let decode = |bytes: &[u8]| <Self as Codec<T>>::decode(bytes).ok();
+        // The fields of one variant mean nothing to another one. Only an enum has several discriminants.
+        if discriminant(&decode(forms.stored)?) != discriminant(&decode(forms.after)?) {
+            return None;
+        }
+        unknown_fields::keep(forms, &|bytes| {
+            cbor4ii::serde::to_vec(Vec::new(), &decode(bytes)?).ok()
+        })
     }
 
     // Values contain the names, so each of them shows whether it fits.

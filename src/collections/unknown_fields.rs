@@ -9,16 +9,21 @@
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
-use core::mem::discriminant;
 
 use cbor4ii::core::dec::{Decode, IgnoredAny, Read};
 use cbor4ii::core::utils::{BufWriter, SliceReader};
 use cbor4ii::core::{major, types};
 
 use super::cbor_tags::without_first_tag;
-use super::codec::Codec;
-use super::codec::sealed::{Forms, Purpose};
 use crate::types::SortedMap;
+
+/// The encodings of a value that an update changes, or of a part of it. Only this crate can name it.
+#[derive(Clone, Copy, Debug)]
+pub struct Forms<'a> {
+    pub(super) stored: &'a [u8],
+    pub(super) before: &'a [u8],
+    pub(super) after: &'a [u8],
+}
 
 /// What one field of the top struct keeps of the stored value.
 struct Kept<'a> {
@@ -28,23 +33,9 @@ struct Kept<'a> {
 }
 
 /// Returns the bytes to store, or `None` if `after` has all that can be kept.
-pub(super) fn keep<T, C: Codec<T>>(forms: Forms<'_>) -> Option<Vec<u8>> {
-    let (old, new) = (C::decode(forms.stored).ok()?, C::decode(forms.after).ok()?);
-    // The fields of one variant mean nothing to another one. Only an enum has several discriminants.
-    if discriminant(&old) != discriminant(&new) {
-        return None;
-    }
-
-    let read = |bytes: &[u8]| {
-        let mut encoded = Vec::new();
-        C::encode_for(Purpose::Find, &C::decode(bytes).ok()?, &mut encoded).ok()?;
-        Some(encoded)
-    };
-    keep_readable(forms, &read)
-}
-
+///
 /// `read` decodes a value with its type, and encodes it again.
-fn keep_readable(forms: Forms<'_>, read: &dyn Fn(&[u8]) -> Option<Vec<u8>>) -> Option<Vec<u8>> {
+pub(super) fn keep(forms: Forms<'_>, read: &dyn Fn(&[u8]) -> Option<Vec<u8>>) -> Option<Vec<u8>> {
     let wanted = read(forms.after)?;
     let reads_alike = |bytes: &[u8]| {
         read(bytes).is_some_and(|found| found == wanted || unordered(&found) == unordered(&wanted))

@@ -253,7 +253,7 @@ fn an_unreadable_value_is_never_overwritten() {
 }
 
 #[test]
-fn an_old_program_keeps_a_new_field_unless_it_changes_the_value() {
+fn an_old_program_keeps_a_new_field() {
     #[derive(Serialize, Deserialize)]
     struct OldLot {
         price: u64,
@@ -278,7 +278,7 @@ fn an_old_program_keeps_a_new_field_unless_it_changes_the_value() {
         assert_eq!(group.on_member(LOTS.read(0)), Some(Lot { price: 10, reserve: Some(500) }));
 
         assert_eq!(group.wait(join(bid(20), bid(6))), (Ok(Ok(())), Ok(Ok(()))));
-        assert_eq!(group.on_member(LOTS.read(0)), Some(Lot { price: 20, reserve: None }));
+        assert_eq!(group.on_member(LOTS.read(0)), Some(Lot { price: 20, reserve: Some(500) }));
     });
 }
 

@@ -3,12 +3,12 @@
 use core::any::TypeId;
 
 use super::handle::Map;
-use crate::collections::codec::sealed::Forms;
 use crate::collections::codec::{Codec, EncodeError, types_of_map};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::encode_as::{EncodeAs, encode};
 use crate::collections::record::field_codec::FieldCodec;
 use crate::collections::results::decode_value;
+use crate::collections::unknown_fields::Forms;
 use crate::collections::update::subject::{Edit, State, Subject, Updatable};
 use crate::collections::view_error::ViewError;
 use crate::commands::{CollectionKind, Expiry};
