@@ -4,10 +4,10 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::Type;
 use super::catalog::{Catalog, Description, Printer};
 use super::job_outcome::JobOutcome;
 use crate::collections::Call;
+use crate::collections::untyped::decoding::Type;
 use crate::collections::update::Subject;
 use crate::commands::{
     Answer, AnswerData, Command, EmitterQuery, MapQuery, Operation, Query, QueueQuery, RangeQuery,

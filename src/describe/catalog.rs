@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::Type;
+use crate::collections::untyped::decoding::Type;
 use crate::types::{Bytes, KeyValue, Shape, SortedMap};
 
 /// The types of the collections that a program has used. The last ones that were added count.

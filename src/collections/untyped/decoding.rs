@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::value::Value;
-use crate::collections::{Ascending, Descending, SortedNumber};
+use crate::collections::map::sorted_keys::{Ascending, Descending, SortedNumber};
 
 /// The type of a key or a value.
 #[derive(Clone, Debug, Default)]
