@@ -186,6 +186,7 @@ fn a_field_without_a_fixed_order_does_not_prevent_it() {
 fn an_alias_stays_until_its_field_changes() {
     #[derive(Serialize, Deserialize)]
     struct Written {
+        silver: u8,
         #[serde(skip_serializing_if = "Option::is_none")]
         points: Option<u8>,
         level: u8,
@@ -199,7 +200,8 @@ fn an_alias_stays_until_its_field_changes() {
     }
 
     let after = |change: fn(&mut Renamed)| {
-        let written = updated(Written { points: Some(5), level: 1, gold: 9 }, change);
+        let written = updated(Written { silver: 3, points: Some(5), level: 1, gold: 9 }, change);
+        assert_eq!(written.silver, 3);
         (written.points, written.level, written.gold)
     };
     assert_eq!(after(|it| it.level = 2), (Some(5), 2, 9));
