@@ -222,7 +222,8 @@ pub enum Postcard {}
 ///   remove elements. The scores `[1, 2]` become `[2, 1]` by a swap, but also by two edits.
 /// - The function changes a set that reads its elements in another order than they are stored, as a `HashSet` does.
 ///
-/// An update keeps nothing that would change what its type reads, such as the `alias` of a changed field.
+/// An update keeps nothing that would change what its type reads, such as the `alias` of a changed field. It tries at most 64
+/// selections of fields to find those. So if the top struct has more than 32 fields to keep, and many conflict, it may drop others, too.
 ///
 /// # Example
 ///

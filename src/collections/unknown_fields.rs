@@ -170,7 +170,8 @@ fn merge_array(forms: Forms<'_>) -> Option<Vec<u8>> {
         return None;
     }
 
-    let (in_before, in_after) = (positions(&before), positions(&after));
+    let in_before = positions(&before);
+    let in_after = positions(&after);
     let only_adds = after.len() > before.len() && before.iter().all(|it| in_after.contains_key(it));
     let only_removes =
         after.len() < before.len() && after.iter().all(|it| in_before.contains_key(it));

@@ -171,10 +171,11 @@ fn with_cbor_a_number_can_be_widened_and_a_key_of_another_type_is_an_error() -> 
     cluster.call(WIDE.set(Descending(1 << 40), ()))?;
     assert_eq!(cluster.call(WIDE.range(..).read_rank(Descending(-5)))?, Some(1));
     let read = cluster.call(NARROW.range(..).read(1));
-    assert!(
-        matches!(read, Err(Failure::Value(ValueError::Undecodable { key: Some(_), .. }))),
-        "{read:?}"
-    );
+    let Err(Failure::Value(ValueError::Undecodable { collection, key: Some(_), reason })) = read
+    else {
+        panic!("{read:?}")
+    };
+    assert_eq!((&*collection, *reason), ("map", ValueError::Malformed));
     Ok(())
 }
 

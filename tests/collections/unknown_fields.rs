@@ -210,6 +210,21 @@ fn an_alias_stays_until_its_field_changes() {
 }
 
 #[test]
+fn one_conflicting_field_among_a_thousand_costs_no_other_one() {
+    #[derive(Serialize, Deserialize)]
+    struct Renamed {
+        #[serde(alias = "field 500")]
+        score: u16,
+    }
+
+    let stored = BTreeMap::from_iter((0..1000_u16).map(|n| (format!("field {n}"), n)));
+    let mut expected = stored.clone();
+    expected.remove("field 500");
+    expected.insert("score".into(), 501);
+    assert_eq!(updated(stored, |renamed: &mut Renamed| renamed.score += 1), expected);
+}
+
+#[test]
 fn a_default_is_stored_unless_it_may_have_another_name() {
     #[derive(Serialize, Deserialize)]
     struct Any {

@@ -216,7 +216,8 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
         &self,
         decode: fn(Slot) -> Result<T, ValueError>,
     ) -> impl DoubleEndedIterator<Item = Result<T, ValueError>> + use<'a, K, V, C, T> {
-        let (checked, within) = (self.check(), within(self.map));
+        let checked = self.check();
+        let within = within(self.map);
         let decode = move |slot| checked.clone().and_then(|()| decode(slot).map_err(within));
         self.visible.all(self.slots().map(decode))
     }
