@@ -8,6 +8,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import zlib from 'node:zlib';
+import { deflateAsync } from '@gfx/zopfli';
 import { tsImport } from 'tsx/esm/api';
 import { writeClient, writeReact } from './client.mjs';
 import { notices } from './notices.mjs';
@@ -16,8 +17,8 @@ import { write, writeCode } from './parts.mjs';
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 const { splitOperands } = await tsImport('../src/engine/operands.ts', import.meta.url);
 const { HAMOK_WASM, HAMOK_SERVER_WASM } = process.env;
-const engine = pack('engine', HAMOK_WASM ?? compile('wasm'), deflate);
-const serverEngine = pack(
+const engine = await pack('engine', HAMOK_WASM ?? compile('wasm'), deflate);
+const serverEngine = await pack(
   'server',
   HAMOK_SERVER_WASM ?? compile('wasm-server', '--features=server'),
   brotli,
@@ -46,7 +47,7 @@ write('NOTICES', notices());
 await import('./playground.mjs');
 
 /** Returns a compressed module. That takes a while, so the result is kept. */
-function pack(name, file, compress) {
+async function pack(name, file, compress) {
   const [wasm, copy, packed] = [
     fs.readFileSync(file),
     `build/${name}.wasm`,
@@ -57,20 +58,27 @@ function pack(name, file, compress) {
     fs.rmSync(packed, { force: true });
     // The test that replays simulated runs reads it, too.
     fs.writeFileSync(copy, wasm);
-    fs.writeFileSync(packed, compress(splitOperands(wasm)));
+    fs.writeFileSync(packed, await compress(splitOperands(wasm)));
   }
   return fs.readFileSync(packed);
 }
 
 function deflate(bytes) {
-  return zlib.deflateRawSync(bytes, { level: 9, memLevel: 9 });
+  // Zopfli saves 6 %, but takes too long for an engine that is not optimized.
+  return isOptimized(bytes)
+    ? deflateAsync(bytes, { numiterations: 5 })
+    : zlib.deflateRawSync(bytes);
 }
 
 function brotli(bytes) {
-  // An engine that is not optimized is several times as large, and is only used during development.
-  const quality = bytes.length < 5e6 ? 11 : 1;
+  const quality = isOptimized(bytes) ? 11 : 1;
   const { BROTLI_PARAM_QUALITY: QUALITY, BROTLI_PARAM_LGWIN: WINDOW } = zlib.constants;
   return zlib.brotliCompressSync(bytes, { params: { [QUALITY]: quality, [WINDOW]: 24 } });
+}
+
+/** An engine that is not optimized is several times as large, and is only used during development. */
+function isOptimized(bytes) {
+  return bytes.length < 5e6;
 }
 
 function compile(profile, ...features) {
