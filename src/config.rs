@@ -193,13 +193,14 @@ pub struct Config {
     /// The latest format version that this node accepts. At least 8; default [`Config::LATEST_VERSION`].
     ///
     /// The group switches to a version once all members respond and accept it, and never switches back. Only the
-    /// switch of an [older group](crate::manual::upgrades#older-data) to version 8 ignores silent members.
+    /// switch of an [older group](crate::manual::upgrades#older-data) to version 8 ignores silent members. A new group
+    /// begins with the version of its founder.
     ///
     /// Numbers above the latest are only for tests of rolling upgrades. Do not keep their data: a later
     /// release gives them another meaning.
     pub newest_version: u8,
-    /// The format version of a group that this node founds, and the lower limit of `newest_version`. Only for
-    /// simulations, in which a lower one stands for a server of release 0.1.6.
+    /// The latest format version of a group that this node founds. Only for simulations, in which 1 stands for a
+    /// server of release 0.1.6, and permits any `newest_version`.
     #[doc(hidden)]
     pub founding_version: u8,
     /// The version of the types that your program stores in collections. Default 0.
@@ -316,7 +317,7 @@ impl Config {
     /// The latest format version of this library, for [`newest_version`](Config::newest_version).
     ///
     /// [The manual](crate::manual::upgrades#format-versions) describes when a group switches to it.
-    pub const LATEST_VERSION: u8 = 8;
+    pub const LATEST_VERSION: u8 = 9;
 
     /// Creates a configuration with default values and the latest format version.
     ///
@@ -362,7 +363,7 @@ impl Config {
             remove_after: None,
             min_voters: 3,
             newest_version: Self::LATEST_VERSION,
-            founding_version: OLDEST_RUNNING_VERSION,
+            founding_version: Self::LATEST_VERSION,
             schema_version: 0,
             lock_timeout: DEFAULT_LOCK_TIMEOUT,
             sessions: SessionLimits::default(),
@@ -428,8 +429,9 @@ impl Config {
         if let Some((field, _)) = at_least_one.into_iter().find(|(_, value)| *value == 0) {
             return Err(ConfigError::Zero { field });
         }
-        if self.newest_version < self.founding_version {
-            return Err(ConfigError::VersionTooOld { oldest: self.founding_version });
+        let oldest = self.founding_version.min(OLDEST_RUNNING_VERSION);
+        if self.newest_version < oldest {
+            return Err(ConfigError::VersionTooOld { oldest });
         }
         self.validate_times()?;
         self.validate_sizes()?;

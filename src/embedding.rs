@@ -21,10 +21,10 @@
 //!
 //! ```
 //! use hamok::embedding::{Bootstrap, Incarnation, Input, Output, RequestId};
-//! use hamok::{Cbor, Config, Map, Node, NodeId, Ticks};
+//! use hamok::{Config, Map, Node, NodeId, Ticks};
 //! use std::collections::{BTreeMap, VecDeque};
 //!
-//! const SCORES: Map<String, u64, Cbor> = Map::new("scores");
+//! const SCORES: Map<String, u64> = Map::new("scores");
 //!
 //! fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     let ids = [1, 2, 3].map(NodeId::new);

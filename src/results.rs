@@ -13,9 +13,9 @@
 //! A call that fails returns a [`Failure`](crate::Failure).
 
 pub use crate::collections::{
-    BulkResult, ClaimedJob, ConditionFailed, Cursor, Delivered, Fields, InstanceError, JobResult,
-    JobStatus, LockHolder, LockRequest, Page, Part, PrefixPage, RangePage, RequestState, Results,
-    StoredValue,
+    BulkResult, ClaimedJob, ConditionFailed, Cursor, Delivered, FieldValue, Fields, InstanceError,
+    JobResult, JobStatus, LockHolder, LockRequest, Page, Part, PrefixPage, RangePage, RequestState,
+    Results, StoredValue,
 };
 pub use crate::commands::{JobCounts, JobFailure, JobReceipt, JobState, JobTicket, Pusher};
 pub use crate::interface::Denial;

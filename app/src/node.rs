@@ -480,9 +480,7 @@ impl AppNode {
         X: FnMut(Job<T>) -> F,
         F: Future<Output = Result<(), E>>,
     {
-        workers::work(self.shared(), jobs.clone(), None, stop, execute, |_, error| {
-            error.to_string()
-        })
+        workers::work(self.shared(), jobs.clone(), None, stop, execute, workers::log_undecodable())
     }
 
     /// Returns whether a [worker](AppNode::work) of this process still has this attempt at a job.

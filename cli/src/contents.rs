@@ -91,7 +91,7 @@ pub(crate) fn inspect(console: Console, path: &Path) -> Result {
             "kind": it.kind().to_string(),
             "items": it.items().count(),
             "bytes": it.items().map(|item| item.key.len() + item.value.len()).sum::<usize>(),
-            "types": it.shape().map(Shape::as_str),
+            "types": it.shape().map(Shape::to_string),
         })
     });
     let (members, collections): (Vec<_>, Vec<_>) = (members.collect(), collections.collect());

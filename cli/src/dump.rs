@@ -2,6 +2,7 @@
 //!
 //! `import` also reads *plain* lines, as `get` prints them. They lack some fields, and their data is CBOR.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, ErrorKind, Read};
 
@@ -77,6 +78,8 @@ struct Line<'a> {
 struct Types {
     key: Type,
     value: Type,
+    /// Only for a record.
+    fields: Option<Shape>,
 }
 
 /// A value needs two digits per byte, and its JSON up to six characters.
@@ -114,19 +117,19 @@ impl Line<'_> {
             "queue" => "CBOR",
             _ => return Err(foreign("this kind needs `key_hex` and `value_hex`")),
         };
-        if self.types.as_ref().is_some_and(|stated| stated != types) {
+        if self.types.as_ref().is_some_and(|stated| Shape::new(stated).main() != types) {
             return Err(foreign("other types than CBOR need `key_hex` and `value_hex`"));
         }
-        Ok((kind, Some(Shape::new(types))))
+        Ok((kind, Some(Shape::new(self.types.as_deref().unwrap_or(types)))))
     }
 }
 
 impl Dumped {
     /// Returns the bytes of a key or a value, or `None` if its JSON is too large.
-    fn bytes_of(&self, role: Role, line: &Line<'_>) -> Result<Option<Vec<u8>>> {
-        let (field, digits, printed, known) = match role {
-            Role::Key => ("key", &line.key_hex, line.key, &self.types.key),
-            Role::Value => ("value", &line.value_hex, line.value, &self.types.value),
+    fn bytes_of(&self, role: Role, line: &Line<'_>, known: &Type) -> Result<Option<Vec<u8>>> {
+        let (field, digits, printed) = match role {
+            Role::Key => ("key", &line.key_hex, line.key),
+            Role::Value => ("value", &line.value_hex, line.value),
         };
         let printed = match (digits, printed) {
             (Some(digits), _) => return from_hex(field, digits, known, printed).map(Some),
@@ -155,14 +158,25 @@ impl Dumped {
 
 impl Types {
     fn new(kind: &str, shape: Option<&Shape>) -> Self {
-        let (key, value) = Type::of_contents(shape.map_or("?", Shape::as_str));
-        Self { key: if kind == "record" { Type::Text } else { key }, value }
+        let (key, value) = Type::of_contents(shape.map_or("?", Shape::main));
+        match kind {
+            "record" => Self { key: Type::Text, value, fields: shape.cloned() },
+            _ => Self { key, value, fields: None },
+        }
+    }
+
+    fn of_value(&self, key: &[u8]) -> Cow<'_, Type> {
+        match self.fields.as_ref().and_then(|record| record.field(key)) {
+            Some(field) => Cow::Owned(Type::of(field)),
+            None => Cow::Borrowed(&self.value),
+        }
     }
 }
 
 pub(crate) fn lines_of(collection: Contents<'_>) -> impl Iterator<Item = Value> {
     let kind = collection.kind().to_string();
-    let types = Types::new(&kind, collection.shape());
+    let shape = collection.exported_shape();
+    let types = Types::new(&kind, shape.as_ref());
 
     collection.items().map(move |item| {
         let mut line = json!({
@@ -174,8 +188,8 @@ pub(crate) fn lines_of(collection: Contents<'_>) -> impl Iterator<Item = Value> 
         });
         for (field, known) in [
             ("key", decode(&types.key, &item.key)),
-            ("value", decode(&types.value, &item.value)),
-            ("types", collection.shape().map(|shape| shape.as_str().into())),
+            ("value", decode(&types.of_value(&item.key), &item.value)),
+            ("types", shape.as_ref().map(|shape| shape.as_str().into())),
             ("indexed", collection.has_index().then_some(true.into())),
             ("ticks_left", item.time_left.map(Ticks::get).map(Value::from)),
             ("owned", item.is_owned.then_some(true.into())),
@@ -243,7 +257,9 @@ fn add(dump: &mut Dump, number: usize, text: &str, default_name: Option<&str>) -
         ignored: BTreeSet::new(),
         types: Types::new(kind, shape.as_ref()),
     });
-    if collection.kind != kind || collection.shape != shape {
+    if collection.kind != kind
+        || collection.shape.as_ref().map(Shape::main) != shape.as_ref().map(Shape::main)
+    {
         return Err(
             Code::BadFile.with("an earlier line gives the collection another kind or other types")
         );
@@ -254,8 +270,9 @@ fn add(dump: &mut Dump, number: usize, text: &str, default_name: Option<&str>) -
         ignored.difference(&collection.ignored).take(room).cloned().collect();
     collection.ignored.extend(new_fields);
 
-    let key = collection.bytes_of(Role::Key, &line)?;
-    let bytes = key.zip(collection.bytes_of(Role::Value, &line)?);
+    let key = collection.bytes_of(Role::Key, &line, &collection.types.key)?;
+    let of_value = collection.types.of_value(key.as_deref().unwrap_or_default());
+    let bytes = key.zip(collection.bytes_of(Role::Value, &line, &of_value)?);
     let is_too_large = bytes.is_none();
     let (key, value) = bytes.unwrap_or_default();
     let item = Item {

@@ -25,8 +25,17 @@ pub(crate) type DataMap = Map<Key, Data, Encoded>;
 /// The codec that changes nothing, and shares maps with [`Cbor`].
 pub(crate) enum Encoded {}
 
+/// Like `Encoded`, but it refuses data without a recorded codec.
+pub(crate) enum Recorded {}
+
+/// The codec that changes nothing, and states no types.
+pub(crate) enum Raw {}
+
 pub(crate) const OTHER_TYPES: &str = "the collection has other types than CBOR; read it with `hamok dump`, \
-    or create one with the codec `Cbor` in Rust, such as `Map<String, u64, Cbor>`";
+    or create one whose handle in Rust names no codec";
+
+pub(crate) const NOT_RECORDED: &str = "the collection is not recorded as CBOR, which needs format version 9; \
+    read its bytes with `hamok get --hex`, or let a program that names its codec write it";
 
 impl Data {
     pub(crate) fn of_text(text: &str) -> Self {
@@ -106,6 +115,33 @@ impl Codec<Data> for Encoded {
 
     fn shape() -> Option<Shape> {
         <Cbor as Codec<()>>::shape()
+    }
+}
+
+impl Codec<Data> for Recorded {
+    const WRITES_CBOR: bool = true;
+    const IS_DEFAULT: bool = true;
+
+    fn encode(data: &Data) -> Result<Vec<u8>, EncodeError> {
+        Encoded::encode(data)
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Data, ValueError> {
+        Encoded::decode(bytes)
+    }
+
+    fn shape() -> Option<Shape> {
+        <Encoded as Codec<Data>>::shape()
+    }
+}
+
+impl Codec<Data> for Raw {
+    fn encode(data: &Data) -> Result<Vec<u8>, EncodeError> {
+        Encoded::encode(data)
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Data, ValueError> {
+        Encoded::decode(bytes)
     }
 }
 

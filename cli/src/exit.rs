@@ -7,7 +7,7 @@ use hamok::results::NameTooLong;
 use hamok::{Refusal, ValueError, ViewError};
 use hamok_tokio::admin::{AdminError, FileFault, Rejection};
 
-use crate::encoded::OTHER_TYPES;
+use crate::encoded::{NOT_RECORDED, OTHER_TYPES};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Code {
@@ -103,6 +103,7 @@ impl From<hamok::Failure> for Failure {
         use hamok::Failure::{NotExecuted, Refused, Unknown};
         match failure {
             Refused(Refusal::OtherShape) => Code::Refused.with(OTHER_TYPES),
+            hamok::Failure::NeedsCodec(_) => Code::Refused.with(NOT_RECORDED),
             Refused(_) | NotExecuted(_) => Code::Refused.with(failure),
             Unknown(_) => Code::Unavailable.with(failure),
             other => Code::Failed.with(other),
@@ -112,6 +113,9 @@ impl From<hamok::Failure> for Failure {
 
 impl From<ViewError> for Failure {
     fn from(error: ViewError) -> Self {
+        if matches!(error, ViewError::Value(ValueError::NeedsCodec(_))) {
+            return Code::Refused.with(NOT_RECORDED);
+        }
         let has_other_types = matches!(error, ViewError::Value(ValueError::OtherShape { .. }));
         if has_other_types { Code::Refused.with(OTHER_TYPES) } else { Code::Refused.with(error) }
     }

@@ -20,7 +20,7 @@ use crate::arguments::is_stream;
 use crate::connection::{Connection, Outcome, Servers};
 use crate::console::{Console, note, table};
 use crate::dump::{self, Dump, Dumped, Item};
-use crate::encoded::{Data, DataMap};
+use crate::encoded::{Data, DataMap, Raw, Recorded};
 use crate::exit::{Code, Failure, Result};
 use crate::lookalikes::Finder;
 use crate::progress;
@@ -69,9 +69,6 @@ struct Skipped {
     items: usize,
     first_line: Option<usize>,
 }
-
-/// The codec that changes nothing, and states no types.
-enum Raw {}
 
 pub(crate) async fn import(console: Console, options: &Import) -> Result {
     let mut dump = options.read()?;
@@ -229,6 +226,10 @@ impl Transfer<'_> {
             return Err(Code::Refused.with("the name of a field is not UTF-8"));
         }
 
+        if self.dumped.shape.is_none() {
+            self.leave_codec_unrecorded(&record).await?;
+        }
+
         let fields: &UncheckedRecord = &record;
         let replace = self.replace;
         let call = |item: &Item| {
@@ -240,6 +241,30 @@ impl Transfer<'_> {
             }
         };
         self.write(&record, call, |existing| existing).await
+    }
+
+    /// In a record that is recorded as CBOR, the imported fields would count as CBOR, too.
+    async fn leave_codec_unrecorded(&self, record: &Record<()>) -> Result<()> {
+        self.connection.call(record.follow()).await?;
+        let (is_empty, has_cbor) = self.connection.client.read(|view| {
+            let stored = view.record(record);
+            let is_cbor =
+                |(name, value)| Field::<Data, Recorded>::named(name).decode(&value).is_ok();
+            (stored.is_empty(), stored.iter().any(is_cbor))
+        });
+        self.connection.call(record.unfollow()).await?;
+
+        if has_cbor {
+            return Err(Code::Refused.with(
+                "the record has fields in CBOR, and the dump has no types; add \"types\":\"CBOR\" to its lines if they \
+                 are CBOR, too",
+            ));
+        }
+        // An older group refuses this, and has recorded nothing.
+        if is_empty {
+            drop(self.connection.outcome(record.forget_codec()).await?);
+        }
+        Ok(())
     }
 
     async fn queue(&mut self, queue: Queue<Vec<u8>, Raw>) -> Result<()> {
@@ -280,8 +305,11 @@ impl Transfer<'_> {
         };
         match self.connection.outcome(self.with_shape(collection, create)).await? {
             Ok(_) => Ok(()),
-            Err(hamok::Failure::Refused(hamok::Refusal::OtherShape)) => Err(Code::Refused.with(format!(
-                "the collection has other types than {:?}; drop it first with `hamok collections`", shape.as_str()
+            Err(hamok::Failure::Refused(
+                hamok::Refusal::OtherShape | hamok::Refusal::OtherKeys,
+            )) => Err(Code::Refused.with(format!(
+                "the collection has other types than {:?}; drop it first with `hamok collections`",
+                shape.to_string()
             ))),
             Err(failure) => Err(failure.into()),
         }

@@ -148,8 +148,13 @@ impl Through<'_> {
             other => panic!("no call for {other}"),
         };
         let value = |name: &String| fields.get(&field(name)).expect("the value is text");
-        let names = fields.names().map(|name| name.into_owned());
-        CallResult::Entries(names.filter_map(|name| Some((name.clone(), value(&name)?))).collect())
+        let mut names = Vec::from_iter(fields.names().map(|name| name.into_owned()));
+        // The model has the fields in the order of their names, and a read in that of their writes.
+        if matches!(operation, Op::ReadInstance { .. }) {
+            names.sort();
+        }
+        let entry = |name: String| Some((name.clone(), value(&name)?));
+        CallResult::Entries(names.into_iter().filter_map(entry).collect())
     }
 }
 

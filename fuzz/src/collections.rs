@@ -4,9 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use arbitrary::{Arbitrary, Result, Unstructured};
-use hamok::codecs::Bytes;
+use hamok::codecs::{Bytes, Codec};
 use hamok::operating::Export;
-use hamok::{Cluster, Collection, Config, Emitter, Field, Map, Node, NodeId, Queue, Record, Ticks};
+use hamok::results::FieldValue;
+use hamok::{
+    Cbor, Cluster, Collection, Config, Emitter, Field, Map, Node, NodeId, Queue, Record, Ticks,
+};
 use hamok_sim::collections::{Kind, Operation};
 
 use crate::calls::execute;
@@ -335,14 +338,14 @@ fn contents(node: &Node, store: &Mutex<Store>, kind: Kind, name: &'static str) -
             Model::Queue(values.map(|value| value.expect("text")).collect())
         }
         Kind::Record => {
-            let text = |bytes: &Bytes| Field::<String>::new("").decode(bytes).expect("text");
+            let text = |value: &FieldValue| Field::<String>::new("").decode(value).expect("text");
             let record = node.record(&record(name));
             let fields = record.iter().map(|(field, value)| (field, text(&value)));
             Model::Entries(fields.collect())
         }
         _ => {
             let store = store.lock().expect("not poisoned");
-            let text = |bytes: &Bytes| Field::<String>::new("").decode(bytes).expect("text");
+            let text = |bytes: &Bytes| <Cbor as Codec<String>>::decode(bytes).expect("text");
             let entries = store.maps.get(name).into_iter().flatten();
             let mut entries: Vec<_> =
                 entries.map(|(key, value)| (text(key), text(value))).collect();

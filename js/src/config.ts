@@ -127,7 +127,7 @@ const NUMBERS = {
   maxEntryBytes: ['max_entry_bytes', 16 << 20],
   maxLogBytes: ['max_log_bytes', 1 << 30],
   stateLimitInBytes: ['state_limit', MAX_STATE_BYTES],
-  formatVersion: ['newest_version', 8],
+  formatVersion: ['newest_version', 9],
   schemaVersion: ['schema_version', 2 ** 32 - 1],
 } as const;
 

@@ -62,6 +62,8 @@ export type ErrorCode =
   | 'OperationsQueued'
   | 'OtherPermits'
   | 'OtherShape'
+  | 'OtherKeys'
+  | 'NeedsCodec'
   | 'OutOfService'
   | 'OutsideWindow'
   | 'Overloaded'
@@ -91,6 +93,7 @@ export type ErrorCode =
   | 'StorageFailed'
   | 'StoreFailed'
   | 'StoreFailing'
+  | 'UndecodableJobs'
   | 'StoreRefused'
   | 'StoreUnavailable'
   | 'TimedOut'
@@ -236,3 +239,11 @@ export function requireInteger(name: string, value: unknown, min: number, max: n
   }
   throw invalid(name, `an integer from ${min} to ${max}`, value);
 }
+
+/** Returns as much of an error as the group stores for a job. Counting characters keeps the pairs of surrogates together. */
+export function shortReason(reason: string): string {
+  return [...reason].slice(0, 1000).join('');
+}
+
+export const OTHER_SHAPE =
+  'it has the codec Postcard or another one of Rust; use the default codec there';

@@ -140,7 +140,7 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   /** The role, the members and the progress of this node. */
   get status(): HamokStatus {
     const status = statusOf(this.#driver.ask('status'));
-    if (!status.problem || status.problem.code === 'StoreFailing') {
+    if (!status.problem || ['StoreFailing', 'UndecodableJobs'].includes(status.problem.code)) {
       status.problem =
         this.#membership.discovery.secondGroup() ?? status.problem ?? lackOfRoom(this.#driver);
     }

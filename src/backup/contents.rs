@@ -1,6 +1,7 @@
 //! The contents of a collection, for programs that do not have its types.
 
 use crate::collections::jobs::backup::job_in;
+use crate::collections::record::shapes::exported_shape;
 use crate::commands::{CollectionKind, JobId, JobState};
 use crate::tables::CollectionRef;
 use crate::types::{Bytes, Index, Shape, Ticks};
@@ -54,6 +55,16 @@ impl<'a> Contents<'a> {
     #[must_use]
     pub fn shape(self) -> Option<&'a Shape> {
         self.collection.shape()
+    }
+
+    /// Returns the shape that a copy of its contents has. For the command `hamok`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn exported_shape(self) -> Option<Shape> {
+        match self.kind() == CollectionKind::Record {
+            true => exported_shape(self.collection),
+            false => self.shape().cloned(),
+        }
     }
 
     /// Returns whether it is a map with an [index](crate::Map::build_index). For `hamok dump`.

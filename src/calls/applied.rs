@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::pending::{PendingCommand, PendingKind, RequestKey};
 use super::table::{OwnSession, PendingCalls};
 use crate::commands::Refusal;
-use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
+use crate::interface::{CommandId, Outcome, Unknown};
 use crate::replica::{Effect, ReplicatedState};
 use crate::types::{EntryId, Index, SessionId, SortedSet};
 
@@ -79,13 +79,11 @@ impl PendingCalls {
     fn serve_read(&mut self, key: RequestKey, applied: Index, state: &ReplicatedState) {
         match self.pending.get(&key).map(|pending| &pending.kind) {
             Some(PendingKind::Read(read)) => {
-                let outcome = match self.guarded(|| state.query_types(&read.query, read.types)) {
-                    Some(Ok(_)) if state.has_other_shape(&read.query, read.shape.as_ref()) => {
-                        Outcome::Refused { index: applied, reason: Refusal::OtherShape }
-                    }
-                    Some(Ok(answer)) => Outcome::Done { index: applied, answer },
-                    Some(Err(reason)) => Outcome::Refused { index: applied, reason },
-                    None => Outcome::NotExecuted(NotExecuted::CodecPanicked),
+                let checked =
+                    |answer| state.check_read(&read.query, read.shape.as_ref()).map(|()| answer);
+                let outcome = match state.query(&read.query).and_then(checked) {
+                    Ok(answer) => Outcome::Done { index: applied, answer },
+                    Err(reason) => Outcome::Refused { index: applied, reason },
                 };
                 self.finish(key, outcome);
             }

@@ -134,6 +134,7 @@ impl Items {
             | CollectionCommand::Import { .. }
             | CollectionCommand::Drop(_)
             | CollectionCommand::Clear(_)
+            | CollectionCommand::ForgetShape(_)
             | CollectionCommand::DropIfEmpty(_)
             | CollectionCommand::Prefix(_)
             | CollectionCommand::Lock { .. }
@@ -207,6 +208,7 @@ fn part(operation: &Operation, from: u64, limit: u64) -> Option<Operation> {
         | CollectionCommand::Import { .. }
         | CollectionCommand::Drop(_)
         | CollectionCommand::Clear(_)
+        | CollectionCommand::ForgetShape(_)
         | CollectionCommand::DropIfEmpty(_)
         | CollectionCommand::Prefix(_)
         | CollectionCommand::Lock { .. }

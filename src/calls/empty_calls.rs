@@ -76,6 +76,7 @@ fn of_command(command: &CollectionCommand) -> Option<AnswerData> {
         | CollectionCommand::Import { .. }
         | CollectionCommand::Drop(_)
         | CollectionCommand::Clear(_)
+        | CollectionCommand::ForgetShape(_)
         | CollectionCommand::DropIfEmpty(_)
         | CollectionCommand::Prefix(_)
         | CollectionCommand::Lock { .. }

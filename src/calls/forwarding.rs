@@ -6,7 +6,7 @@ use super::pending::{
     PendingKind, PendingRead, PendingRemoteRead, Proposed, RemoteReadStage, RequestKey,
 };
 use super::table::{OwnSession, PendingCalls};
-use crate::commands::Command;
+use crate::commands::{ALL_SHAPES_FROM_VERSION, Command};
 use crate::interface::{CommandId, NotExecuted, Outcome, Patience};
 use crate::raft::{Forwarding, Raft};
 use crate::replica::ReplicatedState;
@@ -91,12 +91,10 @@ impl PendingCalls {
                 if !self.order.unnumbered.is_empty()
                     && command.command_id.is_none()
                     && !self.order.take_turn(key) => {}
-            Some(PendingKind::Command(command))
-                if command.operation.first_version() > raft.version() =>
-            {
-                self.wait_for_version(key, command.operation.first_version(), raft, now);
-            }
-            Some(PendingKind::Command(_)) => self.forward_command(key, raft, state, now),
+            Some(PendingKind::Command(command)) => match command.lacked_version(raft, state) {
+                Some(needed) => self.wait_for_version(key, needed, raft, now),
+                None => self.forward_command(key, raft, state, now),
+            },
             // It waits for this index to be applied.
             Some(PendingKind::Read(read)) if read.index.is_some() => {}
             // It waits for `on_members_changed`.
@@ -158,12 +156,15 @@ impl PendingCalls {
         }
         let CommandId { session, sequence, answered_below } = command_id;
         let (id, proposals) = ((session, sequence, answered_below), command.proposals);
-        let (operation, shapes) = (&command.operation, &command.shapes);
+        let older =
+            (raft.version() < ALL_SHAPES_FROM_VERSION).then(|| command.older_statement(state));
+        let (operation, statement) =
+            (&command.operation, older.as_ref().unwrap_or(&command.statement));
         let needs_time = command.operation.needs_time();
         let command = Command::encode_execution(
             id,
             operation,
-            shapes,
+            statement,
             command.bound,
             raft.version(),
             &mut self.buffer,

@@ -56,6 +56,7 @@ mod proposals;
 mod publishing;
 mod receive;
 mod remote_reads;
+mod remote_shapes;
 mod replies;
 mod session;
 mod table;

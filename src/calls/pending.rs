@@ -4,15 +4,14 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::bulk::BulkCall;
-use crate::commands::{Answer, AnswerData, Operation, PopBound, Query, StoreError};
+use crate::commands::{Answer, AnswerData, Operation, PopBound, Query, Statement, StoreError};
 use crate::delivery::SendWindows;
-use crate::interface::ExpectedTypes;
 use crate::interface::{
     AdminRequest, CommandId, NotExecuted, Outcome, Patience, Publish, RemoteRead, Unknown, WaitsFor,
 };
 use crate::types::{
-    EntryId, HandleTypes, Index, Name, NodeId, Peer, RemoteCallId, RequestId, Sequence, Sequential,
-    Shape, SortedMap, SortedSet, Term,
+    EntryId, Index, Name, NodeId, Peer, RemoteCallId, RequestId, Sequence, Sequential, Shape,
+    SortedMap, SortedSet, Term,
 };
 
 /// Identifies a pending request. Keys are assigned in order of arrival.
@@ -42,8 +41,7 @@ pub(super) enum PendingKind {
 #[derive(Debug)]
 pub(super) struct PendingCommand {
     pub(super) operation: Operation,
-    /// The shapes that it states.
-    pub(super) shapes: Vec<(Name, Shape)>,
+    pub(super) statement: Statement,
     pub(super) bound: Option<PopBound>,
     /// Its session and sequence number. In the session of this node, they are assigned when the
     /// command is first forwarded.
@@ -88,8 +86,6 @@ pub(super) enum Proposed {
 pub(super) struct PendingRead {
     pub(super) query: Query,
     /// The types that the collection must contain.
-    pub(super) types: Option<HandleTypes>,
-    /// The types that a client has stated.
     pub(super) shape: Option<Shape>,
     /// Whether it waits until this node is a member.
     pub(super) needs_membership: bool,
@@ -102,6 +98,10 @@ pub(super) struct PendingRead {
 #[derive(Debug)]
 pub(super) struct PendingRemoteRead {
     pub(super) read: RemoteRead,
+    /// The types that the map must contain.
+    pub(super) shape: Option<Shape>,
+    /// Whether the store has returned entries of a map that this node did not have.
+    pub(super) has_found_entries: bool,
     pub(super) stage: RemoteReadStage,
     /// How long to wait before the next retry of the call.
     pub(super) backoff: u64,
@@ -154,6 +154,8 @@ pub(super) struct PendingAdmin {
 #[derive(Debug)]
 pub(super) struct PendingPublish {
     pub(super) publish: Publish,
+    /// That of the payload.
+    pub(super) shape: Option<Shape>,
     /// Whether the event was sent to its subscribers.
     pub(super) is_sent: bool,
     /// The subscribers to which the event is still sent, with its number.
@@ -305,29 +307,28 @@ impl PendingKind {
 }
 
 impl PendingRead {
-    pub(super) fn new(query: Query, needs_membership: bool) -> Self {
-        Self { query, types: None, shape: None, needs_membership, number: None, index: None }
-    }
-
-    pub(super) fn with_types(query: Query, expected: ExpectedTypes) -> Self {
-        let (types, shape) = match expected {
-            ExpectedTypes::OfHandle(types) => (types, None),
-            ExpectedTypes::Stated(shapes) => (None, shapes.first().map(|(_, it)| it.clone())),
-            ExpectedTypes::OfCollections(_) => (None, None),
-        };
-        Self { types, shape, ..Self::new(query, false) }
+    pub(super) fn new(query: Query, shape: Option<Shape>, needs_membership: bool) -> Self {
+        Self { query, shape, needs_membership, number: None, index: None }
     }
 }
 
 impl PendingRemoteRead {
-    pub(super) fn new(read: RemoteRead, backoff: u64) -> Self {
+    /// Lets the read wait for its next call. Returns that time, which doubles up to `longest`.
+    pub(super) fn back_off(&mut self, longest: u64) -> u64 {
+        let wait = self.backoff;
+        self.stage = RemoteReadStage::Backoff;
+        self.backoff = wait.saturating_mul(2).min(longest);
+        wait
+    }
+
+    pub(super) fn new(read: RemoteRead, shape: Option<Shape>, backoff: u64) -> Self {
         let is_ordered = read.ordered || read.query.is_none();
         let stage = if is_ordered {
             RemoteReadStage::ReadIndex { number: None }
         } else {
             RemoteReadStage::Call { is_retry: false }
         };
-        Self { read, stage, backoff, called_at: None, error: None }
+        Self { read, shape, has_found_entries: false, stage, backoff, called_at: None, error: None }
     }
 }
 
@@ -358,9 +359,10 @@ impl PendingAdmin {
 }
 
 impl PendingPublish {
-    pub(super) fn new(publish: Publish) -> Self {
+    pub(super) fn new(publish: Publish, shape: Option<Shape>) -> Self {
         Self {
             publish,
+            shape,
             is_sent: false,
             unacknowledged: SortedMap::new(),
             relays: Vec::new(),

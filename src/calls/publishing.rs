@@ -10,13 +10,12 @@ use alloc::vec::Vec;
 
 use super::pending::RequestKey;
 use super::table::PendingCalls;
-use crate::commands::{Answer, AnswerData, CollectionKind, Refusal};
+use crate::commands::{ALL_SHAPES_FROM_VERSION, Answer, AnswerData, CollectionKind, Refusal};
 use crate::delivery::{PublishedEvent, RELAYS};
 use crate::interface::{Emission, Event, NotExecuted, Outcome, Output, Publish};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
-use crate::tables::CollectionRef;
-use crate::types::{Peer, Sequence, SortedMap};
+use crate::types::{Peer, Sequence, Shape, SortedMap};
 
 impl PendingCalls {
     /// The number of outstanding acknowledgements.
@@ -88,11 +87,19 @@ impl PendingCalls {
             self.deferred_publishes.insert(key);
             return;
         }
-        let publish = publish.publish.clone();
-        if let Some(outcome) = self.publish_refusal(&publish, state) {
+        let (publish, stated) = (publish.publish.clone(), publish.shape.clone());
+        let has_shapes = raft.version() >= ALL_SHAPES_FROM_VERSION;
+        if !has_shapes && stated.as_ref().is_some_and(Shape::is_default) {
+            return self.wait_for_version(key, ALL_SHAPES_FROM_VERSION, raft, now);
+        }
+        if let Some(outcome) = self.publish_refusal(&publish, stated.as_ref(), state) {
             return self.finish(key, outcome);
         }
-        self.publish(key, publish, raft, state, now);
+
+        // A client of 0.1.6 states none.
+        let of_emitter = || state.shape(&publish.emitter).filter(|shape| shape.is_cbor()).cloned();
+        let shape = stated.or_else(of_emitter).filter(|_| has_shapes);
+        self.publish(key, publish, shape.as_ref().map(Shape::without_parts), raft, state, now);
     }
 
     /// Whether this node is a member and has caught up since its start. Before that, it may lack
@@ -113,16 +120,31 @@ impl PendingCalls {
     }
 
     /// Returns why an event cannot be published, if it cannot.
-    fn publish_refusal(&self, publish: &Publish, state: &ReplicatedState) -> Option<Outcome> {
+    fn publish_refusal(
+        &self,
+        publish: &Publish,
+        stated: Option<&Shape>,
+        state: &ReplicatedState,
+    ) -> Option<Outcome> {
         let (bytes, limit) = (publish.content_size(), self.limits.entry_bytes);
         if bytes > limit {
             return Some(Outcome::NotExecuted(NotExecuted::TooLarge { bytes, limit }));
         }
-        let kind = state.collection(publish.emitter.as_str()).map(CollectionRef::kind);
-        kind.filter(|kind| *kind != CollectionKind::Emitter).map(|actual| Outcome::Refused {
-            index: self.applied,
-            reason: Refusal::WrongKind { actual },
-        })
+
+        let emitter = state.collection(publish.emitter.as_str())?;
+        // The emitter records the shape of its metadata. That only shows which codec the subscribers have.
+        let has_other_codec = stated.is_some_and(|stated| match emitter.shape() {
+            Some(recorded) => recorded.is_cbor() != stated.is_cbor(),
+            None => stated.is_default() && emitter.len() > 0,
+        });
+        let reason = if emitter.kind() != CollectionKind::Emitter {
+            Refusal::WrongKind { actual: emitter.kind() }
+        } else if has_other_codec {
+            Refusal::OtherShape
+        } else {
+            return None;
+        };
+        Some(Outcome::Refused { index: self.applied, reason })
     }
 
     /// Sends an event to all nodes that have subscribed, according to the applied state.
@@ -130,6 +152,7 @@ impl PendingCalls {
         &mut self,
         key: RequestKey,
         publish: Publish,
+        shape: Option<Shape>,
         raft: &mut Raft,
         state: &ReplicatedState,
         now: u64,
@@ -139,7 +162,7 @@ impl PendingCalls {
         let name = emitter.as_str().as_bytes().into();
         let relays: Vec<Peer> =
             state.subscribers(&RELAYS, &name).filter(|peer| !subscribers.contains(peer)).collect();
-        let event = PublishedEvent { emitter, event, payload, as_of: self.applied };
+        let event = PublishedEvent { emitter, event, payload, shape, as_of: self.applied };
         self.event_counters.published += 1;
 
         let me = self.me.peer;

@@ -1,7 +1,5 @@
 //! Receives requests of the application.
 
-use alloc::vec::Vec;
-
 use super::bulk::BulkCall;
 use super::empty_calls::answer_if_empty;
 use super::pending::{
@@ -9,13 +7,13 @@ use super::pending::{
     PendingRemoteRead, Proposals, RequestKey,
 };
 use super::table::PendingCalls;
-use crate::commands::{CollectionCommand, Operation, PopBound};
+use crate::commands::{CollectionCommand, Operation, PopBound, Statement};
 use crate::interface::{
     CommandId, Diagnostic, Event, NotExecuted, Outcome, Output, Patience, Request, RequestKind,
     WaitsFor,
 };
 use crate::replica::ReplicatedState;
-use crate::types::{Name, RequestId, Shape};
+use crate::types::{KnownShapes, RequestId};
 
 impl PendingCalls {
     /// Stores a request until it is answered. A request that cannot be executed is answered
@@ -29,9 +27,8 @@ impl PendingCalls {
         is_halted: bool,
     ) {
         if self.keys.get(&id).is_some() {
-            return self
-                .outputs
-                .push(Output::Event(Event::Diagnostic(Diagnostic::RequestIdInUse { id })));
+            let event = Event::Diagnostic(Diagnostic::RequestIdInUse { id });
+            return self.outputs.push(Output::Event(event));
         }
         let timeout = request.timeout();
         let Request { kind: mut requested, types, patience, .. } = request;
@@ -46,30 +43,51 @@ impl PendingCalls {
         }
 
         let waiting = (deadline, patience);
+        if let RequestKind::Subscription { emitter, change, id } = &*requested {
+            let (subscriber, change) = (self.me.peer, change.clone());
+            let command = CollectionCommand::Emitter { subscriber, change };
+            let operation = Operation::Collection { name: emitter.clone(), command };
+            *requested = RequestKind::Command { operation, id: *id, bound: None };
+        }
+        if let RequestKind::Command { operation, id: command_id, bound } = &mut *requested {
+            operation.set_owner(self.me);
+            let describe =
+                |known: &mut _| state.statement(operation, types, known, bound.is_none());
+            let Some(statement) = self.described(describe) else {
+                return self.reply(id, Outcome::NotExecuted(NotExecuted::CodecPanicked));
+            };
+            return self.add_command(id, operation, *command_id, statement, *bound, waiting);
+        }
+
+        let Some(shape) = self.described(|known| types.only_shape(known)) else {
+            return self.reply(id, Outcome::NotExecuted(NotExecuted::CodecPanicked));
+        };
         let kind = match *requested {
             RequestKind::NodeRequest(request) => return self.on_node_request(id, request, state),
-            RequestKind::Command { ref mut operation, id: command_id, bound } => {
-                operation.set_owner(self.me);
-                let Some(shapes) = self.guarded(|| state.compare_types(operation, types)) else {
-                    return self.reply(id, Outcome::NotExecuted(NotExecuted::CodecPanicked));
-                };
-                return self.add_command(id, operation, command_id, shapes, bound, waiting);
+            RequestKind::Command { .. } | RequestKind::Subscription { .. } => {
+                unreachable!("it was added as a command")
             }
-            RequestKind::Subscription { emitter, change, id: command_id } => {
-                let subscriber = self.me.peer;
-                let command = CollectionCommand::Emitter { subscriber, change };
-                let operation = &mut Operation::Collection { name: emitter, command };
-                return self.add_command(id, operation, command_id, Vec::new(), None, waiting);
-            }
-            RequestKind::Read(query) => PendingKind::Read(PendingRead::with_types(query, types)),
-            RequestKind::Ready(query) => PendingKind::Read(PendingRead::new(query, true)),
+            RequestKind::Read(query) => PendingKind::Read(PendingRead::new(query, shape, false)),
+            RequestKind::Ready(query) => PendingKind::Read(PendingRead::new(query, None, true)),
             RequestKind::RemoteRead(read) => {
-                PendingKind::RemoteRead(PendingRemoteRead::new(read, self.limits.remote_retry))
+                let backoff = self.limits.remote_retry;
+                PendingKind::RemoteRead(PendingRemoteRead::new(read, shape, backoff))
             }
-            RequestKind::Publish(publish) => PendingKind::Publish(PendingPublish::new(publish)),
+            RequestKind::Publish(publish) => {
+                PendingKind::Publish(PendingPublish::new(publish, shape))
+            }
             RequestKind::AdminRequest(request) => PendingKind::Admin(PendingAdmin::new(request)),
         };
         self.add(id, kind, deadline);
+    }
+
+    /// Runs a function that describes the types of a request. Returns `None` if a codec of the program panics.
+    #[inline]
+    fn described<R>(&mut self, describe: impl FnOnce(&mut KnownShapes) -> R) -> Option<R> {
+        let mut known = core::mem::take(&mut self.known_shapes);
+        let result = self.guarded(|| describe(&mut known));
+        self.known_shapes = known;
+        result
     }
 
     /// Returns why this node does not execute a request, if it does not.
@@ -88,7 +106,7 @@ impl PendingCalls {
         id: RequestId,
         operation: &mut Operation,
         command_id: Option<CommandId>,
-        shapes: Vec<(Name, Shape)>,
+        statement: Statement,
         bound: Option<PopBound>,
         (deadline, patience): (u64, Patience),
     ) {
@@ -114,7 +132,7 @@ impl PendingCalls {
         }
         let kind = PendingKind::Command(PendingCommand {
             operation: operation.take(),
-            shapes,
+            statement,
             bound,
             command_id,
             in_own_session: command_id.is_none(),

@@ -37,18 +37,19 @@ impl PendingCalls {
         call: RemoteCallId,
         result: RemoteResult,
         group: Option<GroupId>,
+        state: &ReplicatedState,
         now: u64,
     ) -> Option<RemoteResult> {
         let Some(reads) = self.remote_reads.calls.remove(&call) else { return Some(result) };
 
         let mut is_used = false;
         if let [read] = &reads[..] {
-            is_used = self.on_read_result(read.key, call, result, group, now);
+            is_used = self.on_read_result(read.key, call, result, group, state, now);
         } else {
             let total = reads.last().map_or(0, |read| read.keys.end);
             for CalledRead { key, keys } in reads {
                 let part = part_of(&result, keys, total);
-                is_used |= self.on_read_result(key, call, part, group, now);
+                is_used |= self.on_read_result(key, call, part, group, state, now);
             }
         }
 
@@ -66,16 +67,21 @@ impl PendingCalls {
         call: RemoteCallId,
         result: RemoteResult,
         group: Option<GroupId>,
+        state: &ReplicatedState,
         now: u64,
     ) -> bool {
-        let Some(remote) = self.pending.get_mut(&key).and_then(|pending| pending.remote_read_mut())
-        else {
+        let Some(remote) = self.pending.get_mut(&key).and_then(|it| it.remote_read_mut()) else {
             return false;
         };
         let RemoteReadStage::Result { call: awaited, min_executed } = remote.stage else {
             return false;
         };
         assert_eq!(awaited, call, "a read has one call at a time");
+
+        if let Some(doubt) = remote.doubt(&result, group, state) {
+            self.on_doubt(key, doubt);
+            return true;
+        }
 
         let mut is_unanswered = result == RemoteResult::Unanswered;
         let checked = match result {
@@ -114,9 +120,7 @@ impl PendingCalls {
             None => {}
         }
 
-        remote.stage = RemoteReadStage::Backoff;
-        let retry = now.saturating_add(remote.backoff);
-        remote.backoff = remote.backoff.saturating_mul(2).min(self.limits.max_remote_retry);
+        let retry = now.saturating_add(remote.back_off(self.limits.max_remote_retry));
         self.set_retry(key, Some(retry));
         self.report_if_failing(key, now);
         is_used
@@ -243,6 +247,9 @@ impl PendingCalls {
         let actual = collection.map_or(CollectionKind::RemoteMap, CollectionRef::kind);
         if actual != CollectionKind::RemoteMap {
             let reason = Refusal::WrongKind { actual };
+            return self.finish(key, Outcome::Refused { index: applied, reason });
+        }
+        if let Err(reason) = remote.check_shape(collection) {
             return self.finish(key, Outcome::Refused { index: applied, reason });
         }
         let executed = collection.map_or(Index::ZERO, |map| map.progress().executed);

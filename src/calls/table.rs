@@ -12,8 +12,8 @@ use crate::interface::{
     AdminRequest, CommandId, Emission, Output, Problem, WaitsFor, move_outputs,
 };
 use crate::types::{
-    Identity, Index, List, Name, RecentMap, RemoteCallId, RequestId, Sequence, SessionId,
-    SortedMap, SortedSet,
+    Identity, Index, KnownShapes, List, Name, RecentMap, RemoteCallId, RequestId, Sequence,
+    SessionId, SortedMap, SortedSet,
 };
 
 /// The requests that this node has received since its start and not completed yet.
@@ -67,6 +67,7 @@ pub(crate) struct PendingCalls {
     pub(super) outputs: Vec<Output>,
     /// Memory for encoding commands.
     pub(super) buffer: Vec<u8>,
+    pub(super) known_shapes: KnownShapes,
     refused_busy: u64,
     pub(super) event_counters: EventCounters,
 }
@@ -193,6 +194,7 @@ impl PendingCalls {
             next_message: 1,
             outputs: Vec::new(),
             buffer: Vec::new(),
+            known_shapes: KnownShapes::default(),
             refused_busy: 0,
             event_counters: EventCounters::default(),
         }

@@ -6,12 +6,64 @@
 //! Below [`OLDEST_RUNNING_VERSION`], all calls wait as they do without a leader. Only those that change the members or
 //! the leader proceed, so that an administrator can remove the member that prevents the switch.
 
-use super::pending::RequestKey;
+use alloc::vec::Vec;
+
+use super::pending::{PendingCommand, RequestKey};
 use super::table::PendingCalls;
+use crate::commands::{ALL_SHAPES_FROM_VERSION, Statement, shapes_for_version_8};
 use crate::interface::{NotExecuted, Outcome, Problem};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
-use crate::types::OLDEST_RUNNING_VERSION;
+use crate::types::{Name, OLDEST_RUNNING_VERSION, Shape};
+
+impl PendingCommand {
+    /// Returns the format version that it needs, if this node has applied an earlier one.
+    #[inline]
+    pub(super) fn lacked_version(&self, raft: &Raft, state: &ReplicatedState) -> Option<u8> {
+        let version = raft.version();
+        let mut needed = self.operation.first_version();
+        if version < ALL_SHAPES_FROM_VERSION && self.needs_all_shapes(raft, state) {
+            needed = needed.max(ALL_SHAPES_FROM_VERSION);
+        }
+        (needed > version).then_some(needed)
+    }
+
+    #[cold]
+    fn needs_all_shapes(&self, raft: &Raft, state: &ReplicatedState) -> bool {
+        // The command would follow the switch in the log, where it must state everything.
+        let is_switching = raft.configuration().version() >= ALL_SHAPES_FROM_VERSION;
+        // An older group would record CBOR for that data.
+        let guesses =
+            |(name, shape): &(Name, Shape)| shape.is_default() && state.has_unrecorded_data(name);
+
+        let shapes = self.shapes();
+        (is_switching && !shapes.is_empty())
+            || (self.proposals.is_empty() && shapes.iter().any(guesses))
+            || self.shapes_for_version_8().is_none()
+    }
+
+    /// Returns what it states in a group of format version 8.
+    #[cold]
+    pub(super) fn older_statement(&self, state: &ReplicatedState) -> Statement {
+        let mut shapes = self.shapes_for_version_8().expect("otherwise it lacks its version");
+        // If its collection is dropped meanwhile, a handle without a codec would leave data that it cannot read.
+        let must_state =
+            self.operation.schedules() || self.shapes().iter().any(|(_, it)| it.is_default());
+        shapes.retain(|(name, shape)| must_state || state.shape(name) != Some(shape));
+        Statement::Shapes(shapes)
+    }
+
+    fn shapes_for_version_8(&self) -> Option<Vec<(Name, Shape)>> {
+        shapes_for_version_8(self.shapes(), |name| self.operation.has_shape_in_version_8(name))
+    }
+
+    fn shapes(&self) -> &[(Name, Shape)] {
+        match &self.statement {
+            Statement::Shapes(shapes) => shapes,
+            Statement::Recorded(_) => &[],
+        }
+    }
+}
 
 impl PendingCalls {
     /// Forwards the waiting calls if the group has begun to accept them.

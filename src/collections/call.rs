@@ -11,12 +11,15 @@ use core::fmt;
 use core::marker::PhantomData;
 
 use super::codec::{EncodeError, ValueError};
+use super::codec_errors::NeedsCodec;
 use super::record::instance::InstanceError;
 use super::transaction::failed::ConditionFailed;
 use super::view_error::ViewError;
 use crate::commands::{Answer, AnswerData, Refusal, RemoteOutcome, StoreError};
-use crate::interface::{ExpectedTypes, NotExecuted, Outcome, Problem, Reply, Request, Unknown};
-use crate::types::{Bytes, HandleTypes, Name, Sequence, SessionId, ShownTypes, Ticks};
+use crate::interface::{
+    ExpectedTypes, NotExecuted, Outcome, Problem, Reply, Request, Unknown, UsedTypes,
+};
+use crate::types::{Bytes, HandleTypes, Name, Sequence, SessionId, Ticks};
 
 /// A request to the group with a result of type `R`.
 ///
@@ -29,7 +32,6 @@ use crate::types::{Bytes, HandleTypes, Name, Sequence, SessionId, ShownTypes, Ti
 pub struct Call<R> {
     pub(crate) request: Result<Request, EncodeError>,
     decoder: Decoder<R>,
-    pub(crate) shown: ShownTypes,
 }
 
 /// Decodes the reply to a request.
@@ -39,6 +41,15 @@ pub struct Ticket<R> {
     decoder: Decoder<R>,
     /// For the text of an error.
     collection: Name,
+    defaults: Defaults,
+}
+
+/// The collections of a call whose handles name no codec, if all handles with types are like that.
+#[derive(Clone, Debug)]
+enum Defaults {
+    None,
+    OnlyCollection,
+    Several(Arc<Vec<Name>>),
 }
 
 /// How an answer becomes a result.
@@ -92,6 +103,8 @@ pub enum Failure {
     View(Box<ViewError>),
     /// A condition that the function of an [update](crate::manual::rules) has added does not hold. The update has had no effect.
     Condition(ConditionFailed),
+    /// The handle must name the codec of its collection. The call has had no effect.
+    NeedsCodec(NeedsCodec),
 }
 
 /// The result of a call that may have been executed in part.
@@ -124,12 +137,12 @@ impl<R> Call<R> {
 
     #[inline]
     pub(super) fn encoded(request: Result<Request, EncodeError>, decode: Decode<R>) -> Self {
-        Self { request, decoder: Decoder::Plain(decode), shown: ShownTypes::None }
+        Self { request, decoder: Decoder::Plain(decode) }
     }
 
     /// Returns a call whose request is a transaction. `decode` gets the answer of its last command.
     pub(super) fn of_parts(request: Result<Request, EncodeError>, decode: Decode<R>) -> Self {
-        Self { request, decoder: Decoder::LastPart(decode), shown: ShownTypes::None }
+        Self { request, decoder: Decoder::LastPart(decode) }
     }
 
     pub(super) fn with_keys(
@@ -140,18 +153,19 @@ impl<R> Call<R> {
             Ok((request, keys)) => (Ok(request), keys),
             Err(error) => (Err(error), Vec::new()),
         };
-        Self { request, decoder: Decoder::WithKeys(keys.into(), decode), shown: ShownTypes::None }
-    }
-
-    pub(super) fn shown_as(self, shown: ShownTypes) -> Self {
-        Self { shown, ..self }
+        Self { request, decoder: Decoder::WithKeys(keys.into(), decode) }
     }
 
     /// Lets the call fail if the collection contains other types.
     #[inline]
-    pub(super) fn with_types(mut self, types: HandleTypes) -> Self {
+    pub(super) fn with_types(self, types: HandleTypes) -> Self {
+        self.expecting(ExpectedTypes::OfHandle(Some(types)))
+    }
+
+    #[inline]
+    pub(super) fn expecting(mut self, types: ExpectedTypes) -> Self {
         if let Ok(request) = &mut self.request {
-            request.types = ExpectedTypes::OfHandle(Some(types));
+            request.types = types;
         }
         self
     }
@@ -161,7 +175,8 @@ impl<R> Call<R> {
     pub(super) fn into_request(self) -> (Result<Request, EncodeError>, Ticket<R>) {
         let name = self.request.as_ref().ok().and_then(|request| request.kind.collection());
         let collection = name.cloned().unwrap_or_default();
-        (self.request, Ticket { decoder: self.decoder, collection })
+        let defaults = self.request.as_ref().map_or(Defaults::None, |it| Defaults::of(&it.types));
+        (self.request, Ticket { decoder: self.decoder, collection, defaults })
     }
 
     /// Returns the request for [`Input::Request`](crate::embedding::Input::Request), and the ticket for its
@@ -241,7 +256,7 @@ impl<R> Ticket<R> {
         match reply.outcome {
             Outcome::Done { answer, .. } => Ok(BulkResult::Done(self.decode(answer)?)),
             Outcome::Partial { answer, next, reason, .. } => {
-                let reason = Failure::of(*reason);
+                let reason = self.explained(Failure::of(*reason));
                 match self.decode(answer) {
                     Ok(results) => Ok(BulkResult::Partial { results, next, reason }),
                     Err(removed @ Failure::Value(ValueError::Removed { .. })) => {
@@ -254,7 +269,7 @@ impl<R> Ticket<R> {
                 }
             }
             Outcome::Refused { .. } | Outcome::NotExecuted(_) | Outcome::Unknown(_) => {
-                Err(Failure::of(reply.outcome))
+                Err(self.explained(Failure::of(reply.outcome)))
             }
         }
     }
@@ -264,12 +279,59 @@ impl<R> Ticket<R> {
     /// Returns the ticket for the last command, if the call consists of [several](Call::of_parts).
     pub(super) fn of_last_part(&self) -> Option<Self> {
         let Decoder::LastPart(decode) = self.decoder else { return None };
-        Some(Self { decoder: Decoder::Plain(decode), collection: self.collection.clone() })
+        Some(Self { decoder: Decoder::Plain(decode), ..self.clone() })
+    }
+
+    /// The group does not know which remedy a failure has for a handle without a codec.
+    #[cold]
+    fn explained(&self, failure: Failure) -> Failure {
+        let names = match &self.defaults {
+            Defaults::None => return failure,
+            Defaults::OnlyCollection => core::slice::from_ref(&self.collection),
+            Defaults::Several(names) => names,
+        };
+        let names = names.iter().map(Name::as_str);
+
+        if failure == Failure::Refused(Refusal::OtherShape) {
+            Failure::NeedsCodec(NeedsCodec::of_data(names))
+        } else if matches!(failure, Failure::NotExecuted(NotExecuted::GroupTooOld { .. })) {
+            Failure::NeedsCodec(NeedsCodec::of_old_group(names))
+        } else {
+            failure
+        }
     }
 
     #[inline]
     pub(super) fn decode(&self, answer: Answer) -> Result<R, Failure> {
         self.decoder.decode(answer).map_err(|failure| failure.in_collection(&self.collection))
+    }
+}
+
+impl Defaults {
+    #[inline]
+    fn of(types: &ExpectedTypes) -> Self {
+        let is_default = match types {
+            ExpectedTypes::OfHandle(types) => types.is_some_and(|types| types.codec.is_default),
+            ExpectedTypes::Stated(shapes) => shapes.iter().any(|(_, shape)| shape.is_default()),
+            ExpectedTypes::OfCollections(used) => return Self::of_several(used),
+        };
+        if is_default { Self::OnlyCollection } else { Self::None }
+    }
+
+    fn of_several(used: &UsedTypes) -> Self {
+        let of_handles = used.handles.iter().map(|(name, types)| (name, types.codec.is_default));
+        let of_fields = used.stated.iter().map(|(name, shape)| (name, shape.is_default()));
+
+        let mut names = Vec::new();
+        for (name, is_default) in of_handles.chain(of_fields) {
+            if !is_default {
+                return Self::None;
+            }
+            if !names.contains(name) {
+                names.push(name.clone());
+            }
+        }
+        if names.is_empty() { Self::None } else { Self::Several(names.into()) }
     }
 }
 
@@ -314,13 +376,17 @@ impl Failure {
 // Not derived: a ticket may be cloned whatever its result is.
 impl<R> Clone for Call<R> {
     fn clone(&self) -> Self {
-        Self { request: self.request.clone(), decoder: self.decoder.clone(), shown: self.shown }
+        Self { request: self.request.clone(), decoder: self.decoder.clone() }
     }
 }
 
 impl<R> Clone for Ticket<R> {
     fn clone(&self) -> Self {
-        Self { decoder: self.decoder.clone(), collection: self.collection.clone() }
+        Self {
+            decoder: self.decoder.clone(),
+            collection: self.collection.clone(),
+            defaults: self.defaults.clone(),
+        }
     }
 }
 
@@ -375,6 +441,7 @@ impl fmt::Display for Failure {
             Self::Partial { next, reason } => {
                 write!(f, "executed for the first {next} items, then stopped: {reason}")
             }
+            Self::NeedsCodec(error) => error.fmt(f),
             Self::View(error) => write!(f, "the local read has failed: {error}"),
             Self::Condition(failed) => failed.fmt(f),
             Self::WrongReply => f.write_str("the reply belongs to another request"),

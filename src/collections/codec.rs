@@ -1,5 +1,6 @@
 //! Encoding of keys and values.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::any::type_name;
 use core::marker::PhantomData;
@@ -12,13 +13,15 @@ use serde::de::DeserializeOwned;
 
 use self::sealed::Purpose;
 use super::cbor_tags::without_tags;
+use super::checked_postcard;
 use super::codec_errors::Unreadable;
 pub(super) use super::codec_errors::{EncodeError, ValueError};
 use super::converted_cbor::convert;
-use super::default_codec;
+use super::key_shape::describe_keys;
+use super::nested_none;
 use super::trace::trace;
 use super::unknown_fields::{self, Forms};
-use crate::types::{HandleTypes, Shape, ValueForms};
+use crate::types::Shape;
 
 /// Encodes and decodes values of type `T`.
 ///
@@ -33,6 +36,14 @@ pub trait Codec<T> {
     /// Whether it refuses to store a value that it could not read.
     #[doc(hidden)]
     const READS_BACK: bool = false;
+
+    /// Whether its shape is that of [`Cbor`].
+    #[doc(hidden)]
+    const WRITES_CBOR: bool = false;
+
+    /// Whether it refuses data without a recorded codec, as [`DefaultCodec`] does.
+    #[doc(hidden)]
+    const IS_DEFAULT: bool = false;
 
     /// Encodes `value`.
     ///
@@ -60,8 +71,8 @@ pub trait Codec<T> {
 
     /// Returns the shape of the type, which the group compares, or `None` to omit this check.
     ///
-    /// The first command on a map, a queue or a job queue records the shape of its contents. Calls
-    /// and reads that need another shape then fail. The default is `None`.
+    /// The first command on a collection records the shape of its contents. Calls, reads and events
+    /// that need another shape then fail. The default is `None`.
     ///
     /// The shape of a type must be the same in all versions of the program.
     ///
@@ -69,6 +80,12 @@ pub trait Codec<T> {
     #[must_use]
     fn shape() -> Option<Shape> {
         None
+    }
+
+    /// Returns the parts of a shape that describe keys of this type, if its own shape does not.
+    #[doc(hidden)]
+    fn describe_keys() -> Vec<(String, String)> {
+        Vec::new()
     }
 
     /// Like `decode`, but converts nothing. This is for keys, which are found by their bytes, and for
@@ -94,8 +111,8 @@ pub trait Codec<T> {
         Err(EncodeError::Unencodable)
     }
 
-    /// Returns whether the default codec reads the encoded value if it reads these kinds of simple
-    /// values. For a codec of the program, it returns whether that leaves its bytes to the default codec.
+    /// Returns whether `Postcard` reads the encoded value if it reads these kinds of simple
+    /// values. For a codec of the program, it returns whether that leaves its bytes to `Postcard`.
     #[doc(hidden)]
     fn has_kinds(bytes: &[u8], _: sealed::Kinds) -> bool {
         decodes_with_postcard::<T, Self>(bytes)
@@ -136,11 +153,10 @@ pub(super) mod sealed {
     pub struct Kinds(pub(crate) u64);
 }
 
-/// The default codec: serde and [postcard](https://docs.rs/postcard).
+/// The codec with the fewest bytes: serde and [postcard](https://docs.rs/postcard). It was the default up to release 0.1.6.
 ///
-/// It identifies enum variants and struct fields by their position. So maps, queues and job queues
-/// reject types with other fields than those of the stored values. For types that change, use
-/// [`Cbor`].
+/// It identifies enum variants and struct fields by their position. So a collection rejects types with other
+/// fields than those of the stored values, and only Rust can read them.
 ///
 /// Some attributes of serde need the names, such as `skip_serializing_if` and `tag`. Each value is decoded
 /// once before it is stored, and refused with [`EncodeError::Unreadable`] if that does not return it.
@@ -162,7 +178,7 @@ pub(super) mod sealed {
 /// | `with`, `serialize_with`, `deserialize_with`, `from`, `try_from`, `into` | if the type reads what it writes | the same |
 ///
 /// The struct of a [`Record`](crate::Record) can use all `skip` attributes on its own fields. For the types of
-/// those fields, the column of [its codec](crate::Record::with_cbor) applies. Keys and values that a call only looks for are not checked, such as
+/// those fields, the column of its codec applies. Keys and values that a call only looks for are not checked, such as
 /// the key of `get` and `remove`.
 ///
 /// # Recursive types
@@ -175,8 +191,23 @@ pub(super) mod sealed {
 #[derive(Clone, Copy, Debug)]
 pub enum Postcard {}
 
-/// The codec for types that change: serde and CBOR
-/// ([RFC 8949](https://www.rfc-editor.org/rfc/rfc8949)).
+/// The codec of a handle that names none. It writes and reads the same bytes as [`Cbor`].
+///
+/// Unlike `Cbor`, it never guesses that stored bytes are CBOR, since release 0.1.6 stored postcard by default. It fails
+/// with [`NeedsCodec`](crate::codecs::NeedsCodec), and changes nothing, in these cases:
+///
+/// | case | remedy |
+/// |---|---|
+/// | The collection has recorded another codec. | Name that codec. |
+/// | The collection or the field has data, but no recorded codec. That includes the data of exports and backups. | Name the codec that has written the data. The next command of that handle records it. |
+/// | A remote map would [adopt](crate::RemoteMap::adopt) or read entries that another group has written. | The same. |
+/// | The group has [format version](crate::manual::upgrades#format-versions) 8, and the call is no read of a member. Maps, queues and job queues are exempt. | Name a codec, or finish the upgrade. |
+#[derive(Clone, Copy, Debug)]
+pub enum DefaultCodec {}
+
+/// The codec for types that change: serde and CBOR ([RFC 8949](https://www.rfc-editor.org/rfc/rfc8949)).
+///
+/// A handle without a codec stores the same bytes. Name `Cbor` only for data [without a recorded codec](DefaultCodec).
 ///
 /// It stores the names of struct fields and enum variants, so fields can be added, removed and
 /// reordered, as with JSON. [Changing your types](crate::manual::changing_types) lists the rules.
@@ -202,6 +233,17 @@ pub enum Postcard {}
 /// Values need more space than with [`Postcard`], mainly for the names. `Some(None)` is read as
 /// `None`, because a missing value and `null` have the same encoding. So is `Some(())`. An `untagged` value
 /// is read as the first variant that fits.
+///
+/// # Keys
+///
+/// A key with another encoding would find nothing. So the first command of a handle in Rust records the type of its keys, and
+/// handles with another one fail with [`Refusal::OtherKeys`](crate::Refusal::OtherKeys). These changes keep the encoding, and are accepted:
+///
+/// - another type of integer, or a wider type in [`Ascending`](crate::Ascending) or [`Descending`](crate::Descending)
+/// - another name of a type, or a newtype around it
+/// - a further variant of an enum
+///
+/// Other languages neither record nor compare the type of their keys.
 ///
 /// # Unknown fields
 ///
@@ -271,7 +313,7 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Postcard {
         buffer: &mut Vec<u8>,
     ) -> Result<(), EncodeError> {
         if needs_check::<T>(purpose) {
-            return default_codec::encode::<T>(value, buffer);
+            return checked_postcard::encode::<T>(value, buffer);
         }
         let start = buffer.len();
         if postcard::to_extend(value, buffer).is_err() {
@@ -282,12 +324,12 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Postcard {
     }
 
     fn has_kinds(bytes: &[u8], kinds: sealed::Kinds) -> bool {
-        let read = default_codec::read(PhantomData::<T>, bytes, &[]);
+        let read = checked_postcard::read(PhantomData::<T>, bytes, &[]);
         read.is_ok_and(|(_, outline)| outline.kinds == kinds.0)
     }
 
     fn is_safe_to_decode(bytes: &[u8]) -> bool {
-        default_codec::is_within_limits::<T>(bytes, MAX_DEPTH)
+        checked_postcard::is_within_limits::<T>(bytes, MAX_DEPTH)
     }
 
     fn decode(bytes: &[u8]) -> Result<T, ValueError> {
@@ -305,6 +347,7 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Postcard {
 
 impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
     const READS_BACK: bool = true;
+    const WRITES_CBOR: bool = true;
 
     fn encode(value: &T) -> Result<Vec<u8>, EncodeError> {
         let mut buffer = Vec::new();
@@ -385,12 +428,81 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
 
     // Values contain the names, so each of them shows whether it fits.
     fn shape() -> Option<Shape> {
-        Some(shape_of_cbor())
+        Some(Shape::new(Shape::CBOR))
+    }
+
+    fn describe_keys() -> Vec<(String, String)> {
+        describe_keys::<T>()
     }
 }
 
-pub(super) fn shape_of_cbor() -> Shape {
-    Shape::new("CBOR")
+impl<T: Serialize + DeserializeOwned> Codec<T> for DefaultCodec {
+    const READS_BACK: bool = true;
+    const WRITES_CBOR: bool = true;
+    const IS_DEFAULT: bool = true;
+
+    fn encode(value: &T) -> Result<Vec<u8>, EncodeError> {
+        let mut buffer = Vec::new();
+        Self::encode_to(value, &mut buffer)?;
+        Ok(buffer)
+    }
+
+    fn encode_to(value: &T, buffer: &mut Vec<u8>) -> Result<(), EncodeError> {
+        Self::encode_for(Purpose::Store, value, buffer)
+    }
+
+    fn encode_for(purpose: Purpose, value: &T, buffer: &mut Vec<u8>) -> Result<(), EncodeError> {
+        <Self as Codec<T>>::encode_borrowed(purpose, value, buffer)
+    }
+
+    fn encode_borrowed(
+        purpose: Purpose,
+        value: &(impl Serialize + ?Sized),
+        buffer: &mut Vec<u8>,
+    ) -> Result<(), EncodeError> {
+        let start = buffer.len();
+        <Cbor as Codec<T>>::encode_borrowed(purpose, value, buffer)?;
+        if needs_check::<T>(purpose)
+            && nested_none::is_lost(value, &buffer[start..], <Cbor as Codec<T>>::decode)
+        {
+            buffer.truncate(start);
+            let (type_name, reason) = (type_name::<T>(), Unreadable::NestedNone);
+            return Err(EncodeError::Unreadable { type_name, reason });
+        }
+        Ok(())
+    }
+
+    fn has_kinds(bytes: &[u8], kinds: sealed::Kinds) -> bool {
+        <Cbor as Codec<T>>::has_kinds(bytes, kinds)
+    }
+
+    fn decode(bytes: &[u8]) -> Result<T, ValueError> {
+        Cbor::decode(bytes)
+    }
+
+    fn decode_exact(bytes: &[u8]) -> Result<T, ValueError> {
+        Cbor::decode_exact(bytes)
+    }
+
+    fn is_safe_to_decode(bytes: &[u8]) -> bool {
+        <Cbor as Codec<T>>::is_safe_to_decode(bytes)
+    }
+
+    fn is_plain(bytes: &[u8]) -> bool {
+        <Cbor as Codec<T>>::is_plain(bytes)
+    }
+
+    fn with_unknown_fields(forms: Forms<'_>) -> Option<Vec<u8>> {
+        <Cbor as Codec<T>>::with_unknown_fields(forms)
+    }
+
+    fn shape() -> Option<Shape> {
+        <Cbor as Codec<T>>::shape()
+    }
+
+    fn describe_keys() -> Vec<(String, String)> {
+        <Cbor as Codec<T>>::describe_keys()
+    }
 }
 
 /// Returns whether a codec passes this encoded value to [`Postcard`].
@@ -404,40 +516,6 @@ fn decodes_with_postcard<T, C: Codec<T> + ?Sized>(bytes: &[u8]) -> bool {
 
     C::decode(&longer).err() == Some(ValueError::LeftOver { bytes: 1 })
         && C::decode(&tagged).is_err()
-}
-
-/// Returns the types of a map.
-pub(crate) fn types_of_map<K, V, C: Codec<K> + Codec<V>>() -> HandleTypes {
-    #[inline(never)]
-    fn shape<K, V, C: Codec<K> + Codec<V>>() -> Option<Shape> {
-        let (key, value) = (<C as Codec<K>>::shape()?, <C as Codec<V>>::shape()?);
-        Some(Shape::new(alloc::format!("{key} => {value}")))
-    }
-    HandleTypes { shape: shape::<K, V, C>, ..types_of_value::<V, C>() }
-}
-
-/// Returns the type of a value that is compared with a stored one. It has no shape.
-pub(super) fn types_of_value<V, C: Codec<V>>() -> HandleTypes {
-    let values = &ValueForms {
-        reencode: |stored| C::encode(&C::decode(stored).ok()?).ok(),
-        has_one_form: C::HAS_ONE_FORM,
-    };
-    HandleTypes { shape: || None, values }
-}
-
-/// Returns the types of a queue.
-pub(super) fn types_of_queue<T, C: Codec<T>>() -> HandleTypes {
-    HandleTypes::new(<C as Codec<T>>::shape)
-}
-
-/// Returns an error if a collection with this shape contains other types.
-pub(super) fn check_types(stored: Option<&Shape>, expected: HandleTypes) -> Result<(), ValueError> {
-    match stored.and_then(|stored| Some((stored, expected.unless(stored)?))) {
-        Some((stored, expected)) => {
-            Err(ValueError::OtherShape { stored: stored.clone(), expected })
-        }
-        None => Ok(()),
-    }
 }
 
 /// Returns whether a value must be read once. That is needless for the most frequent types.
@@ -463,8 +541,6 @@ const MAX_DEPTH: usize = 64;
 
 #[cfg(test)]
 mod tests {
-    use alloc::string::String;
-
     use serde::Deserialize;
 
     use super::*;

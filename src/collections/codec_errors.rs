@@ -57,7 +57,7 @@ pub enum EncodeError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Unreadable {
-    /// The value omits a field because of `skip_serializing_if`, which the default codec cannot record.
+    /// The value omits a field because of `skip_serializing_if`, which `Postcard` cannot record.
     Skipped {
         /// The name of the field.
         field: &'static str,
@@ -67,10 +67,12 @@ pub enum Unreadable {
     NeedsNames,
     /// Other fields, variants or types would be read than were written.
     Different,
-    /// The `Deserialize` implementation of the type rejects what the default codec has written.
+    /// The `Deserialize` implementation of the type rejects what `Postcard` has written.
     Rejected,
     /// The `Deserialize` implementation of the type rejects what [`Cbor`](crate::Cbor) has written.
     RejectedAsCbor,
+    /// The value contains `Some(None)`, which the default codec would read as `None`.
+    NestedNone,
 }
 
 /// Why bytes cannot be decoded. Usually they were encoded by another codec or from another type.
@@ -90,7 +92,7 @@ pub enum ValueError {
         reason: String,
     },
     /// A key or a value of this collection cannot be decoded. Calls, local reads and events return this error in place of
-    /// that of their codec. A [`Field`](crate::Field) and [`Fields`](crate::results::Fields) belong to no collection, so they do not.
+    /// that of their codec. [`Fields`](crate::results::Fields) belong to no collection, so they do not.
     Undecodable {
         /// The name of the collection.
         collection: Box<str>,
@@ -107,6 +109,8 @@ pub enum ValueError {
         /// The shape of the types of the handle.
         expected: Shape,
     },
+    /// The handle must name the codec of the collection.
+    NeedsCodec(NeedsCodec),
     /// A call such as `pop` or `remove` has removed values, and one of them cannot be decoded. The error
     /// contains all of them, since the collection no longer does. [`Codec::decode`](crate::codecs::Codec::decode)
     /// reads each.
@@ -123,6 +127,35 @@ pub enum ValueError {
     NotFollowed,
     /// This is a client without the [details](crate::manual::clients#details) of the collection.
     NotForClients,
+}
+
+/// A handle names no codec, but the [default](crate::codecs::DefaultCodec) could misread the data of its collection, or make
+/// other servers misread it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NeedsCodec {
+    collections: Box<[Box<str>]>,
+    is_group_too_old: bool,
+}
+
+impl NeedsCodec {
+    /// Returns the error for data that has another codec, or no recorded one.
+    #[cold]
+    pub(super) fn of_data<'a>(collections: impl IntoIterator<Item = &'a str>) -> Self {
+        Self {
+            collections: collections.into_iter().map(Box::from).collect(),
+            is_group_too_old: false,
+        }
+    }
+
+    #[cold]
+    pub(super) fn of_old_group<'a>(collections: impl IntoIterator<Item = &'a str>) -> Self {
+        Self { is_group_too_old: true, ..Self::of_data(collections) }
+    }
+
+    /// Returns the name of the collection. For a transaction, it returns all whose handles name no codec.
+    pub fn collections(&self) -> impl Iterator<Item = &str> {
+        self.collections.iter().map(|name| &**name)
+    }
 }
 
 impl ValueError {
@@ -145,7 +178,10 @@ impl ValueError {
             Self::Removed { reason, keys, values } => {
                 Self::Removed { reason: Box::new(reason.in_collection(name)), keys, values }
             }
-            Self::OtherShape { .. } | Self::NotFollowed | Self::NotForClients => self,
+            Self::OtherShape { .. }
+            | Self::NeedsCodec(_)
+            | Self::NotFollowed
+            | Self::NotForClients => self,
         }
     }
 }
@@ -162,27 +198,31 @@ impl fmt::Display for EncodeError {
             Self::Unencodable => f.write_str("the codec cannot encode this value"),
             Self::Unreadable { type_name, reason: reason @ Unreadable::RejectedAsCbor } => write!(
                 f,
-                "`{type_name}` cannot be stored with `Cbor`: {reason}; check that the value is valid, and \
+                "`{type_name}` cannot be stored as CBOR: {reason}; check that the value is valid, and \
                  that skipped fields have `#[serde(default)]`"
+            ),
+            Self::Unreadable { type_name, reason: reason @ Unreadable::NestedNone } => write!(
+                f,
+                "`{type_name}` cannot be stored as CBOR: {reason}; use an enum for the three cases"
             ),
             Self::Unreadable { type_name, reason: reason @ Unreadable::Rejected } => write!(
                 f,
-                "`{type_name}` cannot be stored with the default codec: {reason}; if the value is valid, use \
-                 the codec `Cbor`"
+                "`{type_name}` cannot be stored with `Postcard`: {reason}; if the value is valid, use \
+                 the default codec"
             ),
             Self::Unreadable { type_name, reason } => write!(
                 f,
-                "`{type_name}` cannot be stored with the default codec: {reason}; use the codec `Cbor`"
+                "`{type_name}` cannot be stored with `Postcard`: {reason}; use the default codec"
             ),
             Self::UnreadableField { type_name, field, reason: Unreadable::RejectedAsCbor } => write!(
                 f,
                 "`{type_name}` could not read its field `{field}` as CBOR; write the type that the struct has, \
-                 and give its `Field` the codec `Cbor`"
+                 and give its `Field` the codec of the record"
             ),
             Self::UnreadableField { type_name, field, reason } => write!(
                 f,
                 "`{type_name}` could not read its field `{field}`: {reason}; write the type that the struct \
-                 has with the default codec, or use a `Field` with the codec `Cbor` outside the struct"
+                 has with the codec `Postcard`, or use a `Field` with another codec outside the struct"
             ),
             Self::UnknownField { type_name, field, fields } => {
                 match field {
@@ -210,6 +250,7 @@ impl fmt::Display for Unreadable {
             Self::Different => {
                 f.write_str("other fields, variants or types would be read than were written")
             }
+            Self::NestedNone => f.write_str("`Some(None)` would be read as `None`"),
             Self::Rejected | Self::RejectedAsCbor => {
                 f.write_str("the type would reject the value when it is read")
             }
@@ -237,17 +278,37 @@ impl fmt::Display for ValueError {
             Self::LeftOver { bytes } => write!(f, "{bytes} bytes remain after the value"),
             Self::OtherShape { stored, expected } => {
                 write!(f, "the collection contains {stored}, not {expected}")?;
-                if stored.as_str().ends_with("CBOR") {
-                    f.write_str("; give the handle the codec `Cbor`")?;
+                if stored.is_cbor() && !expected.is_cbor() {
+                    f.write_str("; remove the codec from the handle")?;
                 }
                 Ok(())
             }
+            Self::NeedsCodec(error) => error.fmt(f),
             Self::Removed { reason, .. } => {
                 write!(f, "{reason}; `ValueError::Removed` contains the bytes of what was removed")
             }
         }
     }
 }
+
+impl fmt::Display for NeedsCodec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (position, name) in self.collections().enumerate() {
+            write!(f, "{}{name:?}", if position > 0 { " or " } else { "" })?;
+        }
+        if self.is_group_too_old {
+            f.write_str(" needs a named codec until the group has format version 9")?;
+        } else {
+            f.write_str(" has data that is not recorded as CBOR")?;
+        }
+        f.write_str(
+            "; add `Postcard` to its handle as the last type, which was the default up to hamok 0.1.6, or \
+             `Cbor` if its data is CBOR",
+        )
+    }
+}
+
+impl core::error::Error for NeedsCodec {}
 
 impl core::error::Error for EncodeError {}
 

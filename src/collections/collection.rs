@@ -125,6 +125,17 @@ pub trait Collection: sealed::Sealed {
     fn drop_if_empty(&self) -> Call<bool> {
         Call::new(self.handle().command(CollectionCommand::DropIfEmpty(Self::KIND)), flag)
     }
+
+    /// Removes the codec and the types that the collection has recorded, and keeps its contents. Returns whether it had any.
+    ///
+    /// Use it if a handle has recorded a wrong codec for older data, or a wrong type of keys. Stop that program first. The next
+    /// command of a handle that names its codec then records its own. Nothing converts the contents, so a handle with another
+    /// codec than theirs misreads them. That includes the changes of a remote map that still wait for its store.
+    ///
+    /// Streams report a [gap](crate::events::Event::Unreported). It needs format version 9.
+    fn forget_codec(&self) -> Call<bool> {
+        Call::new(self.handle().command(CollectionCommand::ForgetShape(Self::KIND)), flag)
+    }
 }
 
 /// The name of a collection, and the timeout of its calls.

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use serde::Serialize;
 
 use super::codec::sealed::Purpose;
-use super::codec::{Cbor, Codec, EncodeError, Postcard};
+use super::codec::{Cbor, Codec, DefaultCodec, EncodeError, Postcard};
 use crate::types::{Bytes, KeyValue};
 
 /// An argument that a method accepts where a collection has keys or values of type `T`, encoded by
@@ -15,8 +15,8 @@ use crate::types::{Bytes, KeyValue};
 /// | for | accepted |
 /// |---|---|
 /// | any `T` and any [`Codec`] | `T` and `&T` |
-/// | `String` with [`Postcard`] or [`Cbor`] | also `&str` |
-/// | `Vec<U>` with [`Postcard`] or [`Cbor`] | also `&[U]` |
+/// | `String` with a codec of this crate | also `&str` |
+/// | `Vec<U>` with a codec of this crate | also `&[U]` |
 ///
 /// All forms of a value have the same encoding. Other borrowed types may not, such as an array in
 /// place of a `Vec`, so the trait is sealed.
@@ -71,7 +71,7 @@ macro_rules! borrowed_forms {
     )*};
 }
 
-borrowed_forms!(Postcard, Cbor);
+borrowed_forms!(Postcard, Cbor, DefaultCodec);
 
 /// Encodes a key or value that will be stored, if it can be read again.
 pub(super) fn encode<T, C>(value: impl EncodeAs<T, C>) -> Result<Bytes, EncodeError> {

@@ -9,7 +9,7 @@ use core::fmt;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::commands::{CollectionKind, Contents, Expiry};
-use crate::types::{HandleTypes, Shape, Writer};
+use crate::types::{Fit, HandleTypes, Shape, Writer};
 
 /// A copy of the contents of one map, queue or record.
 ///
@@ -47,6 +47,9 @@ pub enum ImportError {
     },
     /// The export contains other types than the handle.
     OtherShape,
+    /// The handle names no codec, and the export has another one, or has recorded none. See
+    /// [`DefaultCodec`](crate::codecs::DefaultCodec).
+    NeedsCodec,
 }
 
 impl Export {
@@ -104,13 +107,29 @@ impl Export {
         kind: CollectionKind,
         types: HandleTypes,
     ) -> Result<Contents, ImportError> {
+        let contents = self.contents_for_codec(kind, types)?;
+        let fit = self.shape.as_ref().and_then(|exported| exported.fit_of(types.shape));
+        if fit.is_some_and(Fit::differs) { Err(ImportError::OtherShape) } else { Ok(contents) }
+    }
+
+    /// Like `contents`, but compares no types.
+    pub(super) fn contents_for_codec(
+        &self,
+        kind: CollectionKind,
+        types: HandleTypes,
+    ) -> Result<Contents, ImportError> {
         if self.kind() != kind {
             return Err(ImportError::WrongKind { actual: self.kind() });
         }
-        match self.shape.as_ref().and_then(|exported| types.unless(exported)) {
-            Some(_) => Err(ImportError::OtherShape),
-            None => Ok(self.contents.clone()),
+        let is_cbor = self.shape.as_ref().map_or(self.contents.is_empty(), Shape::is_cbor);
+        if types.codec.is_default && !is_cbor {
+            return Err(ImportError::NeedsCodec);
         }
+        Ok(self.contents.clone())
+    }
+
+    pub(super) fn shape(&self) -> Option<&Shape> {
+        self.shape.as_ref()
     }
 }
 
@@ -132,6 +151,10 @@ impl fmt::Display for ImportError {
             Self::Damaged => f.write_str("the export is damaged"),
             Self::WrongKind { actual } => write!(f, "the export is of another kind: {actual}"),
             Self::OtherShape => f.write_str("the export contains other types"),
+            Self::NeedsCodec => f.write_str(
+                "the export is not recorded as CBOR; add `Postcard` to the handle as the last type, \
+                 which was the default up to hamok 0.1.6, or `Cbor` if its data is CBOR",
+            ),
         }
     }
 }
@@ -146,6 +169,8 @@ mod tests {
     use alloc::vec;
 
     use super::*;
+    use crate::collections::shapes::types_of_value;
+    use crate::collections::{DefaultCodec, Postcard};
     use crate::types::{Bytes, KeyValue};
 
     fn exports() -> [Export; 3] {
@@ -192,14 +217,17 @@ mod tests {
     fn what_is_wrong_is_told() {
         let [map, _, queue] = exports();
         let actual = CollectionKind::Map;
-        let [unchecked, other] =
-            [HandleTypes::new(|| None), HandleTypes::new(|| Some(Shape::new("u16")))];
+        let other = types_of_value::<u16, Postcard>();
+        let unchecked = HandleTypes { shape: || None, ..other };
         let wrong = map.contents(CollectionKind::Queue, unchecked);
         assert_eq!(wrong, Err(ImportError::WrongKind { actual }));
         assert!(map.contents(actual, unchecked).is_ok());
         assert!(map.contents(actual, other).is_ok(), "the shape of its contents is not known");
         let queued = queue.contents(CollectionKind::Queue, other);
         assert_eq!(queued, Err(ImportError::OtherShape));
+        let by_default = types_of_value::<u8, DefaultCodec>();
+        assert_eq!(map.contents(actual, by_default), Err(ImportError::NeedsCodec));
+        assert_eq!(queue.contents(CollectionKind::Queue, by_default), Err(ImportError::NeedsCodec));
         assert_eq!(Export::decode(b"JSON"), Err(ImportError::NotAnExport));
         assert_eq!(Export::decode(b""), Err(ImportError::NotAnExport));
         assert_eq!(Export::decode(b"hamok\x07later"), Err(ImportError::Version { found: 7 }));

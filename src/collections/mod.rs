@@ -12,8 +12,8 @@
 //! - Calls on no single collection: `group_calls.rs` for the members and the process, `space_calls.rs` for the limit
 //!   of the state. `export.rs` copies a collection.
 //! - Several calls together: `transaction/`, and `update/` for a function of the application.
-//! - Codecs: `codec.rs` and `codec_errors.rs`. `default_codec/` refuses a value that could not be read back, and
-//!   `trace.rs` describes a type, so that two programs can compare theirs.
+//! - Codecs: `codec.rs` and `codec_errors.rs`. `checked_postcard/` refuses a value that could not be read back.
+//! - Comparing types: `shapes.rs` has the rule. `trace.rs` describes a type, and `key_shape.rs` a key in CBOR.
 //! - CBOR of other programs: `converted_cbor.rs` reads `1` as a float, `cbor_tags.rs` has the tags of JavaScript, and
 //!   `plain_cbor.rs` checks what untrusted clients write. `unknown_fields.rs` keeps the fields of other versions, and
 //!   `mismatch.rs` says why a type cannot read a value. `untyped/` shows keys and values without their types.
@@ -22,28 +22,31 @@
 
 mod call;
 mod cbor_tags;
+mod checked_postcard;
 mod codec;
 mod codec_errors;
 mod collection;
 mod converted_cbor;
-mod default_codec;
 pub(crate) mod emitter;
 mod encode_as;
 mod export;
 mod group_calls;
 mod handle_basics;
 pub(crate) mod jobs;
+mod key_shape;
 pub(crate) mod lease;
 mod local_process;
 pub(crate) mod lock;
 pub(crate) mod map;
 mod mismatch;
+mod nested_none;
 mod plain_cbor;
 pub(crate) mod queue;
 pub(crate) mod record;
 pub(crate) mod remote_map;
 mod results;
 pub(crate) mod schedule;
+pub(crate) mod shapes;
 mod space_calls;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -63,7 +66,6 @@ use crate::types::Configuration;
 
 pub(crate) use self::cbor_tags::count_cbor_items;
 pub(crate) use self::codec::sealed::Purpose;
-pub(crate) use self::codec::types_of_map;
 pub(crate) use self::emitter::state::Subscription;
 pub(crate) use self::local_process::LocalProcess;
 pub(crate) use self::queue::state::MAX_POPPED;
@@ -72,8 +74,8 @@ pub(crate) use self::transaction::conditions::holds;
 pub(crate) use self::visible::Visible;
 
 pub use self::call::{BulkResult, Call, Failure, Ticket};
-pub use self::codec::{Cbor, Codec, Postcard};
-pub use self::codec_errors::{EncodeError, Unreadable, ValueError};
+pub use self::codec::{Cbor, Codec, DefaultCodec, Postcard};
+pub use self::codec_errors::{EncodeError, NeedsCodec, Unreadable, ValueError};
 pub use self::collection::Collection;
 pub use self::emitter::handle::{Delivered, Emitted, Emitter, EmitterEvent};
 pub use self::emitter::view::EmitterView;
@@ -100,7 +102,8 @@ pub use self::map::view::MapView;
 pub use self::map::window::MapWindow;
 pub use self::queue::handle::{Queue, QueueEvent};
 pub use self::queue::view::QueueView;
-pub use self::record::field::{Field, Fields};
+pub use self::record::field::{Field, FieldValue, Fields};
+pub use self::record::field_codec::RecordCodec;
 pub use self::record::handle::{Record, RecordEvent};
 pub use self::record::instance::InstanceError;
 pub use self::record::view::RecordView;

@@ -5,11 +5,12 @@ use alloc::vec::Vec;
 
 use super::call::{Call, Failure};
 use crate::commands::{Change, CollectionCommand, Command, Operation};
-use crate::interface::{Outcome, Reply, RequestKind};
+use crate::interface::{ExpectedTypes, Outcome, Reply, RequestKind};
 use crate::replica::{Applied, Effect, ReplicatedState};
 use crate::tables::CollectionRef;
 use crate::types::{
-    Configuration, Identity, Incarnation, Index, Life, NodeId, Peer, RequestId, Sequence, SessionId,
+    Configuration, Identity, Incarnation, Index, KnownShapes, Life, NodeId, Peer, RequestId,
+    Sequence, SessionId,
 };
 
 /// A store, and the session that all commands belong to. Its only member is [`Group::MEMBER`].
@@ -40,10 +41,10 @@ impl Group {
                     Err(reason) => Outcome::Refused { index: self.last, reason },
                 }
             }
-            RequestKind::Command { operation, .. } => self.execute(operation),
+            RequestKind::Command { operation, .. } => self.execute(operation, &request.types),
             RequestKind::Subscription { emitter: name, change, .. } => {
                 let command = CollectionCommand::Emitter { subscriber: Self::MEMBER, change };
-                self.execute(Operation::Collection { name, command })
+                self.execute(Operation::Collection { name, command }, &request.types)
             }
             RequestKind::RemoteRead(_)
             | RequestKind::Publish(_)
@@ -59,11 +60,21 @@ impl Group {
         self.state.collection(name)
     }
 
-    fn execute(&mut self, operation: Operation) -> Outcome {
+    fn execute(&mut self, operation: Operation, types: &ExpectedTypes) -> Outcome {
+        let name =
+            if let Operation::Collection { name, .. } = &operation { Some(name) } else { None };
+        let shapes = types.shapes(name, &mut KnownShapes::default()).into_vec();
+
         self.last = self.last.next();
         let sequence = Sequence::new(self.last.get());
         let session = SessionId::new(Index::new(1));
-        let command = Command::Execute { session, sequence, answered_below: sequence, operation };
+        let command = Command::ExecuteWithShapes {
+            session,
+            sequence,
+            answered_below: sequence,
+            operation,
+            shapes,
+        };
         let applied = self.state.applied(self.last, command);
         let Applied { effect: Some(Effect::Executed { outcome, .. }), changes, .. } = applied
         else {

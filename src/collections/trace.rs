@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 use core::any::type_name;
 use core::fmt;
 use core::iter::repeat_n;
+use core::mem::replace;
 
 use serde::de::value::StrDeserializer;
 use serde::de::{
@@ -26,21 +27,37 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Where the description contains `?`, the type rejects the values that tracing needs, and what follows is
 /// not described. A very long description is shortened.
 pub(super) fn trace<T: DeserializeOwned>() -> String {
+    shortened(trace_parts::<T>().to_string())
+}
+
+/// Describes each field of a struct as [`trace`] describes the type of that field.
+pub(super) fn trace_fields<T: DeserializeOwned>() -> Vec<(&'static str, String)> {
+    let Part::Compound(Compound::Struct, fields) = trace_from::<T>(Root::Omitted) else {
+        return Vec::new();
+    };
+    fields.into_iter().map(|(name, part)| (name, shortened(part.to_string()))).collect()
+}
+
+pub(super) fn trace_parts<T: DeserializeOwned>() -> Part {
+    trace_from::<T>(Root::Included)
+}
+
+fn trace_from<T: DeserializeOwned>(start: Root) -> Part {
     let mut root = Part::Unknown;
     for _ in 0..MAX_ATTEMPTS {
         if root.is_known() {
             break;
         }
-        let mut attempt = Attempt { enclosing: Vec::new(), has_found: false };
+        let mut attempt = Attempt { enclosing: Vec::new(), root: start, has_found: false };
         drop(T::deserialize(Tracer { part: &mut root, attempt: &mut attempt }));
         if !attempt.has_found {
             root.give_up();
         }
     }
-    shortened(root.to_string())
+    root
 }
 
-fn shortened(mut text: String) -> String {
+pub(super) fn shortened(mut text: String) -> String {
     if text.len() > MAX_TEXT {
         let digest = xxh3_64(text.as_bytes());
         let mut boundaries = (0..=MAX_TEXT).rev().filter(|at| text.is_char_boundary(*at));
@@ -52,7 +69,7 @@ fn shortened(mut text: String) -> String {
 
 /// A type, as far as it is known.
 #[derive(Debug, PartialEq)]
-enum Part {
+pub(super) enum Part {
     Unknown,
     Simple(Cow<'static, str>),
     Compound(Compound, Vec<(&'static str, Part)>),
@@ -60,7 +77,7 @@ enum Part {
 
 /// How a type consists of others.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Compound {
+pub(super) enum Compound {
     Option,
     List,
     Map,
@@ -69,8 +86,16 @@ enum Compound {
     Enum,
 }
 
+/// Whether the outermost struct counts as an enclosing type of its fields.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Root {
+    Included,
+    Omitted,
+}
+
 #[derive(Debug)]
 struct Attempt {
+    root: Root,
     /// The visitors of the types that contain the current one. They identify the types.
     enclosing: Vec<&'static str>,
     /// Whether something was found that was unknown before.
@@ -366,7 +391,12 @@ impl<'de> Deserializer<'de> for Tracer<'_> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Aborted> {
-        visitor.visit_map(self.enter::<V>(Compound::Struct, fields.iter().copied())?)
+        let names = fields.iter().copied();
+        if replace(&mut self.attempt.root, Root::Included) == Root::Included {
+            return visitor.visit_map(self.enter::<V>(Compound::Struct, names)?);
+        }
+        self.attempt.enclosing.clear();
+        visitor.visit_map(self.enter_part(Compound::Struct, names)?)
     }
 
     fn deserialize_enum<V: Visitor<'de>>(

@@ -1,7 +1,6 @@
 //! Changes of collections, which every node reports as events.
 
 use alloc::boxed::Box;
-use core::fmt;
 
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 
@@ -152,34 +151,5 @@ impl Serialize for Change {
         fields.serialize_field("collection", &self.name)?;
         fields.serialize_field("text", &format_args!("{self}"))?;
         fields.end()
-    }
-}
-
-impl fmt::Display for Change {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {:?} at {}: {}", self.kind(), self.name, self.index, self.kind)
-    }
-}
-
-impl fmt::Display for ChangeKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Map(change) | Self::Record(change) => change.fmt(f),
-            Self::Expired(entry) => {
-                let (key, value) = entry.to_bytes();
-                write!(f, "{key} expired, was {value}")
-            }
-            Self::Queue(change) => change.fmt(f),
-            Self::Emitter(change) => change.fmt(f),
-            Self::Lock(change) => change.fmt(f),
-            Self::Jobs(change) => change.fmt(f),
-            Self::Schedule(change) => change.fmt(f),
-            Self::Lease(change) => change.fmt(f),
-            Self::RemoteMap { operation, change } => write!(f, "{change} by {operation}"),
-            Self::RemoteFailed { operation, error } => {
-                write!(f, "operation {operation} failed: {error}")
-            }
-            Self::Dropped(_) => f.write_str("dropped"),
-        }
     }
 }

@@ -54,6 +54,8 @@ pub(crate) enum CollectionCommand {
     Prefix(PrefixCommand),
     /// Removes the contents of a job queue or a schedule, and keeps its ids and its shape.
     Clear(CollectionKind),
+    /// Removes the recorded shape, and keeps the contents.
+    ForgetShape(CollectionKind),
 }
 
 /// The complete contents of a collection.
@@ -67,6 +69,26 @@ pub(crate) enum Contents {
 }
 
 impl CollectionCommand {
+    /// Returns the kind of collection that the command expects.
+    pub(crate) fn kind(&self) -> CollectionKind {
+        match self {
+            Self::Map(_) | Self::ExpiringMap { .. } | Self::Prefix(_) => CollectionKind::Map,
+            Self::Queue(_) => CollectionKind::Queue,
+            Self::Record(_) => CollectionKind::Record,
+            Self::Emitter { .. } => CollectionKind::Emitter,
+            Self::RemoteMap(_) => CollectionKind::RemoteMap,
+            Self::Lock { .. } => CollectionKind::Lock,
+            Self::Jobs(_) => CollectionKind::Jobs,
+            Self::Schedule(_) => CollectionKind::Schedule,
+            Self::Lease(_) => CollectionKind::Leases,
+            Self::Create(contents) | Self::Import { contents, .. } => contents.kind(),
+            Self::Drop(kind)
+            | Self::DropIfEmpty(kind)
+            | Self::Clear(kind)
+            | Self::ForgetShape(kind) => *kind,
+        }
+    }
+
     pub(crate) fn size(&self) -> u64 {
         match self {
             Self::Map(command) | Self::ExpiringMap { command, .. } => command.size(),
@@ -79,6 +101,7 @@ impl CollectionCommand {
             | Self::RemoteMap(RemoteCommand::Adopt | RemoteCommand::GiveUp)
             | Self::Drop(_)
             | Self::Clear(_)
+            | Self::ForgetShape(_)
             | Self::DropIfEmpty(_)
             | Self::Prefix(PrefixCommand::BuildIndex) => 0,
             Self::Prefix(PrefixCommand::Delete { prefix, .. }) => prefix.len_u64(),
@@ -108,6 +131,7 @@ impl CollectionCommand {
             | Self::RemoteMap(_)
             | Self::Drop(_)
             | Self::Clear(_)
+            | Self::ForgetShape(_)
             | Self::DropIfEmpty(_)
             | Self::Prefix(_)
             | Self::Lock { .. }
@@ -140,6 +164,7 @@ impl CollectionCommand {
             | Self::Import { .. }
             | Self::Drop(_)
             | Self::Clear(_)
+            | Self::ForgetShape(_)
             | Self::DropIfEmpty(_)
             | Self::Prefix(_)
             | Self::Jobs(_)
@@ -170,6 +195,7 @@ impl CollectionCommand {
             | Self::Import { .. }
             | Self::Drop(_)
             | Self::Clear(_)
+            | Self::ForgetShape(_)
             | Self::DropIfEmpty(_)
             | Self::Prefix(_)
             | Self::Jobs(_)
@@ -186,6 +212,19 @@ impl Contents {
             Self::Queue(_) => CollectionKind::Queue,
             Self::Record(_) => CollectionKind::Record,
         }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        match self {
+            Self::Map(entries) | Self::Record(entries) => entries.is_empty(),
+            Self::Queue(values) => values.is_empty(),
+            Self::ExpiringMap(entries) => entries.is_empty(),
+        }
+    }
+
+    /// Returns the fields, if these are the contents of a record.
+    pub(crate) fn fields(&self) -> &[KeyValue] {
+        if let Self::Record(fields) = self { fields } else { &[] }
     }
 
     fn size(&self) -> u64 {

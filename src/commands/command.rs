@@ -11,6 +11,7 @@ use super::collection_command::CollectionCommand;
 use super::map::MapCommand;
 use super::queue::{PopBound, QueueCommand};
 use super::remote_operation::{RemoteCommand, RemoteOutcome, StallStage};
+use super::statement::{Recorded, Statement};
 use super::store_error::StoreError;
 use super::transaction::TransactionCommand;
 use crate::types::{
@@ -37,8 +38,8 @@ pub(crate) enum Command {
     /// Ends owners that were silent for too long, and removes what they owned. If it is very much, the
     /// rest is removed by the next entries with time.
     EndOwners(Vec<Owner>),
-    /// Like `Execute`, but states the shapes of collections. The first one that is stated for a
-    /// collection determines its shape. If another one is stated, the operation is refused.
+    /// Like `Execute`, but states the shapes of collections. A collection records what is stated
+    /// first. If something else is stated, the operation is refused.
     ExecuteWithShapes {
         session: SessionId,
         sequence: Sequence,
@@ -61,6 +62,14 @@ pub(crate) enum Command {
     AnnounceStore { member: Peer, executes_batches: bool },
     /// Records why the first operation of a remote map waits. From format version 7 on.
     ReportStall { operation: Index, error: StoreError, stage: StallStage },
+    /// Like `Execute`, for collections that have recorded the types of its handles. From format version 9 on.
+    ExecuteAsRecorded {
+        session: SessionId,
+        sequence: Sequence,
+        answered_below: Sequence,
+        operation: Operation,
+        recorded: Recorded,
+    },
 }
 
 /// Why a command cannot be decoded.
@@ -132,6 +141,24 @@ impl Command {
     }
 
     #[inline]
+    pub(crate) fn recorded(&self) -> Option<Recorded> {
+        if let Self::ExecuteAsRecorded { recorded, .. } = self { Some(*recorded) } else { None }
+    }
+
+    /// Returns the session, the sequence number, `answered_below` and the operation, if it executes one.
+    #[inline]
+    pub(crate) fn execution(&self) -> Option<((SessionId, Sequence, Sequence), &Operation)> {
+        let (Self::Execute { session, sequence, answered_below, operation }
+        | Self::ExecuteWithShapes { session, sequence, answered_below, operation, .. }
+        | Self::ExecuteWithBound { session, sequence, answered_below, operation, .. }
+        | Self::ExecuteAsRecorded { session, sequence, answered_below, operation, .. }) = self
+        else {
+            return None;
+        };
+        Some(((*session, *sequence, *answered_below), operation))
+    }
+
+    #[inline]
     pub(crate) fn bound(&self) -> Option<&PopBound> {
         if let Self::ExecuteWithBound { bound, .. } = self { Some(bound) } else { None }
     }
@@ -148,15 +175,16 @@ impl Command {
     pub(crate) fn encode_execution(
         (session, sequence, answered_below): (SessionId, Sequence, Sequence),
         operation: &Operation,
-        shapes: &[(Name, Shape)],
+        statement: &Statement,
         bound: Option<PopBound>,
         version: u8,
         buffer: &mut Vec<u8>,
     ) -> Bytes {
-        let variant = match bound {
-            Some(_) => EXECUTE_WITH_BOUND,
-            None if shapes.is_empty() => EXECUTE,
-            None => EXECUTE_WITH_SHAPES,
+        let variant = match statement {
+            Statement::Recorded(_) => EXECUTE_AS_RECORDED,
+            Statement::Shapes(_) if bound.is_some() => EXECUTE_WITH_BOUND,
+            Statement::Shapes(shapes) if shapes.is_empty() => EXECUTE,
+            Statement::Shapes(_) => EXECUTE_WITH_SHAPES,
         };
 
         buffer.clear();
@@ -166,10 +194,16 @@ impl Command {
             writer.number(number);
         }
         operation.write(&mut writer);
-        if variant != EXECUTE {
-            writer.data(&shapes);
+        match statement {
+            Statement::Recorded(recorded) => writer.0.extend(recorded.0),
+            Statement::Shapes(_) if variant == EXECUTE => {}
+            Statement::Shapes(shapes) => writer.data(shapes),
         }
         if let Some(bound) = bound {
+            debug_assert_eq!(
+                variant, EXECUTE_WITH_BOUND,
+                "a command with a bound states its shapes"
+            );
             writer.data(&bound);
         }
         Bytes::copy_from(buffer)
@@ -177,7 +211,12 @@ impl Command {
 
     /// Returns the session, the sequence number and `answered_below` of an encoded execution.
     pub(crate) fn id_of(bytes: &[u8]) -> Option<(SessionId, Sequence, Sequence)> {
-        let [_, EXECUTE | EXECUTE_WITH_SHAPES | EXECUTE_WITH_BOUND, rest @ ..] = bytes else {
+        let [
+            _,
+            EXECUTE | EXECUTE_WITH_SHAPES | EXECUTE_WITH_BOUND | EXECUTE_AS_RECORDED,
+            rest @ ..,
+        ] = bytes
+        else {
             return None;
         };
         let mut reader = Reader::copying(rest);
@@ -190,7 +229,7 @@ impl Command {
 
     /// Returns the name of the map and the key, if an encoded command begins like one that sets one entry.
     pub(crate) fn written_key(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-        let [_, EXECUTE, rest @ ..] = bytes else { return None };
+        let [_, EXECUTE | EXECUTE_AS_RECORDED, rest @ ..] = bytes else { return None };
         let mut reader = Reader::copying(rest);
         (0..3).try_for_each(|_| reader.number().map(drop)).ok()?;
         let name = reader.skip(COLLECTION).then(|| reader.place())?.ok()?;
@@ -225,7 +264,9 @@ impl Command {
 
     #[inline(never)]
     fn changes_jobs(command: &[u8], operation: &[u8]) -> bool {
-        let [version, EXECUTE | EXECUTE_WITH_SHAPES | EXECUTE_WITH_BOUND, ..] = *command else {
+        let [version, EXECUTE | EXECUTE_WITH_SHAPES | EXECUTE_WITH_BOUND | EXECUTE_AS_RECORDED, ..] =
+            *command
+        else {
             return false;
         };
         if version < SHARED_TIME_FROM_VERSION {
@@ -262,19 +303,48 @@ impl Command {
             return Err(CommandError::Unreadable);
         }
         let mut reader = Reader::sharing(bytes, 1);
-        if !reader.skip(EXECUTE) {
+        let recorded = if reader.skip(EXECUTE_AS_RECORDED) {
+            Some(Recorded(reader.last()?))
+        } else if reader.skip(EXECUTE) {
+            None
+        } else {
             *self = reader.clone().rest()?;
             return Ok(());
-        }
+        };
+
         let id = (SessionId::new(reader.index()?), reader.sequence()?, reader.sequence()?);
-        if let Self::Execute { session, sequence, answered_below, operation } = self {
-            (*session, *sequence, *answered_below) = id;
-            return Ok(operation.read_from(reader)?);
+        let operation = match (&mut *self, recorded) {
+            (Self::Execute { session, sequence, answered_below, operation }, None) => {
+                (*session, *sequence, *answered_below) = id;
+                operation
+            }
+            (
+                Self::ExecuteAsRecorded { session, sequence, answered_below, operation, recorded },
+                Some(new),
+            ) => {
+                (*session, *sequence, *answered_below) = id;
+                *recorded = new;
+                operation
+            }
+            _ => {
+                *self = Self::of_execution(id, Operation::read(reader.clone())?, recorded);
+                return Ok(());
+            }
+        };
+        Ok(operation.read_from(reader)?)
+    }
+
+    fn of_execution(
+        (session, sequence, answered_below): (SessionId, Sequence, Sequence),
+        operation: Operation,
+        recorded: Option<Recorded>,
+    ) -> Self {
+        match recorded {
+            Some(recorded) => {
+                Self::ExecuteAsRecorded { session, sequence, answered_below, operation, recorded }
+            }
+            None => Self::Execute { session, sequence, answered_below, operation },
         }
-        let ((session, sequence, answered_below), operation) =
-            (id, Operation::read(reader.clone())?);
-        *self = Self::Execute { session, sequence, answered_below, operation };
-        Ok(())
     }
 }
 
@@ -356,6 +426,7 @@ impl Operation {
             | CollectionCommand::Import { .. }
             | CollectionCommand::Drop(_)
             | CollectionCommand::Clear(_)
+            | CollectionCommand::ForgetShape(_)
             | CollectionCommand::DropIfEmpty(_)
             | CollectionCommand::Prefix(_)
             | CollectionCommand::ExpiringMap { .. }
@@ -407,6 +478,14 @@ impl Operation {
             | Self::CloseClientSession
             | Self::OpenClientLease(..) => {}
         }
+    }
+
+    /// Returns whether it uses a collection whose kind has a shape in format version 8.
+    pub(crate) fn has_shape_in_version_8(&self, used: &Name) -> bool {
+        if let Self::Transaction(transaction) = self {
+            return transaction.has_shape_in_version_8(used);
+        }
+        matches!(self, Self::Collection { name, command } if command.has_shape_in_version_8(name, used))
     }
 
     /// Returns whether it schedules a transaction.
@@ -488,6 +567,7 @@ const SHARED_TIME_FROM_VERSION: u8 = 7;
 const EXECUTE: u8 = 1;
 const EXECUTE_WITH_SHAPES: u8 = 4;
 const EXECUTE_WITH_BOUND: u8 = 6;
+const EXECUTE_AS_RECORDED: u8 = 9;
 const COLLECTION: u8 = 2;
 const TRANSACTION: u8 = 3;
 const MAP: u8 = 0;
@@ -757,6 +837,13 @@ mod tests {
             period: 7,
             transaction: bytes("t"),
         };
+        let as_recorded = Command::ExecuteAsRecorded {
+            session: SessionId::new(Index::new(2)),
+            sequence: Sequence::new(5),
+            answered_below: Sequence::new(4),
+            operation: Operation::OpenSession,
+            recorded: Recorded::new(6, true),
+        };
         let with_shapes = Command::ExecuteWithShapes {
             session: SessionId::new(Index::new(2)),
             sequence: Sequence::new(5),
@@ -765,6 +852,7 @@ mod tests {
             shapes: vec![(name(), Shape::new("u8"))],
         };
         vec![
+            (as_recorded, b"\x01\x09\x02\x05\x04\x00\x07\x00\x00\x00"),
             (with_shapes, b"\x01\x04\x02\x05\x04\x01\x01p\x01\x01m\x02u8"),
             (
                 execute(Operation::Transaction(transaction)),
@@ -893,35 +981,15 @@ mod tests {
         for (command, bytes) in all_golden() {
             assert_eq!(&*command.encode(1), bytes, "{command:?}");
             assert_eq!(Command::decode(&bytes.into(), 1).as_ref(), Ok(&command));
-            let (id, operation, shapes, bound) = match command {
-                Command::Execute { session, sequence, answered_below, operation } => {
-                    ((session, sequence, answered_below), operation, vec![], None)
-                }
-                Command::ExecuteWithShapes {
-                    session,
-                    sequence,
-                    answered_below,
-                    operation,
-                    shapes,
-                } => ((session, sequence, answered_below), operation, shapes, None),
-                Command::ExecuteWithBound {
-                    session,
-                    sequence,
-                    answered_below,
-                    operation,
-                    shapes,
-                    bound,
-                } => ((session, sequence, answered_below), operation, shapes, Some(bound)),
-                Command::OpenSession { .. }
-                | Command::CompleteRemote { .. }
-                | Command::EndOwners(_)
-                | Command::AnnounceStore { .. }
-                | Command::ReportStall { .. }
-                | Command::DefaultLimit(_) => continue,
+            let Some((id, operation)) = command.execution() else { continue };
+            let statement = match command.recorded() {
+                Some(recorded) => Statement::Recorded(recorded),
+                None => Statement::Shapes(command.shapes().into()),
             };
 
+            let bound = command.bound().copied();
             let encoded =
-                Command::encode_execution(id, &operation, &shapes, bound, 1, &mut Vec::new());
+                Command::encode_execution(id, operation, &statement, bound, 1, &mut Vec::new());
             assert_eq!(Command::id_of(bytes), Some(id));
             assert_eq!(&*encoded, bytes, "{operation:?}");
         }

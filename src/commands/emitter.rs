@@ -1,7 +1,5 @@
 //! Subscriptions to events: commands, queries and changes.
 
-use core::fmt;
-
 use serde::{Deserialize, Serialize};
 
 use crate::types::{Bytes, Peer};
@@ -39,22 +37,6 @@ impl SubscriptionChange {
                 event.len_u64() + new.len_u64() + expected.len_u64()
             }
             Self::Clear => 0,
-        }
-    }
-}
-
-impl fmt::Display for EmitterChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Subscribed { event, subscriber, metadata } => {
-                write!(f, "{event} subscribed by {subscriber} ({metadata})")
-            }
-            Self::Unsubscribed { event, subscriber, metadata } => {
-                write!(f, "{event} unsubscribed by {subscriber} ({metadata})")
-            }
-            Self::MetadataUpdated { event, subscriber, old, new } => {
-                write!(f, "{event} of {subscriber} is {new}, was {old}")
-            }
         }
     }
 }

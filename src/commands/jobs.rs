@@ -72,6 +72,11 @@ pub(crate) enum JobsCommand {
         ticket: JobTicket,
         pusher: Option<Box<Pusher>>,
     },
+    /// Returns a job that the worker cannot decode. The attempt does not count, and its process does not get the job again.
+    Decline {
+        receipt: JobReceipt,
+        reason: String,
+    },
 }
 
 /// What the handle determines for the jobs that it pushes.
@@ -178,6 +183,10 @@ pub(crate) struct JobTotals {
     pub(crate) waiting_results: u64,
     /// How many of the ready jobs are set aside.
     pub(crate) set_aside: u64,
+    /// The jobs that a process has declined.
+    pub(crate) declined: u64,
+    /// Those of them that wait for another process.
+    pub(crate) undecodable: u64,
 }
 
 /// Why an attempt at a job has failed.
@@ -250,7 +259,7 @@ impl JobsCommand {
             }
             Self::Forget { pusher, .. } => pusher.as_deref().map_or(0, Pusher::size),
             Self::Answer { result, .. } => result.len_u64(),
-            Self::Retry { reason, .. } => reason.len() as u64,
+            Self::Retry { reason, .. } | Self::Decline { reason, .. } => reason.len() as u64,
             Self::Claim { .. }
             | Self::Release(_)
             | Self::Complete(_)
@@ -301,23 +310,6 @@ impl fmt::Display for JobFailure {
             Self::Reported(reason) => f.write_str(reason),
             Self::TimedOut => f.write_str("not completed in time"),
             Self::ProcessEnded => f.write_str("the process of the worker has ended"),
-        }
-    }
-}
-
-impl fmt::Display for JobsChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Pushed { job, value } => write!(f, "{job} pushed: {value}"),
-            Self::Claimed { claim, owner, jobs } => {
-                write!(f, "{} claimed by {owner}, requested at {}", jobs.len(), claim.0)
-            }
-            Self::Released { claim } => write!(f, "claim released, requested at {}", claim.0),
-            Self::Completed { job } => write!(f, "{job} completed"),
-            Self::Returned { job, failure } => write!(f, "{job} returned: {failure}"),
-            Self::Failed { job, failure, .. } => write!(f, "{job} failed: {failure}"),
-            Self::Retried { job } => write!(f, "{job} is tried again"),
-            Self::Removed { job } => write!(f, "{job} removed"),
         }
     }
 }

@@ -1,7 +1,5 @@
 //! Commands and changes of leases.
 
-use core::fmt;
-
 use serde::{Deserialize, Serialize};
 
 use crate::types::Name;
@@ -32,15 +30,6 @@ impl LeaseCommand {
         match self {
             Self::Open { value, .. } => value.len_u64(),
             Self::End(_) => 0,
-        }
-    }
-}
-
-impl fmt::Display for LeaseChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Opened { lease, value } => write!(f, "{lease} opened with {value}"),
-            Self::Ended { lease, value } => write!(f, "{lease} ended, was {value}"),
         }
     }
 }

@@ -1,7 +1,5 @@
 //! Commands and changes of locks.
 
-use core::fmt;
-
 use serde::{Deserialize, Serialize};
 
 use crate::types::{Bytes, Identity, Index};
@@ -28,19 +26,6 @@ impl LockCommand {
         match self {
             Self::Acquire { value, .. } => value.len_u64(),
             Self::Release { .. } => 0,
-        }
-    }
-}
-
-impl fmt::Display for LockChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Acquired { request, owner, value } => {
-                write!(f, "acquired by {owner} with {value}, requested at {request}")
-            }
-            Self::Released { request, owner, .. } => {
-                write!(f, "released by {owner}, requested at {request}")
-            }
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -162,20 +161,6 @@ impl Expiry {
             Self::Unchanged => before,
             Self::After(ticks) => Lifetime::Until(now.saturating_add(ticks)),
             Self::WithOwner(Some(owner)) => Lifetime::Owned(owner),
-        }
-    }
-}
-
-impl fmt::Display for EntryChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Insert(entry) => write!(f, "insert {entry}"),
-            Self::Update { old, new } => write!(f, "update {new}, was {}", old.value_bytes()),
-            Self::Remove(entry) => {
-                let (key, value) = entry.to_bytes();
-                write!(f, "remove {key}, was {value}")
-            }
-            Self::Clear => f.write_str("clear"),
         }
     }
 }

@@ -6,12 +6,13 @@
 //! - `collection_command.rs` is a command on a collection of any kind, and `transaction.rs` has several. `kind.rs`
 //!   lists the kinds, and `versions.rs` the format version that each operation needs.
 //! - `query.rs` and `range.rs` are reads. `answer.rs` and `refusal.rs` are results, and `change.rs` is what events
-//!   report.
+//!   report. `change_text.rs` shows it.
 //! - `span.rs` is a prefix, a range or one key, and `span_set.rs` finds the spans that contain a key.
 //! - `origin.rs` records the pusher of a job, and `ticket.rs` finds its result. `size.rs` counts bytes.
 
 pub(crate) mod answer;
 mod change;
+mod change_text;
 mod collection_command;
 mod command;
 mod emitter;
@@ -33,6 +34,7 @@ mod schedule;
 mod size;
 mod span;
 mod span_set;
+mod statement;
 mod store_error;
 mod ticket;
 mod transaction;
@@ -40,6 +42,7 @@ mod versions;
 
 pub(crate) use self::answer::AnswerData;
 pub(crate) use self::change::ChangeKind;
+pub(crate) use self::change_text::write_cbor;
 pub(crate) use self::collection_command::{CollectionCommand, Contents};
 pub(crate) use self::command::{Command, CommandError, Operation, ProcessCommand};
 pub(crate) use self::emitter::{EmitterChange, EmitterQuery, SubscriptionChange};
@@ -76,4 +79,7 @@ pub use self::remote_operation::{RemoteAnswer, RemoteOperation, RemoteOutcome, R
 pub use self::schedule::ScheduleFailure;
 pub use self::span::KeySpan;
 pub use self::span_set::SpanSet;
+pub(crate) use self::statement::{
+    ALL_SHAPES_FROM_VERSION, Recorded, Statement, shapes_for_version_8,
+};
 pub use self::store_error::StoreError;

@@ -1,7 +1,5 @@
 //! Commands, queries and changes of queues.
 
-use core::fmt;
-
 use serde::{Deserialize, Serialize};
 
 use crate::types::{Bytes, List, Malformed, Reader};
@@ -55,17 +53,5 @@ impl QueueCommand {
             2 => Self::Clear,
             _ => return Err(Malformed),
         })
-    }
-}
-
-impl fmt::Display for QueueChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Add { value } => write!(f, "add {value}"),
-            Self::Remove { value } => write!(f, "remove {value}"),
-            Self::NotEmpty => f.write_str("not empty"),
-            Self::Empty => f.write_str("empty"),
-            Self::Clear => f.write_str("clear"),
-        }
     }
 }

@@ -33,6 +33,11 @@ impl RecordCommand {
         }
     }
 
+    /// Returns the fields whose values it expects.
+    pub(crate) fn compared(&self) -> &[KeyValue] {
+        if let Self::UpdateIf { expected, .. } = self { expected } else { &[] }
+    }
+
     pub(super) fn size(&self) -> u64 {
         match self {
             Self::Set(field) => field.len_u64(),

@@ -45,13 +45,12 @@ pub enum Refusal {
     NotTransactional,
     /// The [`Schedule`](crate::Schedule) has reached its limit of 65,536 transactions.
     ScheduleFull,
-    /// The collection contains other types than the handle. A local read returns
-    /// [both](crate::ValueError::OtherShape). See
-    /// [Changing your types](crate::manual::changing_types).
+    /// The collection has recorded another codec than that of the handle, or other types. A local read returns
+    /// [both](crate::ValueError::OtherShape). See [Changing your types](crate::manual::changing_types).
     ///
     /// A scheduled transaction is checked when it is scheduled, and again when it runs. A custom codec is only
-    /// checked if it implements `Codec::shape`. The types are recorded until the collection is dropped. If a new
-    /// collection then gets the same name, calls that were made before the drop are not compared with its types.
+    /// checked if it implements `Codec::shape`. The types are recorded until the collection is dropped, or
+    /// [forgets](crate::Collection::forget_codec) them.
     OtherShape,
     /// This process did not respond for too long, and the group still removes what it has owned. Until
     /// this is complete, the process can own nothing else.
@@ -82,6 +81,9 @@ pub enum Refusal {
     },
     /// The user has 1,024 [requests](crate::Service#requests) in this queue. The same call succeeds once one has ended.
     TooManyRequests,
+    /// The keys of the collection have another type than those of the handle, which would not find them. See
+    /// [`Cbor`](crate::Cbor#keys).
+    OtherKeys,
 }
 
 impl fmt::Display for Refusal {
@@ -105,8 +107,10 @@ impl fmt::Display for Refusal {
             }
             Self::ScheduleFull => f.write_str("the schedule has too many transactions"),
             Self::OtherShape => f.write_str(
-                "the collection contains other types; use those that `hamok inspect` shows, and the \
-                 codec `Cbor` in Rust to share it with other languages or the command",
+                "the collection has another codec or other types; use those that `hamok inspect` shows",
+            ),
+            Self::OtherKeys => f.write_str(
+                "the keys of the collection have another type; use the one that `hamok inspect` shows",
             ),
             Self::ProcessEnded => f.write_str("the group removes what this process has owned"),
             Self::LeaseEnded => f.write_str("the lease has ended"),

@@ -433,8 +433,8 @@ mod tests {
             cases.iter().map(|(_, answer, _)| answer.clone()).collect();
         for (operation, answer, changes) in cases {
             assert!(operation.may_answer(&answer), "{operation}: {answer}");
-            let changed: Vec<String> =
-                operation.changes(&answer).iter().map(ToString::to_string).collect();
+            let text = |change| crate::commands::ChangeKind::Map(change).to_string();
+            let changed: Vec<String> = operation.changes(&answer).into_iter().map(text).collect();
             assert_eq!(changed.join("; "), changes, "{operation}: {answer}");
             for other in answers.iter().filter(|other| !operation.may_answer(other)) {
                 assert_ne!(answer, *other, "{operation}");

@@ -59,12 +59,3 @@ impl fmt::Display for ScheduleFailure {
         }
     }
 }
-
-impl fmt::Display for ScheduleChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Executed { key } => write!(f, "executed {key}"),
-            Self::Failed { key, failure } => write!(f, "{key} failed: {failure}"),
-        }
-    }
-}

@@ -58,6 +58,8 @@ pub(crate) enum ConditionKind {
     Exists(bool),
     /// The collection exists and is not empty.
     HasContents,
+    /// Like `Within`, for a number in CBOR.
+    WithinCbor { key: Bytes, limits: (i64, i64) },
 }
 
 impl TransactionCommand {
@@ -75,6 +77,33 @@ impl TransactionCommand {
         let conditions = self.conditions.iter().map(|it| (&it.name, Some(it.kind)));
         let commands = self.commands.iter();
         conditions.chain(commands.map(|(name, command)| (name, command.kind_in_transaction())))
+    }
+
+    /// Returns the collections whose keys or values it may use, with the expected kinds.
+    pub(crate) fn typed_collections(&self) -> impl Iterator<Item = (&Name, CollectionKind)> {
+        let conditions = self.conditions.iter().filter(|it| it.condition.has_key());
+        let commands = self.commands.iter().map(|(name, command)| (name, command.kind()));
+        conditions.map(|it| (&it.name, it.kind)).chain(commands)
+    }
+
+    /// Returns the fields of records whose values it may write, return or compare.
+    pub(crate) fn fields(&self) -> Vec<(&Name, &KeyValue)> {
+        let mut fields = Vec::new();
+        for NamedCondition { name, kind, condition } in &self.conditions {
+            if let ConditionKind::Contains(entry) | ConditionKind::ContainsEither { entry, .. } =
+                condition
+                && *kind == CollectionKind::Record
+            {
+                fields.push((name, entry));
+            }
+        }
+        for (name, command) in &self.commands {
+            if let CollectionCommand::Record(command) = command {
+                let used = command.written().iter().chain(command.compared());
+                fields.extend(used.map(|field| (name, field)));
+            }
+        }
+        fields
     }
 
     /// Returns whether a command schedules another transaction.
@@ -149,6 +178,7 @@ impl CollectionCommand {
             | Self::Import { .. }
             | Self::Drop(_)
             | Self::Clear(_)
+            | Self::ForgetShape(_)
             | Self::DropIfEmpty(_)
             | Self::Prefix(PrefixCommand::BuildIndex) => 1,
         };
@@ -168,7 +198,8 @@ impl CollectionCommand {
             Self::Jobs(
                 JobsCommand::Claim { .. }
                 | JobsCommand::Request { .. }
-                | JobsCommand::Forget { .. },
+                | JobsCommand::Forget { .. }
+                | JobsCommand::Decline { .. },
             ) => None,
             Self::Jobs(_) => Some(CollectionKind::Jobs),
             Self::Schedule(_) => Some(CollectionKind::Schedule),
@@ -182,6 +213,7 @@ impl CollectionCommand {
             | Self::Import { .. }
             | Self::Drop(_)
             | Self::Clear(_)
+            | Self::ForgetShape(_)
             | Self::DropIfEmpty(
                 CollectionKind::Lock | CollectionKind::Emitter | CollectionKind::RemoteMap,
             ) => None,
@@ -191,11 +223,18 @@ impl CollectionCommand {
 }
 
 impl ConditionKind {
+    fn has_key(&self) -> bool {
+        !matches!(self, Self::Held(_) | Self::Claimed(_) | Self::Exists(_) | Self::HasContents)
+    }
+
     fn size(&self) -> u64 {
         match self {
             Self::Contains(entry) => entry.len_u64(),
             Self::ContainsEither { entry, other_form } => entry.len_u64() + other_form.len_u64(),
-            Self::Lacks(key) | Self::HasKey(key) | Self::Within { key, .. } => key.len_u64(),
+            Self::Lacks(key)
+            | Self::HasKey(key)
+            | Self::Within { key, .. }
+            | Self::WithinCbor { key, .. } => key.len_u64(),
             Self::Held(_) | Self::Claimed(_) | Self::Exists(_) | Self::HasContents => 0,
         }
     }

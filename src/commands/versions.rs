@@ -35,7 +35,7 @@ impl Operation {
 }
 
 impl TransactionCommand {
-    fn first_version(&self) -> u8 {
+    pub(crate) fn first_version(&self) -> u8 {
         let conditions = self.conditions.iter().map(|it| it.condition.first_version());
         let commands = self.commands.iter().map(|(_, command)| command.first_version());
         conditions.chain(commands).fold(OLDEST_RUNNING_VERSION, u8::max)
@@ -43,7 +43,7 @@ impl TransactionCommand {
 }
 
 impl CollectionCommand {
-    fn first_version(&self) -> u8 {
+    pub(crate) fn first_version(&self) -> u8 {
         match self {
             Self::Map(command) | Self::ExpiringMap { command, .. } => command.first_version(),
             Self::Queue(command) => command.first_version(),
@@ -57,6 +57,7 @@ impl CollectionCommand {
             Self::Emitter { change, .. } => change.first_version(),
             Self::Create(contents) | Self::Import { contents, .. } => contents.first_version(),
             Self::Drop(_) | Self::DropIfEmpty(_) | Self::Clear(_) => OLDEST_RUNNING_VERSION,
+            Self::ForgetShape(_) => 9,
         }
     }
 }
@@ -158,6 +159,7 @@ impl JobsCommand {
             | Self::Answer { .. }
             | Self::Request { .. }
             | Self::Forget { .. } => OLDEST_RUNNING_VERSION,
+            Self::Decline { .. } => 9,
         }
     }
 }
@@ -218,6 +220,7 @@ impl ConditionKind {
             | Self::ContainsEither { .. }
             | Self::Exists(_)
             | Self::HasContents => OLDEST_RUNNING_VERSION,
+            Self::WithinCbor { .. } => 9,
         }
     }
 }

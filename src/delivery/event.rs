@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use crate::interface::Emission;
-use crate::types::{Bytes, Identity, Index, Name, Sequence};
+use crate::types::{Bytes, Identity, Index, Name, Sequence, Shape};
 use crate::wire::EventMessage;
 
 /// An event on its way from its publisher to a subscriber.
@@ -11,6 +11,8 @@ pub(crate) struct PublishedEvent {
     pub(crate) emitter: Name,
     pub(crate) event: Bytes,
     pub(crate) payload: Bytes,
+    /// That of the payload, if it is known.
+    pub(crate) shape: Option<Shape>,
     /// The last index that the publisher had applied when it looked up the subscribers.
     pub(crate) as_of: Index,
 }
@@ -29,18 +31,34 @@ impl PublishedEvent {
     }
 
     pub(crate) fn into_emission(self, from: Identity) -> Emission {
-        let Self { emitter, event, payload, .. } = self;
-        Emission { emitter, event, payload, from }
+        let Self { emitter, event, payload, shape, .. } = self;
+        Emission { emitter, event, payload, from, shape }
     }
 
     pub(super) fn into_publish(self, sequence: Sequence, lowest: Sequence) -> EventMessage {
-        let Self { emitter, event, payload, as_of } = self;
-        EventMessage::Publish { emitter, event, payload, sequence, lowest, as_of }
+        let Self { emitter, event, payload, shape, as_of } = self;
+        match shape {
+            Some(shape) => EventMessage::PublishWithShape {
+                emitter,
+                event,
+                payload,
+                sequence,
+                lowest,
+                as_of,
+                shape,
+            },
+            None => EventMessage::Publish { emitter, event, payload, sequence, lowest, as_of },
+        }
     }
 
     pub(super) fn into_notify(self, number: Sequence) -> EventMessage {
-        let Self { emitter, event, payload, as_of } = self;
-        EventMessage::Notify { emitter, event, payload, number, as_of }
+        let Self { emitter, event, payload, shape, as_of } = self;
+        match shape {
+            Some(shape) => {
+                EventMessage::NotifyWithShape { emitter, event, payload, number, as_of, shape }
+            }
+            None => EventMessage::Notify { emitter, event, payload, number, as_of },
+        }
     }
 }
 

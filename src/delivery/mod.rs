@@ -191,7 +191,7 @@ mod tests {
         }
 
         fn rejoin(&mut self) {
-            let PublishedEvent { emitter, event, payload, as_of } = event(0, 0);
+            let PublishedEvent { emitter, event, payload, as_of, .. } = event(0, 0);
             let number = Sequence::new(0);
             let message = EventMessage::Notify { emitter, event, payload, number, as_of };
             let from = Identity { peer: peer(OTHER), life: Life::FIRST };
@@ -220,6 +220,8 @@ mod tests {
                 }
                 EventMessage::Publish { .. }
                 | EventMessage::PublishReply { .. }
+                | EventMessage::PublishWithShape { .. }
+                | EventMessage::NotifyWithShape { .. }
                 | EventMessage::Notify { .. } => {}
             }
         }
@@ -273,6 +275,7 @@ mod tests {
             emitter: Name::new("e").expect("the name is short"),
             event: Bytes::default(),
             payload: number.to_be_bytes().as_slice().into(),
+            shape: None,
             as_of: Index::new(as_of),
         }
     }

@@ -5,7 +5,9 @@ use alloc::vec::Vec;
 use super::event::{PublishedEvent, WindowSize};
 use crate::config::Config;
 use crate::interface::Emission;
-use crate::types::{Configuration, Identity, Index, Life, Peer, Sequence, SortedMap, SortedSet};
+use crate::types::{
+    Configuration, Identity, Index, Life, Peer, Sequence, Shape, SortedMap, SortedSet,
+};
 use crate::wire::EventMessage;
 
 /// The state of this node as a receiver of events.
@@ -16,7 +18,11 @@ pub(crate) struct ReceiveWindows {
     /// Above the highest `as_of` of all removed windows.
     min_as_of: Index,
     delivered: u64,
+    /// Those of recent events.
+    shapes: [Option<Shape>; KEPT_SHAPES],
 }
+
+const KEPT_SHAPES: usize = 16;
 
 /// What was received from one life of a publisher.
 ///
@@ -74,7 +80,15 @@ impl ReceiveWindows {
             windows: SortedMap::new(),
             min_as_of: Index::ZERO,
             delivered: 0,
+            shapes: Default::default(),
         }
+    }
+
+    /// Returns an equal shape of an earlier event, with which handles have already compared their types.
+    fn shared(&mut self, shape: &Shape) -> Shape {
+        let known = &mut self.shapes[shape.digest() as usize / 4 % KEPT_SHAPES];
+        known.take_if(|known| known != shape);
+        known.get_or_insert_with(|| shape.clone()).clone()
     }
 
     /// Handles an event message of a member. Returns what to do, in order.
@@ -87,9 +101,19 @@ impl ReceiveWindows {
         is_subscribed: impl Fn(&PublishedEvent) -> bool,
         members: Members<'_>,
     ) -> Vec<Received> {
+        let shape = message.shape().map(|shape| self.shared(shape));
         match message {
-            EventMessage::Publish { emitter, event, payload, sequence, lowest, as_of } => {
-                let event = PublishedEvent { emitter, event, payload, as_of };
+            EventMessage::Publish { emitter, event, payload, sequence, lowest, as_of }
+            | EventMessage::PublishWithShape {
+                emitter,
+                event,
+                payload,
+                sequence,
+                lowest,
+                as_of,
+                ..
+            } => {
+                let event = PublishedEvent { emitter, event, payload, shape, as_of };
                 let numbers = (sequence, lowest);
                 let responses = self.on_publish(from, numbers, event, is_subscribed, members);
                 let mut received = Vec::new();
@@ -113,8 +137,9 @@ impl ReceiveWindows {
             EventMessage::PublishReply { sequence, delivered } => {
                 Vec::from([Received::Acknowledgement { sequence, delivered }])
             }
-            EventMessage::Notify { emitter, event, payload, number, as_of } => {
-                let event = PublishedEvent { emitter, event, payload, as_of };
+            EventMessage::Notify { emitter, event, payload, number, as_of }
+            | EventMessage::NotifyWithShape { emitter, event, payload, number, as_of, .. } => {
+                let event = PublishedEvent { emitter, event, payload, shape, as_of };
                 if !self.on_notify(from, number, as_of, members) {
                     Vec::new()
                 } else if is_subscribed(&event) {
@@ -334,7 +359,7 @@ mod tests {
     fn event(bytes: usize, as_of: u64) -> PublishedEvent {
         let (emitter, event) = (Name::new("e").expect("the name is short"), Bytes::default());
         let payload = vec![b'x'; bytes].into();
-        PublishedEvent { emitter, event, payload, as_of: Index::new(as_of) }
+        PublishedEvent { emitter, event, payload, shape: None, as_of: Index::new(as_of) }
     }
 
     /// The responses as text: `1` delivers event 1, `=1` repeats its acknowledgement, `-1`

@@ -18,7 +18,7 @@ impl PublishedEvent {
         let name = self.emitter.as_str().as_bytes();
         let length = u8::try_from(name.len()).expect("a name has at most 255 bytes");
         let event = [&[length], name, &self.event].concat().into();
-        Self { emitter: RELAYS, event, payload: self.payload.clone(), as_of: self.as_of }
+        Self { emitter: RELAYS, event, ..self.clone() }
     }
 }
 

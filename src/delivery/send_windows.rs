@@ -342,7 +342,7 @@ mod tests {
     fn event(bytes: usize) -> PublishedEvent {
         let (event, payload) = (Bytes::default(), Bytes::from(alloc::vec![b'x'; bytes]));
         let emitter = Name::new("e").expect("the name is short");
-        PublishedEvent { emitter, event, payload, as_of: Index::new(7) }
+        PublishedEvent { emitter, event, payload, shape: None, as_of: Index::new(7) }
     }
 
     fn windows(events: u64, bytes: u64) -> SendWindows<&'static str> {
@@ -359,7 +359,10 @@ mod tests {
             EventMessage::Publish { sequence, lowest, .. } => {
                 alloc::format!("{}:{sequence}/{lowest}", to.id)
             }
-            EventMessage::PublishReply { .. } | EventMessage::Notify { .. } => {
+            EventMessage::PublishReply { .. }
+            | EventMessage::Notify { .. }
+            | EventMessage::PublishWithShape { .. }
+            | EventMessage::NotifyWithShape { .. } => {
                 panic!("unexpected message {message}")
             }
         });

@@ -7,24 +7,20 @@ use alloc::vec::Vec;
 use super::catalog::{Catalog, Description, Printer};
 use super::job_outcome::JobOutcome;
 use crate::collections::Call;
-use crate::collections::untyped::decoding::Type;
 use crate::collections::update::Subject;
 use crate::commands::{
     Answer, AnswerData, Command, EmitterQuery, MapQuery, Operation, Query, QueueQuery, RangeQuery,
     RecordQuery, RemoteQuery, Window,
 };
-use crate::interface::{
-    AdminRequest, ExpectedTypes, NodeRequest, RemoteRead, Request, RequestKind,
-};
+use crate::interface::{AdminRequest, NodeRequest, RemoteRead, Request, RequestKind};
 use crate::log::{Entry, Payload};
-use crate::types::{Name, Shape, ShownTypes};
+use crate::types::{KnownShapes, Name, Shape};
 
 /// A call without the type of its result.
 #[derive(Clone, Debug)]
 pub struct UntypedCall {
     /// `None` if a key or value could not be encoded.
     pub(super) request: Option<Request>,
-    shown: ShownTypes,
     /// If so, the request is the read of the updated keys.
     is_update: bool,
 }
@@ -33,7 +29,7 @@ impl UntypedCall {
     /// Copies a call.
     #[must_use]
     pub fn of<R>(call: &Call<R>) -> Self {
-        Self { request: call.request.clone().ok(), shown: call.shown, is_update: false }
+        Self { request: call.request.clone().ok(), is_update: false }
     }
 
     /// Returns the call that stands for an update.
@@ -56,20 +52,10 @@ impl UntypedCall {
 
     /// Returns the shapes that the call expects of its collections.
     #[must_use]
-    pub fn shapes(&self) -> Vec<(&str, Shape)> {
-        let mut shapes = Vec::new();
-        match self.request.as_ref().map(|request| &request.types) {
-            Some(ExpectedTypes::OfHandle(Some(types))) => {
-                shapes.extend(self.collection().zip((types.shape)()));
-            }
-            Some(ExpectedTypes::OfCollections(used)) => {
-                for (name, types) in &used.handles {
-                    shapes.extend(Some(name.as_str()).zip((types.shape)()));
-                }
-            }
-            Some(ExpectedTypes::OfHandle(None) | ExpectedTypes::Stated(_)) | None => {}
-        }
-        shapes
+    pub fn shapes(&self) -> Vec<(String, Shape)> {
+        let Some(request) = &self.request else { return Vec::new() };
+        let shapes = request.types.shapes(request.kind.collection(), &mut KnownShapes::default());
+        shapes.into_iter().map(|(name, shape)| (name.as_str().into(), shape)).collect()
     }
 
     /// Returns the name of its collection. A transaction has none.
@@ -96,38 +82,17 @@ impl UntypedCall {
 impl Catalog {
     /// Adds the types that a call uses.
     pub fn add_call(&mut self, call: &UntypedCall) {
-        for (name, shape) in call.shapes() {
-            self.add_shape(name, &shape);
-        }
-
-        if let Some(ExpectedTypes::OfCollections(used)) = call.request.as_ref().map(|it| &it.types)
+        // The shape of a subscription is that of its metadata.
+        if call
+            .request
+            .as_ref()
+            .is_some_and(|it| matches!(*it.kind, RequestKind::Subscription { .. }))
         {
-            for part in &used.shown {
-                let field = part.field.as_deref().map(String::from_utf8_lossy);
-                self.add_shown(part.name.as_str(), part.types, &field.unwrap_or_default());
-            }
+            return;
         }
-
-        let Some(name) = call.collection() else { return };
-        let mut field = String::new();
-        if let ShownTypes::Field(_) = call.shown {
-            field = self.call(call, None).keys.remove(0).text;
+        for (name, shape) in call.shapes() {
+            self.add_shape(&name, &shape);
         }
-        self.add_shown(name, call.shown, field.trim_matches('"'));
-    }
-
-    fn add_shown(&mut self, name: &str, shown: ShownTypes, field: &str) {
-        let Some(shape) = shown.shape() else { return };
-        let fields = match (shown, Type::of(shape.as_str())) {
-            (ShownTypes::Struct(_), Type::Compound(_, fields)) => fields,
-            (ShownTypes::Field(_), of_field) => [(field.into(), of_field)].into(),
-            (ShownTypes::Result(_), result) => return self.types_mut(name).result = result,
-            _ => return self.add_shape(name, &shape),
-        };
-
-        let known = &mut self.types_mut(name).fields;
-        known.retain(|(name, _)| fields.iter().all(|(new, _)| new != name));
-        known.extend(fields);
     }
 
     /// Describes a call, and its result if it has one.
@@ -168,13 +133,8 @@ impl Catalog {
     #[must_use]
     pub fn entry(&self, entry: &Entry) -> Option<Description> {
         let Payload::Command(bytes) = &entry.payload else { return None };
-        let (Command::Execute { operation, .. }
-        | Command::ExecuteWithBound { operation, .. }
-        | Command::ExecuteWithShapes { operation, .. }) = Command::decode(bytes, u8::MAX).ok()?
-        else {
-            return None;
-        };
-        self.operation(&operation, None)
+        let command = Command::decode(bytes, u8::MAX).ok()?;
+        self.operation(command.execution()?.1, None)
     }
 
     fn operation(&self, operation: &Operation, answer: Option<&AnswerData>) -> Option<Description> {

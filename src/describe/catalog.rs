@@ -17,10 +17,10 @@ pub struct Catalog {
 pub(super) struct Types {
     key: Type,
     value: Type,
-    /// Those of a record.
-    pub(super) fields: Vec<(String, Type)>,
+    /// Those of the fields of a record, by the names of their parts.
+    fields: SortedMap<String, Type>,
     /// That of the results of jobs.
-    pub(super) result: Type,
+    result: Type,
 }
 
 /// A call, a change or a read as text.
@@ -100,14 +100,24 @@ pub(super) struct Printer<'a> {
 impl Catalog {
     /// Sets the types of a collection.
     pub fn add_shape(&mut self, collection: &str, shape: &Shape) {
-        let (key, value) = Type::of_contents(shape.as_str());
         let types = self.types_mut(collection);
-        types.key = key;
-        types.value = value;
-        types.fields.clear();
+        if !shape.main().is_empty() {
+            (types.key, types.value) = Type::of_contents(shape.main());
+        }
+        if shape.is_cbor() {
+            types.result = Type::of(Shape::CBOR);
+        }
+
+        for (name, text) in shape.parts() {
+            if name == Shape::RESULT {
+                types.result = Type::of(text);
+            } else {
+                types.fields.insert(name.into(), Type::of(text));
+            }
+        }
     }
 
-    pub(super) fn types_mut(&mut self, collection: &str) -> &mut Types {
+    fn types_mut(&mut self, collection: &str) -> &mut Types {
         self.collections.entry(collection.into()).or_default()
     }
 
@@ -115,7 +125,7 @@ impl Catalog {
         static UNKNOWN: Types = Types {
             key: Type::Unknown,
             value: Type::Unknown,
-            fields: Vec::new(),
+            fields: SortedMap::new(),
             result: Type::Unknown,
         };
         Printer {
@@ -189,8 +199,8 @@ impl Printer<'_> {
     }
 
     pub(super) fn value_of(&self, entry: &KeyValue) -> String {
-        match self.types.fields.iter().find(|(name, _)| name.as_bytes() == entry.key()) {
-            Some((_, field)) => show(field, entry.value()),
+        match self.types.fields.get(&Shape::name_of_field(entry.key())) {
+            Some(field) => show(field, entry.value()),
             None => self.value(entry.value()),
         }
     }

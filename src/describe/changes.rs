@@ -53,7 +53,9 @@ impl LocalRead {
 impl Catalog {
     /// Adds the types that the collection of a change has, and returns them.
     pub fn add_change<'a>(&mut self, change: &'a Change) -> Option<&'a Shape> {
-        change.shape.as_ref().inspect(|shape| self.add_shape(change.collection(), shape))
+        // The shape of an emitter is that of its metadata.
+        let shape = change.shape.as_ref().filter(|_| change.kind() != CollectionKind::Emitter);
+        shape.inspect(|shape| self.add_shape(change.collection(), shape))
     }
 
     /// Describes a change.
@@ -212,7 +214,7 @@ impl Printer<'_> {
                 }
                 return format!("{} {state}", shown.join(", "));
             }
-            JobsChange::Released { .. } => return change.to_string(),
+            JobsChange::Released { .. } => return ChangeKind::Jobs(change.clone()).to_string(),
             JobsChange::Completed { job } | JobsChange::Removed { job } => {
                 Edit::Remove(self.job(*job))
             }
@@ -225,7 +227,7 @@ impl Printer<'_> {
             }
         };
         self.edits.push(edit);
-        change.to_string()
+        ChangeKind::Jobs(change.clone()).to_string()
     }
 }
 

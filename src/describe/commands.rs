@@ -94,7 +94,7 @@ impl Catalog {
             }
             ConditionKind::Lacks(key) => format!("lacks({})", printer.key(key)),
             ConditionKind::HasKey(key) => format!("has_key({})", printer.key(key)),
-            ConditionKind::Within { key, limits } => {
+            ConditionKind::Within { key, limits } | ConditionKind::WithinCbor { key, limits } => {
                 format!("is_within({}, {})", printer.key(key), range(*limits))
             }
             ConditionKind::Held(request) => format!("is_held_by(request {request})"),
@@ -195,6 +195,7 @@ impl Printer<'_> {
             C::Queue(QueueCommand::Pop(1)) => "pop()".into(),
             C::Queue(QueueCommand::Pop(count)) => format!("pop_many({count})"),
             C::Queue(QueueCommand::Clear) | C::Clear(_) => "clear()".into(),
+            C::ForgetShape(_) => "forget_codec()".into(),
             C::Record(command) => self.record(command),
             C::Emitter { change, .. } => self.subscription(change),
             C::RemoteMap(RemoteCommand::Run { operation, .. }) => self.remote(operation),
@@ -324,6 +325,9 @@ impl Printer<'_> {
             JobsCommand::Complete(receipt) => format!("complete({})", self.job(receipt.job)),
             JobsCommand::Retry { receipt, delay, reason } => {
                 format!("retry({}, {delay} ticks, {reason:?})", self.job(receipt.job))
+            }
+            JobsCommand::Decline { receipt, reason } => {
+                format!("decline({}, {reason:?})", self.job(receipt.job))
             }
             JobsCommand::Extend { receipt, ticks } => {
                 format!("extend({}, {ticks} ticks)", self.job(receipt.job))

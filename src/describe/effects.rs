@@ -152,7 +152,7 @@ fn name_of(required: &NamedCondition) -> String {
         ConditionKind::Contains(_) | ConditionKind::ContainsEither { .. } => "has",
         ConditionKind::Lacks(_) => "lacks",
         ConditionKind::HasKey(_) => "has_key",
-        ConditionKind::Within { .. } => "is_within",
+        ConditionKind::Within { .. } | ConditionKind::WithinCbor { .. } => "is_within",
         ConditionKind::Held(_) => "is_held_by",
         ConditionKind::Claimed(_) => "is_valid",
         ConditionKind::Exists(true) => "exists",
@@ -189,6 +189,7 @@ fn of_command(command: &CollectionCommand, answer: &AnswerData) -> Option<Attemp
         | C::Create(_)
         | C::Import { .. }
         | C::Clear(_)
+        | C::ForgetShape(_)
         | C::Drop(_)
         | C::DropIfEmpty(_) => None,
     }
@@ -248,6 +249,7 @@ fn of_jobs(command: &JobsCommand, answer: &AnswerData) -> Option<Attempt> {
             needs_item("complete", answer, ENDED)
         }
         JobsCommand::Retry { .. } => needs_item("retry", answer, ENDED),
+        JobsCommand::Decline { .. } => needs_item("decline", answer, ENDED),
         JobsCommand::Extend { .. } => needs_item("extend", answer, ENDED),
         JobsCommand::Remove(_) => needs_item("remove", answer, "the job does not exist"),
         JobsCommand::RetryFailed(_) => needs_item("retry_failed", answer, "the job has not failed"),

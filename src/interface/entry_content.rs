@@ -61,6 +61,7 @@ impl Entry {
         match Command::decode(bytes, u8::MAX).ok()? {
             Command::Execute { session, sequence, answered_below, .. }
             | Command::ExecuteWithBound { session, sequence, answered_below, .. }
+            | Command::ExecuteAsRecorded { session, sequence, answered_below, .. }
             | Command::ExecuteWithShapes { session, sequence, answered_below, .. } => {
                 Some(EntryContent::Call { session, sequence, answered_below })
             }

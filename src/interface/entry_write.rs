@@ -19,19 +19,15 @@ impl Entry {
     #[must_use]
     pub fn write(&self, reserved: &str) -> Option<EntryWrite> {
         let Payload::Command(bytes) = &self.payload else { return None };
-        let (Command::Execute { operation, .. }
-        | Command::ExecuteWithBound { operation, .. }
-        | Command::ExecuteWithShapes { operation, .. }) = Command::decode(bytes, u8::MAX).ok()?
-        else {
-            return None;
-        };
+        let command = Command::decode(bytes, u8::MAX).ok()?;
+        let (_, operation) = command.execution()?;
 
         let changes_data = match operation {
             Operation::Collection { name, command } if name.as_str() == reserved => {
                 let CollectionCommand::Map(MapCommand::Set(entries)) = command else { return None };
                 return Some(EntryWrite::Reserved(entries.first()?.key_bytes()));
             }
-            Operation::Collection { name, command } => is_lasting(name.as_str(), &command),
+            Operation::Collection { name, command } => is_lasting(name.as_str(), command),
             Operation::Transaction(transaction) => transaction
                 .commands
                 .iter()
@@ -69,6 +65,7 @@ fn is_lasting(name: &str, command: &CollectionCommand) -> bool {
         | CollectionCommand::Schedule(_)
         | CollectionCommand::DropIfEmpty(_)
         | CollectionCommand::Prefix(_)
+        | CollectionCommand::ForgetShape(_)
         | CollectionCommand::Clear(_) => false,
     };
 

@@ -10,7 +10,7 @@ use super::diagnostic::Diagnostic;
 use crate::commands::{Change, RemoteRefusal};
 use crate::types::{
     Bytes, Configuration, EntryId, GroupId, GroupVersion, Identity, Incarnation, Index, Life, Name,
-    NodeId, Peer, Term, WriteId,
+    NodeId, Peer, Shape, Term, WriteId,
 };
 use crate::wire::JoinRefusal;
 
@@ -270,6 +270,9 @@ pub struct Emission {
     pub(crate) event: Bytes,
     pub(crate) payload: Bytes,
     pub(crate) from: Identity,
+    /// That of the payload, if it is known.
+    #[serde(skip)]
+    pub(crate) shape: Option<Shape>,
 }
 
 /// The role of a node in its term (Raft §5.1).

@@ -20,7 +20,7 @@ impl fmt::Display for Role {
 
 impl fmt::Display for Emission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { emitter, event, payload, from } = self;
+        let Self { emitter, event, payload, from, .. } = self;
         write!(f, "emitter {emitter:?}: {event} {payload} from {from}")
     }
 }

@@ -39,11 +39,11 @@ macro_rules! kinds {
         /// The kind of a [`Problem`]. This is the list from which a server's log, its metrics and
         /// `hamok status` come. [The manual](crate::manual::troubleshooting#problems) has the remedies.
         ///
-        /// The core node detects `OutOfService`, `Removed`, `SnapshotTooLarge`, `SlowNetwork`, `MessageTooLarge` and `StoreFailing`. It also
+        /// The core node detects `OutOfService`, `Removed`, `SnapshotTooLarge`, `SlowNetwork`, `MessageTooLarge`, `StoreFailing` and `UndecodableJobs`. It also
         /// detects `Waiting` if a majority of the voters does not reply, and `SecondGroup` if that group sends
         /// to it, and `DiskSlow` if its writes are not confirmed. A server detects the rest. A node stops reporting a problem when it has passed.
         ///
-        /// [`Status::problem`](crate::operating::Status::problem) only has the kinds up to `MessageTooLarge`, `DiskSlow`, `StoreFailing`, `SlowSteps`, `OutOfService`, and
+        /// [`Status::problem`](crate::operating::Status::problem) only has the kinds up to `MessageTooLarge`, `DiskSlow`, `StoreFailing`, `SlowSteps`, `OutOfService`, `UndecodableJobs`, and
         /// in a lobby those from `WrongVersion` to `LobbyEnded`. The handle of a server or a client adds `ResultsFull` while
         /// its own calls or workers wait for room, and `UpdateConflicts`.
         ///
@@ -202,6 +202,8 @@ kinds! {
     /// An [update](crate::manual::rules) of this process keeps losing its conflicts, and pauses between its attempts. The text names
     /// its collection, the cause and the remedy.
     UpdateConflicts: "update_conflicts", Warning;
+    /// Jobs wait for a worker that can decode them. Those that have got them could not.
+    UndecodableJobs: "undecodable_jobs", Warning;
 }
 
 impl ProblemKind {

@@ -10,8 +10,8 @@ use crate::commands::{
     CollectionKind, Operation, PopBound, Query, RemoteQuery, SubscriptionChange,
 };
 use crate::types::{
-    Bytes, HandleTypes, KeyValue, MemberChange, Name, NodeId, RequestId, Sequence, SessionId,
-    Shape, ShownTypes, Ticks,
+    Bytes, HandleTypes, KeyValue, KnownShapes, List, MemberChange, Name, NodeId, RequestId,
+    Sequence, SessionId, Shape, Ticks,
 };
 
 /// A request to a node. Created from a [`Call`](crate::Call).
@@ -45,7 +45,7 @@ pub(crate) enum ExpectedTypes {
     OfHandle(Option<HandleTypes>),
     /// Those of a transaction, or of a record.
     OfCollections(Box<UsedTypes>),
-    /// Those that a client has stated.
+    /// Those that a client has stated, or those of one field of a record.
     Stated(Arc<[(Name, Shape)]>),
 }
 
@@ -54,16 +54,8 @@ pub(crate) enum ExpectedTypes {
 pub(crate) struct UsedTypes {
     pub(crate) handles: Vec<(Name, HandleTypes)>,
     pub(crate) compared: Vec<ComparedValue>,
-    pub(crate) shown: Vec<ShownPart>,
-}
-
-/// The types of a condition or a call within a transaction, for the simulator's reports.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct ShownPart {
-    pub(crate) name: Name,
-    pub(crate) types: ShownTypes,
-    /// The name of the field, for [`ShownTypes::Field`].
-    pub(crate) field: Option<Bytes>,
+    /// The shapes that depend on the name of a field.
+    pub(crate) stated: Vec<(Name, Shape)>,
 }
 
 /// An entry that a request expects in a collection, and the type of its value.
@@ -75,15 +67,62 @@ pub(crate) struct ComparedValue {
     pub(crate) types: HandleTypes,
 }
 
+impl ExpectedTypes {
+    /// Returns the shapes of a request. `collection` is the one of its handle.
+    pub(crate) fn shapes(
+        &self,
+        collection: Option<&Name>,
+        known: &mut KnownShapes,
+    ) -> List<(Name, Shape)> {
+        match self {
+            Self::OfHandle(types) => {
+                let shape = types.and_then(|types| known.of(types));
+                collection.cloned().zip(shape).into_iter().collect()
+            }
+            Self::OfCollections(used) => used.shapes(known).into_iter().collect(),
+            Self::Stated(shapes) => shapes.iter().cloned().collect(),
+        }
+    }
+
+    /// Returns the shape of a request that uses one collection.
+    pub(crate) fn only_shape(&self, known: &mut KnownShapes) -> Option<Shape> {
+        match self {
+            Self::OfHandle(types) => known.of((*types)?),
+            Self::OfCollections(_) => None,
+            Self::Stated(shapes) => shapes.first().map(|(_, shape)| shape.clone()),
+        }
+    }
+}
+
 impl UsedTypes {
-    /// Adds the types of a part, if it has any. `entry` is the one that it writes or expects.
-    pub(crate) fn show(&mut self, name: &Name, types: ShownTypes, entry: Option<&KeyValue>) {
-        let field = match types {
-            ShownTypes::None => return,
-            ShownTypes::Field(_) => entry.map(|entry| entry.key().into()),
-            ShownTypes::Contents(_) | ShownTypes::Struct(_) | ShownTypes::Result(_) => None,
-        };
-        self.shown.push(ShownPart { name: name.clone(), types, field });
+    /// Adds the types of a part that uses the collection `name`.
+    pub(crate) fn add(&mut self, name: &Name, types: ExpectedTypes) {
+        match types {
+            ExpectedTypes::OfHandle(types) => {
+                self.handles.extend(types.map(|it| (name.clone(), it)))
+            }
+            ExpectedTypes::OfCollections(types) => self.append(*types),
+            ExpectedTypes::Stated(shapes) => self.stated.extend_from_slice(&shapes),
+        }
+    }
+
+    pub(crate) fn append(&mut self, other: Self) {
+        self.handles.extend(other.handles);
+        self.compared.extend(other.compared);
+        self.stated.extend(other.stated);
+    }
+
+    /// Returns each of its shapes once.
+    pub(crate) fn shapes(&self, known: &mut KnownShapes) -> Vec<(Name, Shape)> {
+        let of_handles =
+            self.handles.iter().filter_map(|(name, types)| Some((name.clone(), known.of(*types)?)));
+        let mut shapes = Vec::new();
+        for shape in of_handles.chain(self.stated.iter().cloned()) {
+            if !shapes.contains(&shape) {
+                shapes.push(shape);
+            }
+        }
+        shapes
     }
 }
 
@@ -117,7 +156,7 @@ pub(crate) enum RequestKind {
 }
 
 impl RequestKind {
-    /// Returns the collection whose contents the answer may have. For a transaction, it is that of the last command.
+    /// Returns the collection whose contents the request or its answer may have. For a transaction, it is that of the last command.
     #[inline]
     pub(crate) fn collection(&self) -> Option<&Name> {
         match self {
@@ -127,10 +166,11 @@ impl RequestKind {
             }
             Self::Read(query) => query.collection(),
             Self::RemoteRead(read) => Some(&read.map),
+            Self::Subscription { emitter, .. } | Self::Publish(Publish { emitter, .. }) => {
+                Some(emitter)
+            }
             Self::Command { .. }
-            | Self::Subscription { .. }
             | Self::Ready(_)
-            | Self::Publish(_)
             | Self::NodeRequest(_)
             | Self::AdminRequest(_) => None,
         }

@@ -27,9 +27,8 @@ impl Node {
 
     /// Returns a view of a record in the state that this node has applied.
     #[must_use]
-    pub fn record<T>(&self, record: &Record<T>) -> RecordView<'_, T> {
-        RecordView::new(record, self.0.directory().get(record.name()))
-            .within(self.0.visible(record.name()))
+    pub fn record<T, C>(&self, record: &Record<T, C>) -> RecordView<'_, T, C> {
+        RecordView::new(self.0.directory().get(record.name())).within(self.0.visible(record.name()))
     }
 
     /// Returns a view of an emitter's subscriptions in the state that this node has applied.

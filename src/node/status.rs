@@ -60,7 +60,8 @@ impl Engine {
             problem: raft
                 .problem()
                 .or_else(|| self.pending.switch_problem(raft, self.now))
-                .or_else(|| self.store_problem()),
+                .or_else(|| self.store_problem())
+                .or_else(|| raft.leader().and_then(|_| self.machine.state().problem_of_jobs())),
         }
     }
 

@@ -91,9 +91,13 @@ impl Engine {
     }
 
     fn on_remote_result(&mut self, call: RemoteCallId, result: RemoteResult) {
-        if let Some(result) =
-            self.pending.on_remote_result(call, result, self.raft.group(), self.now)
-        {
+        if let Some(result) = self.pending.on_remote_result(
+            call,
+            result,
+            self.raft.group(),
+            self.machine.state(),
+            self.now,
+        ) {
             let state = self.machine.state();
             self.execution.on_result(call, result, &mut self.raft, state, self.now);
         }

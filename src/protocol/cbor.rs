@@ -169,6 +169,32 @@ impl<'a> Items<'a> {
         Ok(Lenient::take(self)?.0)
     }
 
+    /// Reads what [`put_split_shape`] has written.
+    pub(super) fn split_shape(&mut self, fields: &mut Fields) -> Result<Option<Shape>, Malformed> {
+        fields.count()?;
+        let main = match self.rest.strip_prefix(&[NULL]) {
+            Some(rest) => {
+                self.rest = rest;
+                None
+            }
+            None => Some(self.string(TEXT)?),
+        };
+        let has_parts = self.rest.first().is_some_and(|head| head & 0xe0 == TEXT);
+        let parts =
+            if has_parts && fields.count().is_ok() { Some(self.string(TEXT)?) } else { None };
+        if main.is_none() && parts.is_none() {
+            return Ok(None);
+        }
+
+        let (main, parts) = (main.unwrap_or_default(), parts.unwrap_or_default());
+        let is_equal =
+            |last: &Shape| last.main().as_bytes() == main && last.rest().as_bytes() == parts;
+        if !self.shape.as_ref().is_some_and(is_equal) {
+            self.shape = Some(Shape::new([utf8(main)?, utf8(parts)?].concat()));
+        }
+        Ok(self.shape.clone())
+    }
+
     pub(super) fn end_array(&mut self, fields: Fields) -> Result<(), Malformed> {
         (0..fields.0).try_for_each(|_| self.decode::<IgnoredAny>().map(drop))?;
         self.step_out();
@@ -232,6 +258,27 @@ macro_rules! take_field {
 
 pub(super) fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     put_string(BYTES, bytes, out);
+}
+
+/// Returns the parts of a shape, if it has any.
+pub(super) fn parts_of(shape: Option<&Shape>) -> Option<&str> {
+    shape.filter(|shape| shape.has_parts()).map(Shape::rest)
+}
+
+/// Returns the main text of a shape, if it has one.
+pub(super) fn main_of(shape: Option<&Shape>) -> Option<&str> {
+    shape.map(Shape::main).filter(|main| !main.is_empty())
+}
+
+/// Writes the main text of a shape or `null`, and then its parts if it has any.
+pub(super) fn put_split_shape(shape: Option<&Shape>, out: &mut Vec<u8>) {
+    match main_of(shape) {
+        Some(main) => put_string(TEXT, main.as_bytes(), out),
+        None => out.push(NULL),
+    }
+    if let Some(parts) = parts_of(shape) {
+        put_string(TEXT, parts.as_bytes(), out);
+    }
 }
 
 /// Implements [`Wire`] for structs. A last field with `?` is an `Option` that older versions lack. `None` is not sent.

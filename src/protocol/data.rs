@@ -6,7 +6,9 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::cbor::{Items, Via, Wire, begin_array, begin_variant, put_bytes};
+use super::cbor::{
+    Items, Via, Wire, begin_array, begin_variant, parts_of, put_bytes, put_split_shape,
+};
 use super::details::Detail;
 use crate::collections::jobs::details::JobDetail;
 use crate::collections::jobs::held::{HeldClaim, HeldJob};
@@ -69,8 +71,7 @@ structs! {
     RangeQuery { range, window }
     RemoteRead { map, query, ordered }
     Publish { emitter, event, payload, answered }
-    Change { index, name, kind, shape }
-    Emission { emitter, event, payload, from }
+    Emission { emitter, event, payload, from, ?shape }
     HeldRequest { request, value, granted_at }
     HeldClaim { claim, jobs }
     HeldJob { id, value, attempts, deadline, ?origin }
@@ -84,7 +85,7 @@ enums! {
     CollectionCommand {
         Map(command), ExpiringMap { expiry, command }, Prefix(command), Queue(command), Record(command),
         RemoteMap(command), Lock { command; owner }, Jobs(command), Schedule(command), Lease(command),
-        Create(contents), Import { contents, events }, Drop(kind), DropIfEmpty(kind), Clear(kind);
+        Create(contents), Import { contents, events }, Drop(kind), DropIfEmpty(kind), Clear(kind), ForgetShape(kind);
         except Self::Emitter { .. }
     }
     Contents { Map(entries), ExpiringMap(entries), Queue(values), Record(fields) }
@@ -108,7 +109,7 @@ enums! {
         Push { value, options }, Claim { limit, ticks, waits; owner }, Release(claim), Complete(receipt),
         Retry { receipt, delay, reason }, Extend { receipt, ticks }, Remove(job), RetryFailed(job),
         Ask { value, options; pusher }, Answer { receipt, result },
-        Request { value, options, deadline; pusher }, Forget { ticket; pusher };
+        Request { value, options, deadline; pusher }, Forget { ticket; pusher }, Decline { receipt, reason };
         except Self::PushAs { .. }
     }
     ScheduleCommand { Set { key, expiry, period, transaction as Scheduled }, Cancel(key) }
@@ -116,7 +117,7 @@ enums! {
     ProcessCommand { End, RemoveEntries }
     ConditionKind {
         Contains(entry), ContainsEither { entry, other_form }, Lacks(key), HasKey(key), Within { key, limits },
-        Held(request), Claimed(receipt), Exists(exists), HasContents
+        Held(request), Claimed(receipt), Exists(exists), HasContents, WithinCbor { key, limits }
     }
 }
 
@@ -157,7 +158,7 @@ enums! {
         OutsideWindow { window }, WrongKind { actual }, NotAMember, RemoteQueueFull { operations },
         OperationsQueued { operations }, LockHeld, OtherPermits { actual }, NotTransactional, ScheduleFull,
         OtherShape, ProcessEnded, LeaseEnded, TooManyLeases, LeasesOpen, NoIndex, StateFull { limit }, ReservedName,
-        ResultsFull { limit }, TooManyRequests
+        ResultsFull { limit }, TooManyRequests, OtherKeys
     }
     NotExecuted {
         NoGroup, NoLeader, TimedOut, Busy, Halted, Closed, Stopped, TooManyItems { count, limit },
@@ -200,11 +201,34 @@ enums! {
 enums! {
     Detail {
         Begin, Continued, Emptied(kind), Job(id, job), Claim(claim, owner, jobs), Request(request, owner),
-        Scheduled(key, exists), LeaseEnded(lease), Subscription(event, subscriber, metadata),
+        Scheduled { key, exists, ?shape }, LeaseEnded(lease), Subscription(event, subscriber, metadata),
         Progress(executed, queued), Expires(key, deadline), Owned(key, process)
     }
     Pusher { Unknown, Trusted { user }, Limited { user } }
     JobState { Ready, Delayed, Blocked, Claimed(claim), Failed(failure) }
+}
+
+// Clients of 0.1.6 compare the whole text of a shape. So its parts are a further element, which they ignore.
+impl Wire for Change {
+    fn put(&self, out: &mut Vec<u8>) {
+        let parts = parts_of(self.shape.as_ref());
+        begin_array(4 + usize::from(parts.is_some()), out);
+        self.index.put(out);
+        self.name.put(out);
+        self.kind.put(out);
+        put_split_shape(self.shape.as_ref(), out);
+    }
+
+    fn take(items: &mut Items<'_>) -> Result<Self, Malformed> {
+        let mut fields = items.begin_array()?;
+        let change = Self {
+            index: take_field!(items, fields, index),
+            name: take_field!(items, fields, name),
+            kind: take_field!(items, fields, kind),
+            shape: items.split_shape(&mut fields)?,
+        };
+        items.end_array(fields).map(|()| change)
+    }
 }
 
 impl Via<Bytes> for Scheduled {

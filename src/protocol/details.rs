@@ -8,7 +8,7 @@ use crate::collections::lease::state::lease_of;
 use crate::collections::lock::state::request_of;
 use crate::commands::{CollectionKind, JobClaim, JobId};
 use crate::tables::CollectionRef;
-use crate::types::{Bytes, Identity, Index, KeyValue, Lease, Lifetime, Peer};
+use crate::types::{Bytes, Identity, Index, KeyValue, Lease, Lifetime, Peer, Shape};
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Detail {
@@ -18,7 +18,7 @@ pub(crate) enum Detail {
     Job(JobId, Option<Box<JobDetail>>),
     Claim(JobClaim, Option<Identity>, Vec<JobId>),
     Request(Index, Option<Identity>),
-    Scheduled(Bytes, bool),
+    Scheduled { key: Bytes, exists: bool, shape: Option<Shape> },
     LeaseEnded(Lease),
     Subscription(Bytes, Peer, Bytes),
     Progress(Index, u64),
@@ -57,7 +57,10 @@ impl Detail {
                 Some(Self::Job(id, job.map(Box::new)))
             }
             CollectionKind::Lock => Some(Self::Request(request_of(key)?, process)),
-            CollectionKind::Schedule => Some(Self::Scheduled(key.into(), lifetime.is_some())),
+            CollectionKind::Schedule => {
+                let shape = collection.shape().cloned();
+                Some(Self::Scheduled { key: key.into(), exists: lifetime.is_some(), shape })
+            }
             // An ended lease has a deadline, until the group has removed what it owned.
             CollectionKind::Leases => lifetime?.deadline().and(lease_of(key)).map(Self::LeaseEnded),
             CollectionKind::Queue

@@ -7,6 +7,7 @@ use super::cbor::{
     Items, Lenient, ROOM_FOR_LATER_ITEMS, Via, Wire, begin_array, begin_variant, head_bytes,
     put_bytes,
 };
+use super::cbor::{main_of, parts_of};
 use super::details::Detail;
 use crate::collections::jobs::held::HeldClaim;
 use crate::collections::lock::state::HeldRequest;
@@ -66,11 +67,20 @@ pub(crate) enum ToClient {
     Welcome(Terms),
     Change(Change),
     Renewed(Index, Name, Bytes),
-    Contents(Follow, Option<Shape>),
+    /// The main text of the shape and its parts are separate, as in a change.
+    Contents {
+        follow: Follow,
+        main: Option<Shape>,
+        parts: Option<Shape>,
+    },
     Item(Index, ChangeKind),
     Unfollowed(Follow),
     Emitted(Emission),
-    Holdings { name: Name, held: Option<Held>, ended: Option<Vec<Index>> },
+    Holdings {
+        name: Name,
+        held: Option<Held>,
+        ended: Option<Vec<Index>>,
+    },
     Reply(u64, Lenient<Outcome>),
     Pong(u64, Option<(Index, Ticks)>),
     End(Moment),
@@ -81,7 +91,12 @@ pub(crate) enum ToClient {
     EarlyPong(u64, Option<(Index, Ticks)>),
     Admitted(Bytes, Option<Ticks>),
     Addresses(Vec<String>),
-    Explanation { id: u64, collection: Option<Name>, reason: Lenient<Denial>, advice: String },
+    Explanation {
+        id: u64,
+        collection: Option<Name>,
+        reason: Lenient<Denial>,
+        advice: String,
+    },
     Detail(Name, Detail),
 }
 
@@ -131,7 +146,7 @@ enums! {
         OpenOwnLease, CloseOwnSession
     }
     ToClient {
-        Welcome(terms), Change(change), Renewed(index, name, key), Contents(follow, shape), Item(version, change),
+        Welcome(terms), Change(change), Renewed(index, name, key), Contents { follow, main, ?parts }, Item(version, change),
         Unfollowed(follow), Emitted(emission), Holdings { name, held, ?ended }, Reply(id, outcome),
         Pong(number, lease), End(moment), Bye(reason), Piece(bytes, is_last), Ack(pieces), EarlyPong(number, lease),
         Admitted(user, valid_for), Addresses(addresses), Explanation { id, collection, reason, advice },
@@ -141,6 +156,13 @@ enums! {
     Goodbye {
         Unauthorized, Incompatible, Malformed, WrongGroup, Unavailable, Overloaded, TooSlow, TimedOut, Transport(text),
         Expired, Denied(reason), TokenTooLong
+    }
+}
+
+impl ToClient {
+    pub(crate) fn contents(follow: Follow, shape: Option<&Shape>) -> Self {
+        let (main, parts) = (main_of(shape).map(Shape::new), parts_of(shape).map(Shape::new));
+        Self::Contents { follow, main, parts }
     }
 }
 
@@ -175,7 +197,8 @@ impl Change {
         };
 
         let name = string(self.name.as_str().len());
-        let shape = self.shape.as_ref().map_or(1, |shape| string(shape.as_str().len()));
+        let shape = main_of(self.shape.as_ref()).map_or(1, |main| string(main.len()))
+            + parts_of(self.shape.as_ref()).map_or(0, |parts| string(parts.len()));
         let bytes = FIXED_BYTES + head_bytes(self.index.get()) + name + entries + shape;
 
         #[cfg(debug_assertions)]

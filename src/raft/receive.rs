@@ -245,8 +245,13 @@ impl Core {
 
     fn on_event_message(&mut self, from: Identity, message: EventMessage) {
         // Other messages are sent again until this node has the configuration.
-        let as_of =
-            if let EventMessage::Notify { as_of, .. } = message { as_of } else { Index::ZERO };
+        let as_of = if let EventMessage::Notify { as_of, .. }
+        | EventMessage::NotifyWithShape { as_of, .. } = message
+        {
+            as_of
+        } else {
+            Index::ZERO
+        };
         if !self.may_be_member(from.peer, as_of) {
             self.drop_envelope(from, DropReason::NotAMember);
         } else if self.hard.removed.is_some() || !self.may_be_member(self.me.peer, as_of) {

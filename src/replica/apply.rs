@@ -8,18 +8,18 @@ use super::marks::Mark;
 use super::session::StoredResult;
 use super::sessions::OpenResult;
 use super::state::ReplicatedState;
-use crate::collections;
 use crate::collections::emitter::state::{self as emitter, Transition};
 use crate::collections::lease::state as lease;
 use crate::collections::lock::state as lock;
 use crate::collections::map::state as map;
 use crate::collections::queue::state as queue;
+use crate::collections::record::shapes::forget_removed;
 use crate::collections::record::state as record;
 use crate::collections::remote_map::state as remote_map;
 use crate::commands::{
-    Answer, AnswerData, Change, ChangeKind, CollectionCommand, CollectionKind, Command, Contents,
-    JobsCommand, LeaseCommand, LockCommand, MapCommand, Operation, PopBound, PrefixCommand,
-    ProcessCommand, Refusal, RemoteCommand, RemoteOutcome,
+    Answer, AnswerData, Change, CollectionCommand, CollectionKind, Command, JobsCommand,
+    LeaseCommand, LockCommand, MapCommand, Operation, PopBound, PrefixCommand, ProcessCommand,
+    RecordCommand, Recorded, Refusal, RemoteCommand, RemoteOutcome,
 };
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionMut, CollectionRef, Edit};
@@ -32,6 +32,8 @@ pub(super) struct Executor<'a> {
     pub(super) applied: &'a mut Applied,
     /// The shapes that the command states.
     pub(super) shapes: &'a [(Name, Shape)],
+    /// Whether they were compared with all collections, so that no part of a transaction does it again.
+    pub(super) are_shapes_checked: bool,
     pub(super) session: Option<SessionId>,
 }
 
@@ -60,20 +62,21 @@ impl ReplicatedState {
             }
             | &Command::ExecuteWithBound {
                 session, sequence, answered_below, ref operation, ..
+            }
+            | &Command::ExecuteAsRecorded {
+                session,
+                sequence,
+                answered_below,
+                ref operation,
+                ..
             } => {
                 let id = CommandId { session, sequence, answered_below };
-                let mut executor = Executor {
-                    state: self,
-                    index,
-                    applied,
-                    shapes: command.shapes(),
-                    session: Some(session),
-                };
-                executor.execute_once(id, operation, command.bound());
+                let mut executor = Executor::new(self, index, applied, command.shapes());
+                executor.session = Some(session);
+                executor.execute_once(id, operation, command);
             }
             Command::CompleteRemote { name, operation, outcome } => {
-                let mut executor =
-                    Executor { state: self, index, applied, shapes: &[], session: None };
+                let mut executor = Executor::new(self, index, applied, &[]);
                 applied.effect = Some(executor.complete_remote(name, *operation, outcome));
             }
             Command::EndOwners(owners) => applied.changes = self.end_owners(index, owners),
@@ -115,16 +118,25 @@ impl ReplicatedState {
     }
 }
 
-impl Executor<'_> {
+impl<'a> Executor<'a> {
+    pub(super) fn new(
+        state: &'a mut ReplicatedState,
+        index: Index,
+        applied: &'a mut Applied,
+        shapes: &'a [(Name, Shape)],
+    ) -> Self {
+        Self { state, index, applied, shapes, are_shapes_checked: false, session: None }
+    }
+
     /// Executes a session command, unless it was executed before.
-    fn execute_once(&mut self, id: CommandId, operation: &Operation, bound: Option<&PopBound>) {
+    fn execute_once(&mut self, id: CommandId, operation: &Operation, command: &Command) {
         let rules = self.state.rules();
         let check = self.state.sessions.begin_command(self.index, id, rules);
         self.applied.effect = Some(match check {
             CommandCheck::Execute => {
-                match bound.and_then(|bound| self.enforce_bound(id, operation, *bound)) {
+                match command.bound().and_then(|bound| self.enforce_bound(id, operation, *bound)) {
                     Some(effect) => effect,
-                    None => return self.execute(id, operation),
+                    None => return self.execute(id, operation, command.recorded()),
                 }
             }
             CommandCheck::Reply { outcome, duplicate } => {
@@ -161,11 +173,14 @@ impl Executor<'_> {
     }
 
     /// Executes a session command and stores the reply.
-    fn execute(&mut self, id: CommandId, operation: &Operation) {
+    fn execute(&mut self, id: CommandId, operation: &Operation, recorded: Option<Recorded>) {
         let index = self.index;
-        let mut result = match self.state.is_full() {
-            true => self.run_while_full(id, operation),
-            false => self.run(id, operation),
+        let outdated =
+            recorded.filter(|it| self.state.digest_of_shapes(operation) != Some(it.digest()));
+        let mut result = match outdated {
+            Some(recorded) => self.run_with_outdated_shapes(id, operation, recorded),
+            None if self.state.is_full() => self.run_while_full(id, operation),
+            None => self.run(id, operation),
         };
         if let StoredResult::Answer(answer) = &mut result {
             answer.detach();
@@ -209,6 +224,31 @@ impl Executor<'_> {
         let answer = Answer(AnswerData::Remote(outcome.clone()));
         self.state.sessions.complete_queued(command, operation, answer.clone());
         Effect::Completed { operation, outcome: Outcome::Done { index: operation, answer } }
+    }
+
+    /// Runs an operation although a collection was dropped or replaced since its node compared the types.
+    #[cold]
+    fn run_with_outdated_shapes(
+        &mut self,
+        id: CommandId,
+        operation: &Operation,
+        recorded: Recorded,
+    ) -> StoredResult {
+        let shapes = if recorded.digest() == 0 {
+            Self::shapes_in_cbor(operation, recorded.is_default())
+        } else if self.state.has_other_shapes(operation) {
+            return StoredResult::Refused(Refusal::OtherShape);
+        } else {
+            // The next command records the shapes of the new collections.
+            Vec::new()
+        };
+
+        let mut executor = Executor::new(self.state, self.index, self.applied, &shapes);
+        executor.session = self.session;
+        match executor.state.is_full() {
+            true => executor.run_while_full(id, operation),
+            false => executor.run(id, operation),
+        }
     }
 
     /// Refuses an operation that adds data. Any other one leaves no new, empty collection.
@@ -309,9 +349,7 @@ impl Executor<'_> {
             CollectionCommand::Jobs(command) => self.edit_jobs(name, command),
             CollectionCommand::Schedule(command) => self.edit_schedule(name, command),
             CollectionCommand::Lease(command) => self.edit_leases(name, command),
-            CollectionCommand::Record(command) => {
-                self.edit(name, CollectionKind::Record, |record| record::apply(record, command))
-            }
+            CollectionCommand::Record(command) => self.edit_record(name, command),
             CollectionCommand::Queue(command) => {
                 self.edit(name, CollectionKind::Queue, |queue| queue::apply(queue, command))
             }
@@ -338,6 +376,7 @@ impl Executor<'_> {
             CollectionCommand::Drop(kind) => self.drop_collection(name, *kind),
             CollectionCommand::DropIfEmpty(kind) => self.drop_if_empty(name, *kind),
             CollectionCommand::Clear(kind) => self.clear(name, *kind),
+            CollectionCommand::ForgetShape(kind) => self.forget_shape(name, *kind),
             CollectionCommand::Prefix(command) => self.edit_prefix(name, command),
             CollectionCommand::RemoteMap(_) => unreachable!("operations on remote maps are queued"),
         }
@@ -346,6 +385,17 @@ impl Executor<'_> {
     #[inline(always)]
     fn edit_map(&mut self, name: &Name, command: &MapCommand) -> Result<Answer, Refusal> {
         self.edit(name, CollectionKind::Map, |map| map::apply(map, command, None))
+    }
+
+    fn edit_record(&mut self, name: &Name, command: &RecordCommand) -> Result<Answer, Refusal> {
+        let kind = CollectionKind::Record;
+        let shape = self.shape_to_record(name, kind, command.written(), command.compared())?;
+        let answer = self.edit_as(name, kind, shape, |it| record::apply(it, command))?;
+        if command.written().is_empty() {
+            // The changes above still have the shapes of the removed values.
+            self.edit_as(name, kind, None, |it| forget_removed(it, command))?;
+        }
+        Ok(answer)
     }
 
     fn edit_prefix(&mut self, name: &Name, command: &PrefixCommand) -> Result<Answer, Refusal> {
@@ -405,23 +455,6 @@ impl Executor<'_> {
         answer
     }
 
-    /// Creates a collection, unless it exists.
-    fn create(&mut self, name: &Name, contents: &Contents) -> Result<Answer, Refusal> {
-        match self.state.collection(name.as_str()).map(CollectionRef::kind) {
-            Some(actual) if actual != contents.kind() => Err(Refusal::WrongKind { actual }),
-            Some(_) if !self.has_stated_shapes() => Err(Refusal::OtherShape),
-            Some(_) => Ok(Answer(AnswerData::Flag(false))),
-            None => {
-                self.fill(name, contents)?;
-                Ok(Answer(AnswerData::Flag(true)))
-            }
-        }
-    }
-
-    fn fill(&mut self, name: &Name, contents: &Contents) -> Result<(), Refusal> {
-        self.edit(name, contents.kind(), |collection| collections::fill(collection, contents))
-    }
-
     /// Changes a collection, which is created if it does not exist.
     #[inline(always)]
     pub(super) fn edit<R>(
@@ -430,18 +463,30 @@ impl Executor<'_> {
         kind: CollectionKind,
         execute: impl FnOnce(&mut CollectionMut<'_>) -> R,
     ) -> Result<R, Refusal> {
+        let shape =
+            if self.shapes.is_empty() { None } else { self.shape_to_record(name, kind, &[], &[])? };
+        self.edit_as(name, kind, shape, execute)
+    }
+
+    /// Like `edit`, but compares no shape. It records a new one, if there is one.
+    #[inline(always)]
+    pub(super) fn edit_as<R>(
+        &mut self,
+        name: &Name,
+        kind: CollectionKind,
+        new_shape: Option<Shape>,
+        execute: impl FnOnce(&mut CollectionMut<'_>) -> R,
+    ) -> Result<R, Refusal> {
         let (index, time) = (self.index, self.state.time);
         let ended = &self.state.ended;
         let edit = Edit { index, time, ended, changes: &mut self.applied.changes };
-        let stated = self.shapes.iter().find(|(stated, _)| stated == name);
         let edited = self.state.collections.edit(name, kind, edit, |collection| {
-            if stated.is_none_or(|(_, shape)| collection.accepts(shape)) {
-                Ok(execute(collection))
-            } else {
-                Err(Refusal::OtherShape)
+            if new_shape.is_some() {
+                collection.set_shape(new_shape);
             }
+            execute(collection)
         });
-        edited.map_err(|actual| Refusal::WrongKind { actual })?
+        edited.map_err(|actual| Refusal::WrongKind { actual })
     }
 
     #[inline(never)]
@@ -455,60 +500,16 @@ impl Executor<'_> {
             return Ok(StoredResult::Answer(Answer(AnswerData::Flag(self.state.give_up(name)?))));
         }
 
+        if matches!(command, RemoteCommand::Adopt) {
+            self.check_adoption(name)?;
+        }
+
         let limits = self.state.remote_queue;
         self.edit(name, CollectionKind::RemoteMap, |map| {
             remote_map::enqueue(map, id, command, limits)
         })??;
         self.state.queued.insert(self.index, name.clone());
         Ok(StoredResult::Queued)
-    }
-
-    /// Empties a job queue or a schedule. Their users see the same event as after a drop.
-    fn clear(&mut self, name: &Name, kind: CollectionKind) -> Result<Answer, Refusal> {
-        let can_clear = matches!(kind, CollectionKind::Jobs | CollectionKind::Schedule);
-        let Some(found) = self.state.collection(name.as_str()).filter(|_| can_clear) else {
-            return Ok(Answer(AnswerData::Count(0)));
-        };
-        let len = collections::len(found, &self.state.members);
-        self.edit(name, kind, |collection| {
-            collection.clear();
-            collection.report(ChangeKind::Dropped(kind));
-            Answer(AnswerData::Count(len))
-        })
-    }
-
-    fn drop_if_empty(&mut self, name: &Name, kind: CollectionKind) -> Result<Answer, Refusal> {
-        // A remote map stores the progress of its external store.
-        let is_needed = |found: CollectionRef<'_>| {
-            found.len() > 0 || found.has_index() || kind == CollectionKind::RemoteMap
-        };
-        let found = self.state.collection(name.as_str());
-        if found.is_some_and(|found| found.kind() == kind && is_needed(found)) {
-            return Ok(Answer(AnswerData::Flag(false)));
-        }
-        self.drop_collection(name, kind)
-    }
-
-    fn drop_collection(&mut self, name: &Name, kind: CollectionKind) -> Result<Answer, Refusal> {
-        let Some(found) = self.state.collection(name.as_str()) else {
-            return Ok(Answer(AnswerData::Flag(false)));
-        };
-        if found.kind() != kind {
-            return Err(Refusal::WrongKind { actual: found.kind() });
-        }
-        if kind == CollectionKind::RemoteMap && found.len() > 0 {
-            return Err(Refusal::OperationsQueued { operations: found.len() });
-        }
-        if kind == CollectionKind::Lock {
-            return Err(Refusal::LockHeld);
-        }
-        if kind == CollectionKind::Leases && found.len() > 0 {
-            return Err(Refusal::LeasesOpen);
-        }
-        self.state.collections.drop_collection(name);
-        let (index, name, kind) = (self.index, name.clone(), ChangeKind::Dropped(kind));
-        self.applied.changes.push(Change { index, name, kind, shape: None });
-        Ok(Answer(AnswerData::Flag(true)))
     }
 }
 

@@ -1,5 +1,7 @@
 //! What the rest of the state contributes to a command on a job queue.
 
+use alloc::format;
+
 use super::apply::Executor;
 use super::state::ReplicatedState;
 use crate::collections::jobs::{ready, results, state as jobs};
@@ -7,6 +9,7 @@ use crate::commands::{
     Answer, CollectionCommand, CollectionKind, JobsCommand, Pusher, Refusal, RoomFor,
     TransactionCommand,
 };
+use crate::interface::{Problem, ProblemKind};
 use crate::types::Name;
 
 impl ReplicatedState {
@@ -20,6 +23,18 @@ impl ReplicatedState {
         let Some(budget) = self.result_budget() else { return Ok(()) };
         let caller = pusher.cloned().unwrap_or(Pusher::Trusted { user: None });
         results::check_room(self.collection(name.as_str()), subject, caller, budget)
+    }
+
+    /// Returns a problem if jobs wait for a worker that can decode them.
+    pub(crate) fn problem_of_jobs(&self) -> Option<Problem> {
+        let queue = self.collections.queue_with_undecodable_jobs()?;
+        let text = format!(
+            "{} of the jobs in {:?} wait for a worker that can decode them; start one with their \
+             type, or remove them",
+            queue.job_totals().undecodable,
+            queue.name()
+        );
+        Some(Problem::new(ProblemKind::UndecodableJobs, text))
     }
 
     /// Returns a job queue with a result that waits for room.

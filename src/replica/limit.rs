@@ -214,6 +214,7 @@ impl ReplicatedState {
             | Command::Lock { .. }
             | Command::Drop(_)
             | Command::DropIfEmpty(_)
+            | Command::ForgetShape(_)
             | Command::Clear(_) => Any,
         }
     }

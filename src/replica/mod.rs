@@ -4,7 +4,8 @@
 //! Start with `state_machine.rs`. This folder does not depend on consensus.
 //!
 //! - `state.rs` is the data, `apply.rs` applies one command to it, and `effects.rs` is the result. `transactions.rs`
-//!   applies several commands together, `jobs.rs` those on job queues, and `prefetch.rs` speeds up the next ones.
+//!   applies several commands together, `jobs.rs` those on job queues, and `whole_collections.rs` those that create or
+//!   drop one. `prefetch.rs` speeds up the next ones.
 //! - At most once: `duplicates.rs` detects a repeated command, with `sessions.rs` and `session.rs`. Clients have
 //!   `client_sessions.rs`, whose results `kept_results.rs` limits.
 //! - Before a command runs: `shapes.rs` compares its types, `limit.rs` checks the size of the state, `owners.rs` its
@@ -44,6 +45,7 @@ mod stalls;
 mod state;
 mod state_machine;
 mod transactions;
+mod whole_collections;
 
 pub(crate) use self::backup::{SKIPPED_ENTRIES, SavedState};
 pub(crate) use self::difference::Difference;

@@ -33,7 +33,7 @@ struct OlderForms<'a> {
 impl Expected<'_> {
     pub(crate) fn has_other_form_in(self, stored: &KeyValue) -> bool {
         stored.value() != self.value
-            && (self.types.values.reencode)(stored.value()).is_some_and(|value| value == self.value)
+            && (self.types.codec.reencode)(stored.value()).is_some_and(|value| value == self.value)
     }
 
     /// Returns whether a command may write exactly this entry.

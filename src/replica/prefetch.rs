@@ -36,6 +36,7 @@ const CACHED_BYTES: u64 = 1 << 20;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::commands::Statement;
     use crate::commands::{CollectionCommand, MapCommand, Operation};
     use crate::types::{Index, KeyValue, Name, Sequence, SessionId};
 
@@ -44,7 +45,14 @@ mod tests {
         let command = CollectionCommand::Map(MapCommand::Set([KeyValue::new(b"ada", b"7")].into()));
         let operation = Operation::Collection { name: Name::constant("scores"), command };
         let id = (SessionId::new(Index::new(300)), Sequence::new(70_000), Sequence::new(1));
-        let bytes = Command::encode_execution(id, &operation, &[], None, 1, &mut Vec::new());
+        let bytes = Command::encode_execution(
+            id,
+            &operation,
+            &Statement::NOTHING,
+            None,
+            1,
+            &mut Vec::new(),
+        );
         for end in 0..=bytes.len() {
             let expected = (end + 2 >= bytes.len()).then_some((&b"scores"[..], &b"ada"[..]));
             assert_eq!(Command::written_key(&bytes[..end]), expected);

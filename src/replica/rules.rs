@@ -1,7 +1,7 @@
 //! The rules by which the logs of older format versions are replayed.
 //!
-//! A group only accepts calls from format version 8 on, and then has all of these rules. But a stored log may begin
-//! earlier. Its entries must have the effect that they had then: each server has its snapshot at another index, so
+//! A group only accepts calls from format version 8 on, and then has all but the last of these rules. But a stored log
+//! may begin earlier. Its entries must have the effect that they had then: each server has its snapshot at another index, so
 //! the replicas would otherwise diverge silently.
 //!
 //! A converter cannot replace this file. A log stores no commit index, so a stopped server cannot know whether its
@@ -10,6 +10,7 @@
 //! `tests/released/rules` has a log for each rule.
 
 use super::state::ReplicatedState;
+use crate::commands::ALL_SHAPES_FROM_VERSION;
 use crate::types::OLDEST_RUNNING_VERSION;
 
 /// The rules that a format version has.
@@ -36,6 +37,8 @@ pub(super) struct Rules {
     pub(super) records_waiting_results: bool,
     /// A limited user has one share of the budget of results. Before, it had one in each queue.
     pub(super) has_one_share: bool,
+    /// Shapes have parts, and a record has one for each field. Before, only the whole texts were compared.
+    pub(super) compares_all_kinds: bool,
 }
 
 impl Rules {
@@ -52,6 +55,7 @@ impl Rules {
             has_result_budget: version >= 6,
             records_waiting_results: version >= 7,
             has_one_share: version >= 8,
+            compares_all_kinds: version >= ALL_SHAPES_FROM_VERSION,
         }
     }
 }

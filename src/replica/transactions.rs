@@ -34,6 +34,7 @@ impl ReplicatedState {
         let ScheduledTransaction { period, shapes, transaction } =
             ScheduledTransaction::decode(due.value()).expect("schedules contain transactions");
         let key = due.to_bytes().0;
+        let shape = self.shape(schedule).cloned();
         if period > 0 {
             // Before the execution, so that the transaction can cancel itself. If the group was too slow,
             // it continues from now.
@@ -41,8 +42,7 @@ impl ReplicatedState {
             self.edit(index, schedule, changes, |it| it.write(due, Expiry::After(next)));
         }
         let mut applied = Applied { changes: core::mem::take(changes), ..Applied::default() };
-        let mut executor =
-            Executor { state: self, index, applied: &mut applied, shapes: &shapes, session: None };
+        let mut executor = Executor::new(self, index, &mut applied, &shapes);
         let change = match executor.run_transaction(&transaction) {
             Ok(AnswerData::ConditionFailed(position)) => {
                 let failure = ScheduleFailure::Condition { position };
@@ -56,7 +56,7 @@ impl ReplicatedState {
         };
         *changes = applied.changes;
         let (name, kind) = (schedule.clone(), ChangeKind::Schedule(change));
-        changes.push(Change { index, name, kind, shape: None });
+        changes.push(Change { index, name, kind, shape });
         transaction.steps().saturating_add(1)
     }
 }
@@ -79,8 +79,9 @@ impl Executor<'_> {
             }
         };
         self.check_schedule(name, 1, command)?;
-        if !self.has_stated_shapes() {
-            return Err(Refusal::OtherShape);
+        if !self.are_shapes_checked {
+            let fields = transaction.as_ref().map(TransactionCommand::fields);
+            self.check_shapes(&fields.unwrap_or_default())?;
         }
         let transaction = transaction.ok_or(Refusal::NotTransactional)?;
         let scheduled =
@@ -137,6 +138,7 @@ impl Executor<'_> {
         transaction: &TransactionCommand,
     ) -> Result<AnswerData, Refusal> {
         self.check_transaction(transaction)?;
+        self.are_shapes_checked = true;
         let fails = |condition: &NamedCondition| {
             !holds(self.state.collection(condition.name.as_str()), &condition.condition)
         };
@@ -182,7 +184,7 @@ impl Executor<'_> {
                 self.check_schedule(name, scheduled, command)?;
             }
         }
-        if self.has_stated_shapes() { Ok(()) } else { Err(Refusal::OtherShape) }
+        if self.shapes.is_empty() { Ok(()) } else { self.check_shapes(&transaction.fields()) }
     }
 }
 

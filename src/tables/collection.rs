@@ -125,9 +125,12 @@ impl Collection {
         self.frozen.insert(frozen)
     }
 
-    pub(super) fn set_shape(&mut self, shape: Shape) {
-        self.identity = self.identity.bytes(shape.as_str().as_bytes());
-        self.shape = Some(shape);
+    pub(super) fn set_shape(&mut self, shape: Option<Shape>) {
+        self.identity = self.metadata.kind.digest().bytes(self.name.as_str().as_bytes());
+        if let Some(shape) = &shape {
+            self.identity = self.identity.bytes(shape.as_str().as_bytes());
+        }
+        self.shape = shape;
     }
 
     /// Frees the slots in later steps.
@@ -309,12 +312,8 @@ impl CollectionMut<'_> {
         self.edit.changes.push(Change { index, name, kind, shape: self.collection.shape.clone() });
     }
 
-    /// Returns whether the contents have this shape. A collection without one gets it.
-    pub(crate) fn accepts(&mut self, shape: &Shape) -> bool {
-        if self.collection.shape.is_none() {
-            self.collection.set_shape(shape.clone());
-        }
-        self.collection.shape.as_ref() == Some(shape)
+    pub(crate) fn set_shape(&mut self, shape: Option<Shape>) {
+        self.collection.set_shape(shape);
     }
 
     /// Returns the progress of a remote map. Other kinds do not use it.

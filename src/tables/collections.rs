@@ -116,6 +116,10 @@ impl Collections {
         self.job_queues.without_room.first()
     }
 
+    pub(crate) fn queue_with_undecodable_jobs(&self) -> Option<CollectionRef<'_>> {
+        self.get(self.job_queues.with_undecodable.first()?)
+    }
+
     pub(crate) fn deadlines(&self) -> &Deadlines {
         &self.deadlines
     }
@@ -352,7 +356,7 @@ impl Collections {
         if is_valid {
             self.digest.remove(collection.digest());
             self.bytes -= collection.bytes();
-            collection.set_shape(shape);
+            collection.set_shape(Some(shape));
             self.bytes += collection.bytes();
             self.digest.add(collection.digest());
         }

@@ -13,6 +13,8 @@ pub(crate) struct JobQueues {
     pub(super) using_budget: SortedSet<Name>,
     /// The queues with results that wait for room.
     pub(super) without_room: SortedSet<Name>,
+    /// The queues with jobs that wait for a worker which can decode them.
+    pub(super) with_undecodable: SortedSet<Name>,
 }
 
 impl JobQueues {
@@ -25,6 +27,7 @@ impl JobQueues {
         let uses_budget = |totals: &JobTotals| totals.result_bytes > 0 || totals.requests > 0;
         relist(&mut self.using_budget, name, uses_budget(old), uses_budget(new));
         relist(&mut self.without_room, name, old.waiting_results > 0, new.waiting_results > 0);
+        relist(&mut self.with_undecodable, name, old.undecodable > 0, new.undecodable > 0);
     }
 }
 

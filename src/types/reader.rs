@@ -83,6 +83,14 @@ impl<'a> Reader<'a> {
         Ok(*bytes)
     }
 
+    /// Reads the last bytes. The others remain.
+    #[inline]
+    pub(crate) fn last<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
+        let (rest, last) = self.bytes.split_last_chunk().ok_or(Malformed)?;
+        self.bytes = rest;
+        if self.at <= rest.len() { Ok(*last) } else { Err(Malformed) }
+    }
+
     /// Reads a number in groups of seven bits, the lowest first. Also used for the variants of enums
     /// and for lengths.
     #[inline(always)]

@@ -4,7 +4,7 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{Bytes, Index, Name, Sequence};
+use crate::types::{Bytes, Index, Name, Sequence, Shape};
 
 /// A message between members about a published event. Append-only: the position of a variant is its
 /// code on the wire.
@@ -26,13 +26,44 @@ pub(crate) enum EventMessage {
     /// An event without acknowledgement. `number` increases with each `Notify` to the same
     /// receiver.
     Notify { emitter: Name, event: Bytes, payload: Bytes, number: Sequence, as_of: Index },
+    /// `Publish` with the shape of its payload. From format version 9 on.
+    PublishWithShape {
+        emitter: Name,
+        event: Bytes,
+        payload: Bytes,
+        sequence: Sequence,
+        lowest: Sequence,
+        as_of: Index,
+        shape: Shape,
+    },
+    /// The same for `Notify`.
+    NotifyWithShape {
+        emitter: Name,
+        event: Bytes,
+        payload: Bytes,
+        number: Sequence,
+        as_of: Index,
+        shape: Shape,
+    },
 }
 
 impl EventMessage {
+    pub(crate) fn shape(&self) -> Option<&Shape> {
+        match self {
+            Self::PublishWithShape { shape, .. } | Self::NotifyWithShape { shape, .. } => {
+                Some(shape)
+            }
+            Self::Publish { .. } | Self::PublishReply { .. } | Self::Notify { .. } => None,
+        }
+    }
+
     /// Returns the size of the event name and the payload.
     pub(crate) fn size(&self) -> u64 {
         match self {
-            Self::Publish { event, payload, .. } | Self::Notify { event, payload, .. } => {
+            Self::Publish { event, payload, .. }
+            | Self::Notify { event, payload, .. }
+            | Self::PublishWithShape { event, payload, .. }
+            | Self::NotifyWithShape { event, payload, .. } => {
                 event.len_u64().saturating_add(payload.len_u64())
             }
             Self::PublishReply { .. } => 0,
@@ -41,9 +72,9 @@ impl EventMessage {
 
     pub(crate) fn name(&self) -> &'static str {
         match self {
-            Self::Publish { .. } => "Publish",
+            Self::Publish { .. } | Self::PublishWithShape { .. } => "Publish",
             Self::PublishReply { .. } => "PublishReply",
-            Self::Notify { .. } => "Notify",
+            Self::Notify { .. } | Self::NotifyWithShape { .. } => "Notify",
         }
     }
 }
@@ -52,7 +83,8 @@ impl EventMessage {
 impl fmt::Display for EventMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Publish { emitter, event, payload, sequence, lowest, as_of } => {
+            Self::Publish { emitter, event, payload, sequence, lowest, as_of }
+            | Self::PublishWithShape { emitter, event, payload, sequence, lowest, as_of, .. } => {
                 write!(
                     f,
                     "#{sequence} (lowest #{lowest}): {emitter:?} {event} {payload} as of {as_of}"
@@ -62,7 +94,8 @@ impl fmt::Display for EventMessage {
             Self::PublishReply { sequence, delivered: false } => {
                 write!(f, "#{sequence} not subscribed")
             }
-            Self::Notify { emitter, event, payload, number, as_of } => {
+            Self::Notify { emitter, event, payload, number, as_of }
+            | Self::NotifyWithShape { emitter, event, payload, number, as_of, .. } => {
                 write!(f, "#{number}: {emitter:?} {event} {payload} as of {as_of}")
             }
         }

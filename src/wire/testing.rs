@@ -254,6 +254,18 @@ fn any_event_message() -> BoxedStrategy<EventMessage> {
                 as_of,
             }
         }),
+        (content(), sequence(), ".*").prop_map(
+            |((emitter, event, payload, as_of), number, shape)| {
+                EventMessage::NotifyWithShape {
+                    emitter: Name::new(&emitter).expect("short"),
+                    event: Bytes::from(event),
+                    payload: Bytes::from(payload),
+                    number,
+                    as_of,
+                    shape: crate::types::Shape::new(shape),
+                }
+            }
+        ),
     ]
     .boxed()
 }

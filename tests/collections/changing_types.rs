@@ -1,5 +1,6 @@
 //! Two versions of a program that share collections.
 
+use hamok::codecs::Postcard;
 use hamok::events::{Change, Event, MapEvent};
 use hamok::operating::{Export, GroupVersion, ImportError, JoinRefusal};
 use hamok::{
@@ -137,8 +138,8 @@ struct Swapped {
     hp: u64,
 }
 
-const UNITS: Map<u8, Unit> = Map::new("units");
-const SWAPPED: Map<u8, Swapped> = Map::new("units");
+const UNITS: Map<u8, Unit, Postcard> = Map::new("units");
+const SWAPPED: Map<u8, Swapped, Postcard> = Map::new("units");
 
 fn refused<R>() -> Result<R, Failure> {
     Err(Failure::Refused(Refusal::OtherShape))
@@ -188,10 +189,10 @@ fn a_map_rejects_other_types() -> Result<(), Box<dyn std::error::Error>> {
 
 #[test]
 fn queues_jobs_and_transactions_reject_other_types() -> Result<(), Box<dyn std::error::Error>> {
-    const NUMBERS: Queue<u64> = Queue::new("queue");
-    const TEXTS: Queue<String> = Queue::new("queue");
-    const NUMBER_JOBS: Jobs<u64> = Jobs::new("jobs");
-    const TEXT_JOBS: Jobs<String> = Jobs::new("jobs");
+    const NUMBERS: Queue<u64, Postcard> = Queue::new("queue");
+    const TEXTS: Queue<String, Postcard> = Queue::new("queue");
+    const NUMBER_JOBS: Jobs<u64, Postcard> = Jobs::new("jobs");
+    const TEXT_JOBS: Jobs<String, Postcard> = Jobs::new("jobs");
     const LATER: Schedule<u8> = Schedule::new("later");
     let mut cluster = Cluster::new(3)?;
     cluster.call(NUMBERS.push(5))?;

@@ -2,6 +2,7 @@
 
 use std::error::Error;
 
+use hamok::codecs::Postcard;
 use hamok::events::{Event, MapEvent};
 use hamok::operating::Export;
 use hamok::{Cluster, Config, Map, Ticks};
@@ -108,7 +109,7 @@ fn a_window_begins_with_the_first_call() -> Result {
     assert!(cluster.node(1).map(&REQUESTS).is_empty());
 
     cluster.call(STAY.set(1, 1))?;
-    let other_types = Map::<u64, i64>::new("map").add_in_window(1, 1, Ticks::new(100));
+    let other_types = Map::<u64, i64, Postcard>::new("map").add_in_window(1, 1, Ticks::new(100));
     assert_eq!(cluster.call(other_types), Err(hamok::Failure::Refused(hamok::Refusal::OtherShape)));
     Ok(())
 }

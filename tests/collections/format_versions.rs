@@ -44,12 +44,12 @@ fn a_setting_below_version_8_is_refused() {
 }
 
 #[test]
-fn a_new_group_begins_with_version_8_and_takes_the_latest_one_of_all_founders() {
+fn a_new_group_begins_with_version_9_and_takes_the_latest_one_of_all_founders() {
     let mut group = Group::empty(1);
     group
         .discover(3, |config| config.newest_version = NEXT_VERSION + u8::from(config.id.get() < 3));
     group.run_until(|group| group.status(1).group.is_some());
-    assert_eq!(group.status(1).configuration.version(), 8);
+    assert_eq!(group.status(1).configuration.version(), 9);
 
     group.run(100);
     assert_eq!(versions(&group), [NEXT_VERSION; 3]);

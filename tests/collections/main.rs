@@ -1,6 +1,7 @@
 //! Tests of the guarantees that collections give.
 
 mod bulk;
+mod changed_fields;
 mod changing_types;
 mod clients;
 mod conditions;
@@ -23,6 +24,7 @@ mod published_events;
 mod ranges;
 mod readable;
 mod record_fields;
+mod recorded_codecs;
 mod removed_values;
 mod replays;
 mod restored_ids;

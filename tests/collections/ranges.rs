@@ -132,12 +132,10 @@ fn a_range_needs_a_complete_index_and_the_stored_types() -> Result {
     assert_eq!(assert_agrees_with_a_scan(cluster.node(1).map(&TIMES))?, 1_498);
 
     let reversed = Map::<Descending<u64>, u64>::new("times");
-    assert_eq!(
-        cluster.call(reversed.range(..).read(1)),
-        Err(Failure::Refused(Refusal::OtherShape))
-    );
+    assert_eq!(cluster.call(reversed.range(..).read(1)), Err(Failure::Refused(Refusal::OtherKeys)));
     let error = cluster.node(1).map(&reversed).range(&reversed.range(..)).expect_err("other types");
-    let text = "the collection contains Ascending<u64> => u64, not Descending<u64> => u64";
+    let text = "the collection contains CBOR => CBOR with key: Ascending<u64>, \
+                not CBOR => CBOR with key: Descending<u64>";
     assert_eq!(error.to_string(), text);
 
     cluster.call(Queue::<u64>::new("ranking").push(1))?;

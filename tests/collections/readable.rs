@@ -215,26 +215,26 @@ fn every_call_that_stores_a_value_names_the_type_the_reason_and_the_way_out() {
         let EncodeError::Unreadable { reason, .. } = error else { panic!("{error}") };
         assert_eq!(reason, Unreadable::Skipped { field: "clan" });
         assert!(
-            ["Player", "`clan`", "`Cbor`"].iter().all(|it| error.to_string().contains(it)),
+            ["Player", "`clan`", "default codec"].iter().all(|it| error.to_string().contains(it)),
             "{error}"
         );
     }
     let (bad, good, time) = (&player(None), &player(Some("red")), Ticks::new(9));
-    let map: Map<u8, Player> = Map::new("a");
+    let map: Map<u8, Player, Postcard> = Map::new("a");
     is_refused(map.set(1, bad));
     is_refused(map.insert_all([(1, good), (2, bad)]));
     is_refused(map.update_if(1, bad, good));
     is_refused(map.create([(1, bad)]));
-    is_refused(Map::<Player, i64>::new("a").add(bad, 1));
-    is_refused(Map::<u8, Vec<Player>>::new("a").set(1, std::slice::from_ref(bad)));
-    is_refused(RemoteMap::<u8, Player>::new("a").set(1, bad));
-    is_refused(Queue::<Player>::new("a").push(bad));
-    is_refused(Jobs::<Player>::new("a").push(bad));
-    is_refused(Lock::<Player>::new("a").acquire(bad));
-    is_refused(Leases::<Player>::new("a").open(bad, time));
-    is_refused(Emitter::<Player>::new("a").publish("joined", bad));
-    is_refused(Record::<()>::new("a").set(&Field::<Player>::new("best"), bad));
-    is_refused(Schedule::<Player>::new("a").after(bad, time, Transaction::new()));
+    is_refused(Map::<Player, i64, Postcard>::new("a").add(bad, 1));
+    is_refused(Map::<u8, Vec<Player>, Postcard>::new("a").set(1, std::slice::from_ref(bad)));
+    is_refused(RemoteMap::<u8, Player, Postcard>::new("a").set(1, bad));
+    is_refused(Queue::<Player, Postcard>::new("a").push(bad));
+    is_refused(Jobs::<Player, Postcard>::new("a").push(bad));
+    is_refused(Lock::<Player, Postcard>::new("a").acquire(bad));
+    is_refused(Leases::<Player, Postcard>::new("a").open(bad, time));
+    is_refused(Emitter::<Player, (), Postcard>::new("a").publish("joined", bad));
+    is_refused(Record::<()>::new("a").set(&Field::<Player, Postcard>::new("best"), bad));
+    is_refused(Schedule::<Player, Postcard>::new("a").after(bad, time, Transaction::new()));
     let mut transaction = Transaction::new();
     transaction.add(map.set(1, bad));
     is_refused(transaction.commit());
@@ -258,13 +258,38 @@ fn unreadable_keys_and_values_that_are_stored_can_be_found_and_replaced() -> Res
     let mut cluster = Cluster::new(1).unwrap();
     let key = &Tagged::Mail { to: "ada".into() };
     cluster.call(Map::<Tagged, u8, Unchecked>::new("keys").set(key, 7))?;
-    let keys: Map<Tagged, u8> = Map::new("keys");
+    let keys: Map<Tagged, u8, Postcard> = Map::new("keys");
     assert_eq!(cluster.node(1).map(&keys).get(key), Ok(Some(7)));
     assert_eq!(cluster.call(keys.read(key))?, Some(7));
     assert_eq!(cluster.call(keys.remove(key))?, Some(7));
 
     cluster.call(Map::<u8, Player, Unchecked>::new("values").set(1, player(None)))?;
-    let values: Map<u8, Player> = Map::new("values");
+    let values: Map<u8, Player, Postcard> = Map::new("values");
     assert!(cluster.call(values.update_if(1, player(Some("red")), player(None)))?);
     Ok(())
+}
+
+#[test]
+fn the_default_codec_refuses_a_nested_none_that_it_would_lose() {
+    #[derive(Serialize, Deserialize)]
+    struct Patch {
+        email: Option<Option<String>>,
+    }
+    fn reason<R>(call: Call<R>) -> Option<Unreadable> {
+        let error = call.into_parts().err()?;
+        let EncodeError::Unreadable { reason, .. } = error else { panic!("{error}") };
+        Some(reason)
+    }
+
+    for email in [None, Some(None), Some(Some("ada".to_owned()))] {
+        let expected = (email == Some(None)).then_some(Unreadable::NestedNone);
+        let patch = &Patch { email: email.clone() };
+        assert_eq!(
+            reason(Map::<u8, Vec<Patch>>::new("a").set(1, std::slice::from_ref(patch))),
+            expected
+        );
+        assert_eq!(reason(Map::<Option<Option<String>>, u8>::new("a").set(email, 1)), expected);
+        assert_eq!(reason(Record::<Patch>::new("a").create(patch)), expected);
+        assert_eq!(reason(Queue::<Patch, Postcard>::new("a").push(patch)), None);
+    }
 }

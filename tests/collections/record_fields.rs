@@ -14,8 +14,8 @@ struct Profile {
     balance: i32,
 }
 
-const PROFILE: Record<Profile> = Record::new("profile");
-const NICK: Field<String> = Field::new("nick");
+const PROFILE: Record<Profile, Postcard> = Record::new("profile");
+const NICK: Field<String, Postcard> = Field::new("nick");
 
 /// Returns the field that the struct could not read.
 fn refused<R>(call: Call<R>) -> Option<&'static str> {
@@ -32,7 +32,7 @@ fn a_field_that_the_struct_would_not_read_is_refused() {
         assert_eq!(refused(PROFILE.insert(&NICK, nick)), Some("nick"));
         assert_eq!(refused(PROFILE.update_if(&NICK, nick, "")), Some("nick"));
     }
-    assert_eq!(refused(PROFILE.set(&Field::<u32>::new("balance"), 5)), Some("balance"));
+    assert_eq!(refused(PROFILE.set(&Field::<u32, Postcard>::new("balance"), 5)), Some("balance"));
     assert_eq!(
         refused(PROFILE.set(&Field::<i32, Cbor>::named("balance".into()), 5)),
         Some("balance")
@@ -64,23 +64,26 @@ fn the_fields_of_structs_are_checked_too() {
     assert_eq!(refused(PROFILE.update_instance_if(wrong, &Profile::default())), Some("nick"));
     assert_eq!(refused(PROFILE.update_instance_if(&Nick { nick: Some("") }, wrong)), None);
 
-    let titles: Record<Nick<Title>> = Record::new("titles");
+    let titles: Record<Nick<Title>, Postcard> = Record::new("titles");
     assert_eq!(refused(titles.create(&Nick { nick: Title::Countess })), Some("nick"));
-    let names: Record<Nick<Name>> = Record::new("names");
+    let names: Record<Nick<Name>, Postcard> = Record::new("names");
     assert_eq!(refused(names.create(&Nick { nick: Name { first: None } })), Some("nick"));
     // The fields of the record itself have names, so they can be skipped.
-    assert_eq!(refused(Record::<Name>::new("name").create(&Name { first: None })), None);
+    assert_eq!(refused(Record::<Name, Postcard>::new("name").create(&Name { first: None })), None);
 }
 
 #[test]
 fn another_type_with_the_same_encoding_is_accepted() -> Result<(), Failure> {
     let mut cluster = Cluster::new(1).unwrap();
-    cluster.call(PROFILE.set(&Field::<u16>::new("yearOfBirth"), 1815))?;
-    cluster.call(PROFILE.set(&Field::<i64>::new("balance"), -5))?;
-    cluster.call(PROFILE.set(&Field::<Option<char>>::new("nick"), Some('A')))?;
+    cluster.call(PROFILE.set(&Field::<u16, Postcard>::new("yearOfBirth"), 1815))?;
+    cluster.call(PROFILE.set(&Field::<i64, Postcard>::new("balance"), -5))?;
+    cluster.call(PROFILE.set(&Field::<Option<char>, Postcard>::new("nick"), Some('A')))?;
     let expected = Profile { nick: Some("A".into()), born: 1815, balance: -5 };
     assert_eq!(cluster.node(1).record(&PROFILE).instance(), Ok(expected));
-    assert_eq!(refused(PROFILE.set(&Field::<i64>::new("balance"), i64::MAX)), Some("balance"));
+    assert_eq!(
+        refused(PROFILE.set(&Field::<i64, Postcard>::new("balance"), i64::MAX)),
+        Some("balance")
+    );
     Ok(())
 }
 
@@ -92,7 +95,7 @@ fn a_field_outside_the_struct_is_refused_unless_the_handle_declares_it() -> Resu
     }
 
     let mut cluster = Cluster::new(1).unwrap();
-    let born: Field<u64> = Field::new("born");
+    let born: Field<u64, Postcard> = Field::new("born");
     let mut transaction = Transaction::new();
     transaction.add(PROFILE.set(&born, 1815));
     let failures = [
@@ -109,7 +112,7 @@ fn a_field_outside_the_struct_is_refused_unless_the_handle_declares_it() -> Resu
         let text = failure.expect("it is refused").to_string();
         assert!(text.contains("no field `born`") && text.contains("yearOfBirth"), "{text}");
     }
-    let computed = cluster.call(PROFILE.set(&Field::<u64>::named("born".into()), 1815));
+    let computed = cluster.call(PROFILE.set(&Field::<u64, Postcard>::named("born".into()), 1815));
     assert!(matches!(computed, Err(Failure::Encode(EncodeError::UnknownField { .. }))));
     assert!(cluster.node(1).record(&PROFILE).is_empty());
 
@@ -150,7 +153,7 @@ fn a_record_needs_no_struct_that_can_be_read() -> Result<(), Failure> {
 }
 
 #[test]
-fn a_codec_of_the_program_only_writes_a_field_of_the_struct_through_the_default_codec() {
+fn a_codec_of_the_program_only_writes_a_field_of_the_struct_through_that_of_the_record() {
     struct Digits;
     impl Codec<u64> for Digits {
         fn encode(value: &u64) -> Result<Vec<u8>, EncodeError> {

@@ -3,6 +3,7 @@
 //! Each server has its snapshot at another index, so a changed rule would make replicas diverge silently.
 //! `tests/released/README.md` describes the recordings.
 
+use hamok::codecs::Postcard;
 use hamok::embedding::{Bootstrap, Input, Stored};
 use hamok::events::{Diagnostic, Event};
 use hamok::{Config, Map, RemoteMap};
@@ -70,7 +71,7 @@ fn each_recorded_log_leads_to_the_states_that_it_had() {
 /// The outcome of the change is a command, at which an older member would halt.
 #[test]
 fn a_change_that_waited_for_its_store_runs_after_the_switch_and_not_before() {
-    const WAITING: RemoteMap<u8, u8> = RemoteMap::new("waiting");
+    const WAITING: RemoteMap<u8, u8, Postcard> = RemoteMap::new("waiting");
 
     let mut group = Group::empty(0);
     group.files.insert(1, read("format-7/waiting.log"));

@@ -99,11 +99,11 @@ fn a_call_is_refused_exactly_while_the_values_exceed_the_limit() -> Result {
     let mut cluster = Cluster::new(1)?;
     cluster.call(FLOOD.push(Vec::new()))?;
     cluster.call(FLOOD.clear())?;
-    // A value has one byte for its length, and counts 64 more. The limit has room for exactly 301.
-    let limit = cluster.node(1).status().load.data_bytes + 301 * (1 + 35 + 64);
+    // A value has two bytes for its length, and counts 64 more. The limit has room for exactly 301.
+    let limit = cluster.node(1).status().load.data_bytes + 301 * (2 + 34 + 64);
     for (limit, fitting) in [(limit, 301), (limit - 1, 300), (limit + 99, 301)] {
         cluster.call(set_state_limit(Some(limit)))?;
-        cluster.call(FLOOD.push_all(vec![vec![0; 35]; 299]))?;
+        cluster.call(FLOOD.push_all(vec![vec![0; 34]; 299]))?;
         let mut len = 299;
         for pops in [false, false, false, false, false, true, false, true, true, false, false] {
             if pops {
@@ -112,7 +112,7 @@ fn a_call_is_refused_exactly_while_the_values_exceed_the_limit() -> Result {
             }
             let refusal = (len > fitting).then_some(Failure::Refused(Refusal::StateFull { limit }));
             len += usize::from(refusal.is_none());
-            assert_eq!(cluster.call(FLOOD.push(vec![0; 35])).err(), refusal, "{len} in {limit}");
+            assert_eq!(cluster.call(FLOOD.push(vec![0; 34])).err(), refusal, "{len} in {limit}");
         }
         cluster.call(FLOOD.clear())?;
     }

@@ -1,6 +1,7 @@
 //! What an update stores: records in CBOR, renamed fields, values that their type rejects, and deadlines.
 
 use hamok::codecs::Codec;
+use hamok::codecs::{Postcard, RecordCodec};
 use hamok::{
     Cbor, Cluster, EncodeError, Failure, Field, Map, Record, Ticks, ValueError, ViewError,
 };
@@ -13,12 +14,12 @@ struct Stats {
     ratio: f64,
 }
 
-const STATS: Record<Stats> = Record::new("stats").with_cbor();
+const STATS: Record<Stats> = Record::new("stats");
 const VISITS: Field<i32, Cbor> = Field::new("visits");
 
-fn change<T: Serialize + DeserializeOwned + 'static>(
+fn change<T: Serialize + DeserializeOwned + 'static, C: RecordCodec>(
     cluster: &mut Cluster,
-    record: &Record<T>,
+    record: &Record<T, C>,
     change: impl Fn(&mut T) + Send,
 ) -> Result<(), Failure> {
     let changed = cluster.update(record, (), move |value| value.as_mut().map(&change).ok_or(()));
@@ -60,7 +61,7 @@ fn a_record_with_cbor_reads_the_numbers_of_other_languages_and_keeps_their_bytes
 
 #[test]
 fn a_record_with_cbor_refuses_a_field_of_another_codec_or_type_and_names_an_unreadable_one() {
-    let of_postcard = STATS.set(&Field::<i32>::new("visits"), 5).into_parts().err();
+    let of_postcard = STATS.set(&Field::<i32, Postcard>::new("visits"), 5).into_parts().err();
     let of_text = STATS.set(&Field::<String, Cbor>::new("visits"), "5").into_parts().err();
     for error in [of_postcard, of_text] {
         assert!(error.unwrap().to_string().contains("could not read its field `visits` as CBOR"));
@@ -97,7 +98,7 @@ struct New {
 }
 
 #[test]
-fn an_update_of_a_renamed_field_moves_it_to_its_new_name() {
+fn an_update_of_a_renamed_field_writes_both_names() {
     let old = Old { points: 5, nick: Some("ada".into()), secret: 7, level: 1 };
     let new = |score, name: Option<&str>, level| New {
         score,
@@ -111,7 +112,11 @@ fn an_update_of_a_renamed_field_moves_it_to_its_new_name() {
             new(5, Some("ada"), 2),
             &["level", "nick", "points", "secret"][..],
         ),
-        (|game| game.score += 1, new(6, Some("ada"), 1), &["level", "nick", "score", "secret"]),
+        (
+            |game| game.score += 1,
+            new(6, Some("ada"), 1),
+            &["level", "nick", "points", "score", "secret"],
+        ),
         (|game| game.name = None, new(5, None, 1), &["level", "points", "secret"]),
     ];
 
@@ -142,9 +147,9 @@ fn an_update_keeps_a_field_that_is_never_written_although_its_struct_reads_anoth
 
     let mut cluster = Cluster::new(1).unwrap();
     let old = Old { points: 5, nick: None, secret: 7, level: 1 };
-    cluster.call(Record::<Old>::new("game").with_cbor().create(&old)).unwrap();
+    cluster.call(Record::<Old>::new("game").create(&old)).unwrap();
 
-    let record = Record::<Shouting>::new("game").with_cbor();
+    let record = Record::<Shouting>::new("game");
     change(&mut cluster, &record, |game| game.nick = Some("ada".into())).unwrap();
     assert_eq!(cluster.node(1).record(&record).instance().unwrap().secret, 7);
 }
@@ -169,13 +174,15 @@ fn an_update_does_not_store_a_record_that_its_struct_rejects() {
         }
     }
 
-    for record in [Record::<Ordered>::new("range"), Record::new("range").with_cbor()] {
+    fn check<C: RecordCodec>(record: Record<Ordered, C>) {
         let mut cluster = Cluster::new(1).unwrap();
         cluster.call(record.create(&Bounds { low: 1, high: 2 })).unwrap();
         let refused = change(&mut cluster, &record, |range| range.0.low = 3);
         assert!(matches!(refused, Err(Failure::Encode(EncodeError::Unreadable { .. }))));
         assert_eq!(change(&mut cluster, &record, |range| range.0.low = 2), Ok(()));
     }
+    check::<Postcard>(Record::new("range"));
+    check::<Cbor>(Record::new("range"));
 }
 
 #[test]

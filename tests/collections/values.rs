@@ -149,8 +149,12 @@ fn fields_and_maps_can_have_custom_codecs() {
     let Some(RecordEvent::Update { old, new, .. }) = settings.event(&changes[1]) else {
         panic!("{changes:?}");
     };
-    assert_eq!((&*old, digits.decode(&new)), (&b"1234"[..], Ok(5)));
-    assert_eq!(group.node(1).record(&settings).get(&plain_field), Ok(Some(u32::from(b'5'))));
+    assert_eq!((&**old, digits.decode(&new)), (&b"1234"[..], Ok(5)));
+    let misread = group.node(1).record(&settings).get(&plain_field);
+    assert!(
+        matches!(misread, Err(hamok::ViewError::Value(ValueError::NeedsCodec(_)))),
+        "{misread:?}"
+    );
     let unencodable = Some(EncodeError::Unencodable);
     assert_eq!(settings.set(&digits, u32::MAX).into_parts().err(), unencodable);
     assert_eq!(group.call(1, scores.set(10, 20)), Ok(None));

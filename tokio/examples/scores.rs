@@ -1,8 +1,8 @@
 //! The first program of `docs/getting_started.md`. The README shows it without its log.
 
-use hamok_tokio::{Cbor, ClientPort, Map, Node, StderrLog, folder_name};
+use hamok_tokio::{ClientPort, Map, Node, StderrLog, folder_name};
 
-const SCORES: Map<String, u64, Cbor> = Map::new("scores");
+const SCORES: Map<String, u64> = Map::new("scores");
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -26,9 +26,9 @@ struct Player {
     level: u32,
 }
 
-// TypeScript cannot read the default codec.
-const PLAYERS: Map<String, Player, Cbor> = Map::new("players");
-const LETTERS: Queue<String, Cbor> = Queue::new("letters");
+const PLAYERS: Map<String, Player> = Map::new("players");
+const LETTERS: Queue<String> = Queue::new("letters");
+// With a named codec, a lock also works beside servers of the previous release.
 const TURN: Lock<String, Cbor> = Lock::new("turn");
 
 const ORDERS: &str = "set, get, push, pop, lock, holds, unlock, lead, id, members";

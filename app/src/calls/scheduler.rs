@@ -368,6 +368,12 @@ impl Calls {
         let timed_out = Failure::Unknown(Unknown::TimedOut);
         let is_repeated = pending.persistence != Persistence::Once;
         let failure = match reply.as_ref().map(Reply::outcome) {
+            // The ticket of the call knows the remedy.
+            Some(Outcome::NotExecuted(NotExecuted::GroupTooOld { .. }))
+                if !pending.may_have_run =>
+            {
+                return self.finish(pending, reply.ok_or(timed_out));
+            }
             Some(Outcome::NotExecuted(reason)) => {
                 let cancelled = pending.cancelled_for.filter(|_| *reason == NotExecuted::Cancelled);
                 return self.on_not_executed(pending, cancelled.unwrap_or(*reason));

@@ -70,6 +70,11 @@ pub(crate) enum End {
         reason: String,
         delay: Duration,
     },
+    /// The job cannot be decoded. In a group of format version 8, it fails instead.
+    Decline {
+        reason: String,
+        delay: Duration,
+    },
 }
 
 impl Holding {

@@ -340,10 +340,14 @@ impl Keeper {
                 (Err(Failure::Unknown(_)), _) => {}
                 (
                     Err(Failure::NotExecuted(NotExecuted::TooLarge { .. })),
-                    End::Fail { reason, .. },
+                    End::Fail { reason, .. } | End::Decline { reason, .. },
                 ) if !reason.is_empty() => {
                     *reason = reason.chars().take(reason.chars().count() / 2).collect();
                 }
+                (
+                    Err(Failure::NotExecuted(NotExecuted::GroupTooOld { .. })),
+                    End::Decline { reason, delay },
+                ) => end = End::Fail { reason: reason.clone(), delay: *delay },
                 (Err(failure), _) => {
                     self.fail(failure);
                     self.shared.sleep(REMOVAL_PAUSE).await;
@@ -360,6 +364,7 @@ impl Keeper {
         match end {
             End::Release => subject.release(index),
             End::Complete => jobs.complete(receipt),
+            End::Decline { reason, .. } => jobs.decline(receipt, reason),
             End::Fail { reason, delay } => {
                 jobs.retry(receipt, self.shared.settings.ticks(*delay), reason)
             }

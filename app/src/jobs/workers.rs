@@ -5,10 +5,11 @@ use std::fmt::Display;
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use hamok::codecs::Codec;
+use hamok::codecs::{Codec, NeedsCodec};
 use hamok::embedding::JobClaim;
 use hamok::results::{ClaimedJob, JobReceipt, Pusher};
 use hamok::{Collection, Failure, Fence, JobId, Jobs, NotExecuted, Unknown, ValueError};
@@ -50,7 +51,8 @@ const MAX_REASON: usize = 1000;
 
 /// Executes jobs until `stop` completes or the node stops.
 ///
-/// `on_undecodable` gets each job whose value cannot be decoded, and returns the reason for the group.
+/// `on_undecodable` gets each job whose value cannot be decoded, and returns the reason for the group. It fails if the handle
+/// must name its codec, since no job of the queue could be decoded then.
 pub(crate) async fn work<T, C: Codec<T>, F, E: Display>(
     shared: &Arc<Shared>,
     jobs: Jobs<T, C>,
@@ -71,11 +73,21 @@ where
             let Some(taken) = unless(&mut stop, next.take()).await else { break };
             let (held, receipt) = taken.inspect_err(|failure| observed.fail(failure))?;
 
-            let end =
+            let attempted =
                 attempt(&held, &jobs, receipt, &mut execute, &on_undecodable, &observed).await;
+            let end = match attempted {
+                Ok(end) => end,
+                Err(error) => {
+                    held.end(End::Release);
+                    held.removed().await?;
+                    return Err(Failure::NeedsCodec(error));
+                }
+            };
             observed.report(|| match &end {
                 End::Complete => Progress::Attempted(Ok(())),
-                End::Fail { reason, .. } => Progress::Attempted(Err(reason.clone())),
+                End::Fail { reason, .. } | End::Decline { reason, .. } => {
+                    Progress::Attempted(Err(reason.clone()))
+                }
                 End::Release => Progress::Lost,
             });
 
@@ -167,6 +179,12 @@ impl NextJob<'_> {
     }
 }
 
+/// Why a worker has not completed its job.
+enum Unfinished {
+    Failed(String),
+    Undecodable(ValueError),
+}
+
 /// Executes a job. Its future is dropped before this returns.
 async fn attempt<T, C: Codec<T>, F, E: Display>(
     held: &Held,
@@ -175,7 +193,7 @@ async fn attempt<T, C: Codec<T>, F, E: Display>(
     execute: &mut impl FnMut(Job<T>) -> F,
     on_undecodable: &impl Fn(JobId, ValueError) -> String,
     observed: &Observed,
-) -> End
+) -> Result<End, NeedsCodec>
 where
     F: Future<Output = Result<(), E>>,
 {
@@ -191,29 +209,51 @@ where
                     Registered::new(&held.shared, untyped(jobs.name()), receipt, pusher.clone())
                 });
                 let job = Job { receipt, value, attempt, fence, pusher, is_asked };
-                execute(job).await.map_err(|it| it.to_string())
+                execute(job).await.map_err(|it| Unfinished::Failed(it.to_string()))
             }
-            Err(error) => Err(on_undecodable(receipt.job(), error)),
+            Err(error) => Err(Unfinished::Undecodable(error)),
         })
     };
     let executed = {
         let job = pin!(unless(lost(held), job));
         AssertUnwindSafe(observed.run(job)).catch_unwind().await
     };
+    let delay = Duration::from_secs(1 << (number - 1).min(6)).min(MAX_RETRY_DELAY);
+    let shortened = |reason: String| reason.chars().take(MAX_REASON).collect();
+
     let reason = match executed.map(Option::flatten) {
-        Ok(Some(Ok(()))) => return End::Complete,
+        Ok(Some(Ok(()))) => return Ok(End::Complete),
         // The shutdown may be the cause, since it takes the locks of the job.
-        Ok(Some(Err(_))) if held.shared.holdings.process.get().closing > 0 => return End::Release,
-        Ok(Some(Err(reason))) => reason,
+        Ok(Some(Err(_))) if held.shared.holdings.process.get().closing > 0 => {
+            return Ok(End::Release);
+        }
+        Ok(Some(Err(Unfinished::Undecodable(ValueError::NeedsCodec(error))))) => return Err(error),
+        Ok(Some(Err(Unfinished::Undecodable(error)))) => {
+            let reason = shortened(on_undecodable(receipt.job(), error));
+            return Ok(End::Decline { reason, delay });
+        }
+        Ok(Some(Err(Unfinished::Failed(reason)))) => reason,
         Ok(None) => {
             tracing::warn!(target: LOG_TARGET, "{} is interrupted, since another worker may get it", receipt.job());
-            return End::Release;
+            return Ok(End::Release);
         }
         Err(panic) => format!("panicked: {}", text_of(&*panic)),
     };
     tracing::debug!(target: LOG_TARGET, "{} failed in attempt {number}: {reason}", receipt.job());
-    let delay = Duration::from_secs(1 << (number - 1).min(6)).min(MAX_RETRY_DELAY);
-    End::Fail { reason: reason.chars().take(MAX_REASON).collect(), delay }
+    Ok(End::Fail { reason: shortened(reason), delay })
+}
+
+/// Returns a function that logs the first job which a worker cannot decode, and gives the reason to the group.
+pub(crate) fn log_undecodable() -> impl Fn(JobId, ValueError) -> String {
+    let has_warned = AtomicBool::new(false);
+    move |id, error| {
+        if has_warned.swap(true, Ordering::Relaxed) {
+            tracing::debug!(target: LOG_TARGET, "{id} is left to other workers: {error}");
+        } else {
+            tracing::warn!(target: LOG_TARGET, "{id} is left to other workers, like any further such job: {error}");
+        }
+        error.to_string()
+    }
 }
 
 /// Waits until another worker may have the job.

@@ -9,7 +9,7 @@ use std::task::{Context, Poll};
 
 use futures_util::{FutureExt, Stream};
 use hamok::clients::Goodbye;
-use hamok::codecs::Codec;
+use hamok::codecs::{Codec, RecordCodec};
 use hamok::events::{
     Change, Emission, Emitted, EmitterEvent, Event, JobsEvent, LeaseEvent, LockEvent, MapEvent,
     QueueEvent, RecordEvent, RemoteMapEvent, ScheduleEvent,
@@ -421,7 +421,7 @@ observe! {
     [K, C: Codec<K>] Schedule<K, C> => ScheduleEvent<K>;
 }
 
-impl<T> Observe for Record<T> {
+impl<T, C: RecordCodec> Observe for Record<T, C> {
     type Event = RecordEvent;
 
     fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>> {

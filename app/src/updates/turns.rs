@@ -13,7 +13,7 @@ use hamok::codecs::Bytes;
 use hamok::internal::update_parts::line::{Facts, Input, Standing};
 use hamok::internal::update_parts::{LineId, Queue, Subject};
 use hamok::results::LockRequest;
-use hamok::{Call, Failure, Lock, Ticks};
+use hamok::{Call, Cbor, Collection, Failure, Lock, Ticks};
 
 use crate::calls::retry::Persistence::{self, Once, Retry};
 use crate::holdings::holding::{self, End};
@@ -24,7 +24,7 @@ use crate::support::watch::unless;
 pub(super) struct Turns {
     shared: Arc<Shared>,
     pub(super) queue: Queue,
-    lock: Lock<()>,
+    lock: Lock<(), Cbor>,
     is_client: bool,
     /// The place with which the line has last joined, until it has left.
     place: Option<u32>,
@@ -204,12 +204,13 @@ impl Turns {
 /// Requests the lock, and releases it once `has_ended` completes. Drops `grant` when the request is granted, or has failed.
 async fn hold(
     shared: &Arc<Shared>,
-    lock: &Lock<()>,
+    lock: &Lock<(), Cbor>,
     grant: impl Sized,
     mut has_ended: impl Future + Unpin,
 ) {
     // A process that shuts down requests no lock.
-    let subject = holding::Subject::Lock(lock.clone(), Location::caller());
+    let untyped = Lock::named(lock.name().to_owned()).expect("the name is that of a handle");
+    let subject = holding::Subject::Lock(untyped, Location::caller());
     let index = |request: LockRequest| Some(request.index());
     let is_open = shared.holdings.process.get().is_open();
     let held = if is_open {

@@ -5,6 +5,7 @@ use std::iter::from_fn;
 use futures_util::future::{join, join_all};
 use hamok::clients::{AtMost, Goodbye, Rights};
 use hamok::codecs::Codec;
+use hamok::codecs::Postcard;
 use hamok::events::MapEvent;
 use hamok::{
     Ascending, Cbor, Collection, EncodeError, Failure, Map, NotExecuted, Transaction, ValueError,
@@ -55,7 +56,8 @@ fn only_a_value_in_an_unknown_form_costs_a_read() {
     for (call, calls) in [
         (PLAYERS.remove_if(0, player(0)), 1),
         (PLAYERS.remove_if(1, player(0)), 1),
-        (RANKS.remove_if((0, Ascending(0)), 0), 1),
+        (RANKS.remove_if((0, Ascending(0)), 0), 2),
+        (Map::<u8, u8, Postcard>::new("one form").remove_if(0, 0), 1),
         (TEAM.update_if(&CAPTAIN, player(1), player(0)), 2),
     ] {
         let before = group.gateway.status().calls;

@@ -306,7 +306,11 @@ impl Side {
             || remember(any, &mut self.ids.tickets)
             || remember(any, &mut self.ids.leases)
             || remember(any, &mut self.ids.sessions);
-        if is_index { "an index".to_owned() } else { format!("{result:?}") }
+        if is_index {
+            "an index".to_owned()
+        } else {
+            without_ticket_indexes(&format!("{result:?}"))
+        }
     }
 
     /// Returns what the program owns, and the events that it has received.
@@ -355,4 +359,15 @@ fn remember<T: Any + Clone>(result: &dyn Any, ids: &mut Vec<T>) -> bool {
     let id = result.downcast_ref::<T>().cloned().or(optional);
     ids.extend(id.clone());
     id.is_some()
+}
+
+/// The encoded results of a transaction may contain tickets. Each has the id of its job, and then an index.
+fn without_ticket_indexes(text: &str) -> String {
+    const TICKET: &str = "0x020110";
+    let mut parts = text.split(TICKET);
+    let mut result = parts.next().unwrap().to_owned();
+    for part in parts {
+        result += &format!("a ticket of {}{}", &part[..16], &part[32..]);
+    }
+    result
 }

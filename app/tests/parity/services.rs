@@ -218,11 +218,11 @@ fn a_request_that_cannot_be_decoded_fails_like_an_error_of_the_function() {
     let member = group.member.clone();
     let mut worker = pin!(member.serve(&FLAGS, async |_| Ok::<_, String>("it has run".into())));
 
-    let asked = pin!(member.ask(&BYTES, 7));
+    let asked = pin!(member.request(&BYTES, 7));
     let Either::Left((outcome, _)) = group.wait(select(asked, &mut worker)) else {
         panic!("it has ended")
     };
-    assert_eq!(outcome, Err(AskError::Failed("the worker's log has the reason".into())));
+    assert_eq!(outcome, Err(RequestError::Failed));
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::pin::pin;
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
+use hamok::codecs::Postcard;
 use hamok::operating::{ProblemKind, set_state_limit};
 use hamok::{Collection, Map, Queue, Ticks, Updatable};
 use hamok_app::AppNode;
@@ -20,7 +21,7 @@ fn increment(count: &mut Option<u64>) -> Result<u64, ()> {
 }
 
 /// The queue for the key 0.
-fn queue() -> Map<u8, u8> {
+fn queue() -> Map<u8, u8, Postcard> {
     let lock = COUNTS.subject(0).unwrap().turns();
     Map::named(lock.name().replace("turn", "turns")).unwrap()
 }

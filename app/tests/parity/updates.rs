@@ -9,6 +9,7 @@ use futures_util::future::{join, join_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use hamok::clients::{AtMost, Rights};
+use hamok::codecs::Postcard;
 use hamok::operating::set_state_limit;
 use hamok::{
     Cbor, EncodeError, Failure, Field, Jobs, Map, NotExecuted, Queue, Record, Refusal, Ticks,
@@ -245,8 +246,8 @@ fn an_unreadable_value_is_never_overwritten() {
         assert_eq!(group.on_member(WORDS.read(0)).as_deref(), Some("seven"));
 
         // Postcard would read this text as a number.
-        group.on_member(TEXTS.set(0, ""));
-        let other_types: Map<u8, u64> = Map::new("texts");
+        group.on_member(Map::<u8, String, Postcard>::new("texts").set(0, ""));
+        let other_types: Map<u8, u64, Postcard> = Map::new("texts");
         let result = group.wait(node.update(&other_types, 0, increment));
         assert_eq!(result, Err(Failure::Refused(Refusal::OtherShape)));
     });

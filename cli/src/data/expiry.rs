@@ -54,7 +54,7 @@ impl Expire {
         })
         .await?;
         if !exists {
-            return Err(self.target.missing(&key));
+            return Err(self.target.missing(&key.data));
         }
 
         let seconds = match self.time {
@@ -74,7 +74,7 @@ impl Ttl {
 
         let Some(left) = connection.call(map.read_time_left(&key)).await? else {
             self.target.confirm_absence(&connection, &key).await?;
-            return Err(self.target.missing(&given));
+            return Err(self.target.missing(&given.data));
         };
 
         let Some(left) = left else { return console.result("never", &json!({ "seconds": null })) };

@@ -111,7 +111,7 @@ impl Codec<Vec<u8>> for Untyped {
 fn type_of_values(view: &hamok::Node, name: &str) -> Type {
     let in_cbor: Jobs<Data, Encoded> = Jobs::named(name.into()).expect("the name was checked");
     match view.jobs(&in_cbor).iter().next().map(|job| job.value) {
-        Some(Err(ValueError::OtherShape { stored, .. })) => Type::of(&stored.to_string()),
+        Some(Err(ValueError::OtherShape { stored, .. })) => Type::of(stored.main()),
         Some(_) | None => Type::of("CBOR"),
     }
 }

@@ -3,12 +3,14 @@
 //! `reads.rs` has `get` and `count`, and `writes.rs` has `set`, `delete` and `add`. `watch.rs`, `expiry.rs`,
 //! `index.rs`, `queues.rs`, `events.rs` and `jobs.rs` have the other subcommands. Those for maps share `target.rs`, and
 //! `selection.rs` for `--prefix`. `absence.rs` checks an empty result, and `output.rs` prints one value.
+//! `other_kinds.rs` lets `get` and `set` use records and remote maps.
 
 mod absence;
 mod events;
 mod expiry;
 mod index;
 mod jobs;
+mod other_kinds;
 mod output;
 mod queues;
 mod reads;
@@ -35,14 +37,17 @@ pub(crate) enum DataCommand {
     /// A printed key also finds a struct, a byte string, a date, a set or a float that is printed like it. If the
     /// map has the plain JSON key too, that one is meant.
     ///
-    /// It exits with 5 for a map with other types than CBOR, and for another kind, such as a record or a remote map. It
-    /// also exits with 5 if a key or a prefix finds nothing in a map that has recorded no codec.
+    /// It also reads the fields of a record and the entries of a remote map, without --prefix. The pages of a remote map are
+    /// from several moments.
+    ///
+    /// It exits with 5 for another codec than CBOR, and for other kinds. It also exits with 5 if a key or a prefix finds nothing
+    /// in a map that has recorded no codec, and for a record or a remote map without one. --hex prints their bytes.
     ///
     /// To find a key with more than six fields, the command may load the whole map. --hex avoids that.
     ///
     /// Control characters are shown as escapes. Only --raw and --bytes write them unchanged, and only to a pipe or a file.
     Get(reads::Get),
-    /// Set the value of a key in a map
+    /// Set the value of a key in a map or a remote map, or of a field in a record
     ///
     /// A key or a value is JSON. Any other argument is a string, unless it begins with {, [ or ". So ada and 007 are
     /// strings.
@@ -153,7 +158,7 @@ pub(crate) enum DataCommand {
     ///
     /// A job is ready, delayed, blocked, claimed or failed.
     ///
-    /// Like `retry`, it loads all jobs, and also works with Rust's default codec.
+    /// Like `retry`, it loads all jobs, and also works with the codec `Postcard`.
     Jobs(jobs::List),
     /// Give failed jobs new attempts, and print their number
     ///

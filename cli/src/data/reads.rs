@@ -5,6 +5,7 @@ use hamok::operating::CollectionKind;
 use hamok::{Queue, Refusal};
 use serde_json::json;
 
+use super::other_kinds::OtherKind;
 use super::output::Format;
 use super::selection::{Prefix, Selection};
 use super::target::Target;
@@ -12,6 +13,7 @@ use crate::connection::Connection;
 use crate::console::{Console, print_lines, unless_closed};
 use crate::encoded::{Data, Key};
 use crate::exit::{Code, Result};
+use crate::lookalikes::GivenKey;
 
 #[derive(Args)]
 pub(crate) struct Get {
@@ -44,19 +46,31 @@ impl Get {
     pub(super) async fn run(self, console: Console) -> Result {
         let Some(key) = &self.key else { return self.list(console).await };
         let given = self.target.key(key)?;
-        let map = self.target.map()?;
 
         let connection = Connection::open(&self.target.servers).await?;
-        let key = self.target.find(&connection, &given).await?;
-        let Some(value) = connection.call(map.read(&key)).await? else {
-            self.target.confirm_absence(&connection, &key).await?;
-            return Err(self.target.missing(&given));
+        let (key, value) = match self.read_map(&connection, &given).await {
+            Ok(entry) => entry,
+            Err(failure) => {
+                let other = OtherKind::after(failure, &connection, &self.target).await?;
+                let key = other.key(key)?;
+                let value = other.get(&key).await?.ok_or_else(|| self.target.missing(&key))?;
+                ((key, ()), value)
+            }
         };
 
         let syntax = self.target.syntax;
         let mut object = json!({});
         syntax.add_to(&mut object, "key", &key.0);
         unless_closed(self.format.output(console, syntax, ("value", &value), object)?.print())
+    }
+
+    async fn read_map(&self, connection: &Connection, given: &GivenKey) -> Result<(Key, Data)> {
+        let key = self.target.find(connection, given).await?;
+        let Some(value) = connection.call(self.target.map()?.read(&key)).await? else {
+            self.target.confirm_absence(connection, &key).await?;
+            return Err(self.target.missing(&given.data));
+        };
+        Ok((key, value))
     }
 
     async fn list(&self, console: Console) -> Result {
@@ -67,9 +81,17 @@ impl Get {
 
         let mut selection = Selection::new(&self.target, &self.prefix)?;
         let connection = Connection::open(&self.target.servers).await?;
-        let entries = match self.limit {
-            Some(limit) => selection.read_first(console, &connection, limit).await?,
-            None => selection.read(console, &connection).await?,
+        let of_map = match self.limit {
+            Some(limit) => selection.read_first(console, &connection, limit).await,
+            None => selection.read(console, &connection).await,
+        };
+        let entries = match of_map {
+            Err(failure) if self.prefix.elements.is_empty() => {
+                let other = OtherKind::after(failure, &connection, &self.target).await?;
+                let entries = other.list(self.limit.unwrap_or(usize::MAX)).await?;
+                entries.into_iter().map(|(key, value)| ((key, ()), value)).collect()
+            }
+            result => result?,
         };
 
         if self.keys {

@@ -18,7 +18,7 @@ use crate::lookalikes::{Finder, GivenKey};
 pub(super) struct Target {
     #[command(flatten)]
     pub(super) servers: Servers,
-    /// The name of the map
+    /// The name of the collection
     pub(super) map: String,
     #[command(flatten)]
     pub(super) syntax: Syntax,
@@ -55,7 +55,7 @@ impl Target {
         require_recorded_codec(connection, &self.map()?, key).await
     }
 
-    pub(super) fn missing(&self, GivenKey { data, .. }: &GivenKey) -> Failure {
+    pub(super) fn missing(&self, data: &Data) -> Failure {
         let key = data.to_json().map_or_else(|| hex::encode(&data.0), |key| key.to_string());
         Code::NotFound.with(format!("the map {:?} has no key {key}", self.map))
     }

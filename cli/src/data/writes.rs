@@ -6,6 +6,7 @@ use hamok::{Cbor, EncodeError, Map, ValueError};
 use serde_json::json;
 
 use super::expiry::Lifetime;
+use super::other_kinds::{OtherKind, Precondition};
 use super::selection::{Prefix, Selection};
 use super::target::Target;
 use crate::connection::Connection;
@@ -74,7 +75,7 @@ const BATCH_BYTES: usize = 64 * 1024;
 
 impl Set {
     pub(super) async fn run(self, console: Console) -> Result {
-        let map = self.target.map()?;
+        self.target.map()?;
         let key = self.target.key(&self.key)?;
         let value = self.target.syntax.value(self.binary, "value", &self.value)?;
         let expected = match &self.if_value {
@@ -83,21 +84,13 @@ impl Set {
         };
 
         let (key, old) = Connection::run(&self.target.servers, async |connection| {
-            let key = self.target.find(connection, &key).await?;
-            let map = self.ttl.unwrap_or(Lifetime::Unlimited).apply(map, connection);
-            let old = if let Some(expected) = expected {
-                let old = stored_form(connection, &map, &key, expected).await?;
-                let is_swapped = connection.call(map.update_if(&key, &value, &old)).await?;
-                if is_swapped { Ok(Some(old)) } else { Err(other_value()) }
-            } else if self.if_absent {
-                match connection.call(map.insert(&key, &value)).await? {
-                    Some(_) => Err(Code::Refused.with("the key exists; nothing has changed")),
-                    None => Ok(None),
+            match self.set_in_map(connection, &key, &value, expected.clone()).await {
+                Err(failure) => {
+                    let other = OtherKind::after(failure, connection, &self.target).await?;
+                    self.set_in_other(&other, &value, expected).await
                 }
-            } else {
-                connection.call(map.set(&key, &value)).await
-            };
-            Ok((key, old?))
+                done => done,
+            }
         })
         .await?;
 
@@ -110,6 +103,51 @@ impl Set {
             }
         }
         console.result("Stored.", &result)
+    }
+
+    /// Returns the key and its former value.
+    async fn set_in_map(
+        &self,
+        connection: &Connection,
+        key: &GivenKey,
+        value: &Data,
+        expected: Option<Data>,
+    ) -> Result<(Key, Option<Data>)> {
+        let key = self.target.find(connection, key).await?;
+        let map = self.ttl.unwrap_or(Lifetime::Unlimited).apply(self.target.map()?, connection);
+        let old = if let Some(expected) = expected {
+            let old = stored_form(connection, &map, &key, expected).await?;
+            let is_swapped = connection.call(map.update_if(&key, value, &old)).await?;
+            if is_swapped { Ok(Some(old)) } else { Err(other_value()) }
+        } else if self.if_absent {
+            match connection.call(map.insert(&key, value)).await? {
+                Some(_) => Err(key_exists()),
+                None => Ok(None),
+            }
+        } else {
+            connection.call(map.set(&key, value)).await
+        };
+        Ok((key, old?))
+    }
+
+    async fn set_in_other(
+        &self,
+        other: &OtherKind<'_>,
+        value: &Data,
+        expected: Option<Data>,
+    ) -> Result<(Key, Option<Data>)> {
+        if self.ttl.is_some() {
+            return Err(Code::Usage.with("only the entries of a map can have --ttl"));
+        }
+        let (precondition, failure) = match expected {
+            Some(expected) => (Precondition::Value(expected), other_value()),
+            None if self.if_absent => (Precondition::Absent, key_exists()),
+            None => (Precondition::None, key_exists()),
+        };
+
+        let key = other.key(&self.key)?;
+        let old = other.set(&key, value, precondition).await?.ok_or(failure)?;
+        Ok(((key, ()), old))
     }
 }
 
@@ -236,6 +274,10 @@ async fn stored_form(
 ) -> Result<Data> {
     let stored = connection.call(map.read(key)).await?.ok_or_else(other_value)?;
     Ok(if stored.looks_like(&expected) { stored } else { expected })
+}
+
+fn key_exists() -> Failure {
+    Code::Refused.with("the key exists; nothing has changed")
 }
 
 fn other_value() -> Failure {

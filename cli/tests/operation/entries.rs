@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Command;
 
-use hamok::codecs::{Bytes, Codec};
+use hamok::codecs::{Bytes, Codec, Postcard};
 use hamok::{Cbor, EncodeError, Map, Queue, Record, RemoteMap, Ticks, ValueError};
 use hamok_tokio::{ClientPort, Collection, Node};
 
@@ -102,9 +102,9 @@ fn each_failure_has_its_exit_code() -> Result {
         ("get @,server2 m", 2, "not an address"),
         ("get ws://me:hunter2@@ m", 2, "is not shown"),
         ("get @ m --token-file none", 1, "not a token"),
-        ("get @ scores ada", 5, "the codec `Cbor`"),
-        ("get @ scores", 5, "the codec `Cbor`"),
-        ("set @ scores ada 1", 5, "the codec `Cbor`"),
+        ("get @ scores ada", 5, "codec"),
+        ("get @ scores", 5, "codec"),
+        ("set @ scores ada 1", 5, "codec"),
         ("watch @ queue", 5, "queue"),
     ] {
         hamok(&root, &line.replace(" @", &format!(" {at}"))).ends(code, text);
@@ -120,17 +120,15 @@ fn no_read_shows_another_codec_or_kind_as_empty() -> Result {
     struct Settings {
         ada: u8,
     }
-    const INDEXED: Map<String, u64> = Map::new("indexed");
+    const INDEXED: Map<String, u64, Postcard> = Map::new("indexed");
     let served = Served::start()?;
     let node = &served.node;
     node.blocking_retry(SCORES.set("ada", 7))?;
     node.blocking_retry(INDEXED.set_all((0..1100).map(|number| (format!("a{number}"), 7))))?;
     while node.blocking_retry(INDEXED.build_index())? {}
-    node.blocking_retry(Queue::<u8>::new("queue").push(1))?;
-    node.blocking_retry(Record::<Settings>::new("record").create(&Settings { ada: 7 }))?;
-    // Without a store, the operation stays queued.
-    let set = RemoteMap::<String, u8, Cbor>::new("remote").set("ada", 7);
-    drop(node.blocking_call(set.with_timeout(Ticks::new(10))));
+    node.blocking_retry(Queue::<u8, Postcard>::new("queue").push(1))?;
+    node.blocking_retry(Record::<Settings, Postcard>::new("record").create(&Settings { ada: 7 }))?;
+    node.blocking_retry(RemoteMap::<String, u8, Postcard>::new("remote").set("ada", 7))?;
 
     let refused = |name: &str, line: &str, reason: &str| {
         let line = line.replace('@', name);
@@ -138,14 +136,17 @@ fn no_read_shows_another_codec_or_kind_as_empty() -> Result {
         assert_eq!(ran.ends(5, reason).output, "", "{line}");
     };
     for (name, reason) in [
-        ("scores", "the codec `Cbor`"),
-        ("indexed", "the codec `Cbor`"),
+        ("scores", "codec"),
+        ("indexed", "codec"),
         ("queue", "kind queue"),
         ("record", "kind record"),
         ("remote", "kind remote map"),
     ] {
-        for line in SEARCHES.into_iter().chain(["get @", "get @ --keys --limit 1", "watch @"]) {
+        for line in SEARCHES[1..].iter().chain(&["watch @"]) {
             refused(name, line, reason);
+        }
+        for line in ["get @ ada", "get @", "get @ --keys --limit 1", "set @ ada 8"] {
+            refused(name, line, if name == "queue" { reason } else { "codec" });
         }
         for line in ["jobs @", "holder @", "subscribe @", "subscribe @ news"] {
             refused(name, line, "the collection is of kind");
@@ -161,6 +162,35 @@ fn no_read_shows_another_codec_or_kind_as_empty() -> Result {
     for line in ["dump data", "inspect data", &format!("collections {}", served.address)] {
         hamok(&served.root, line).ends(0, "external store");
     }
+    Ok(())
+}
+
+#[test]
+fn the_command_shares_records_and_remote_maps_with_a_program() -> Result {
+    #[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+    struct Settings {
+        ada: u8,
+    }
+    const RECORD: Record<Settings> = Record::new("record");
+    const REMOTE: RemoteMap<String, u8> = RemoteMap::new("remote");
+    let served = Served::start()?;
+    served.node.blocking_retry(RECORD.create(&Settings { ada: 7 }))?;
+    served.node.blocking_retry(REMOTE.set("ada", 7))?;
+
+    for name in ["record", "remote"] {
+        assert_eq!(served.pipe("", &["get", name, "ada"]).json(), 7);
+        served.pipe("", &["get", name, "bob"]).ends(7, "bob");
+        served.pipe("", &["set", name, "ada", "1", "--if-absent"]).ends(5, "");
+        served.pipe("", &["set", name, "ada", "1", "--if-value", "6"]).ends(5, "");
+        served.pipe("", &["set", name, "ada", "8", "--if-value", "7"]).ends(0, "");
+        served.pipe("", &["get", name]).ends(0, "8");
+        served.pipe("", &["set", name, "ada", "9"]).ends(0, "");
+    }
+    assert_eq!(
+        served.node.blocking_retry(RECORD.read_instance())?.instance(),
+        Ok(Settings { ada: 9 })
+    );
+    assert_eq!(served.node.blocking_retry(REMOTE.get("ada"))?, Some(9));
     Ok(())
 }
 
@@ -188,7 +218,7 @@ fn no_key_is_shown_as_absent_in_a_map_without_a_recorded_codec() -> Result {
 fn watch_ends_if_its_map_is_created_with_another_codec_or_kind() -> Result {
     let (root, node, at) = start()?;
     let mut watchers = Vec::new();
-    for (line, reason) in [("scores --prefix a", "the codec `Cbor`"), ("queue", "kind queue")] {
+    for (line, reason) in [("scores --prefix a", "codec"), ("queue", "kind queue")] {
         let mut command = Command::new("timeout");
         command.args(["60", HAMOK, "watch", &at]).args(line.split(' ')).current_dir(&root);
         let mut watch = spawn(command.env_remove("HAMOK_CA").env_remove("HAMOK_TOKEN_FILE"))?;

@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 use std::{env, fs};
 
+use hamok::codecs::Postcard;
 use hamok::codecs::{Codec, Shape};
 use hamok::{Cbor, Config, EncodeError, Jobs, Map, Queue, ValueError};
 use hamok_tokio::admin::{AdminError, Backup, FileFault, Restoration};
@@ -183,7 +184,8 @@ fn a_dump_shows_sorted_numbers_as_numbers() -> Result {
     let (node, _) = alone(root.path())?;
     let key = (Descending(300_u16), Ascending(-2_i64), Descending(0.5_f32), "ada".to_owned());
     node.blocking_retry(
-        Map::<(Descending<u16>, Ascending<i64>, Descending<f32>, String), u8>::new("a").set(key, 1),
+        Map::<(Descending<u16>, Ascending<i64>, Descending<f32>, String), u8, Postcard>::new("a")
+            .set(key, 1),
     )?;
     assert_eq!(hamok(&root, "dump .").json()["key"], json!([300, -2, 0.5, "ada"]));
     Ok(())
@@ -196,7 +198,7 @@ fn a_dump_has_readable_values_only_where_they_encode_to_the_same_bytes() -> Resu
     let (walk, gift) = (Move::Walk { x: -300, y: 0.5, z: 0.1 }, [("gold".into(), 200)].into());
     let moves = vec![Move::Wait, Move::Say(Some('ä'), None), walk, Move::Give(gift)];
     node.blocking_retry(Map::<u16, Vec<Move>, Cbor>::new("a").set(300, &moves))?;
-    node.blocking_retry(Map::<u16, Vec<Move>>::new("b").set(300, &moves))?;
+    node.blocking_retry(Map::<u16, Vec<Move>, Postcard>::new("b").set(300, &moves))?;
     node.blocking_retry(Jobs::<String>::new("c").push("job"))?;
     node.blocking_retry(Queue::<Vec<u8>, Raw>::new("d").push_all([
         vec![1],

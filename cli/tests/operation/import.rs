@@ -1,5 +1,6 @@
 //! `dump` and `import`.
 
+use hamok::codecs::Postcard;
 use hamok::codecs::{Codec, Shape};
 use hamok::internal::UncheckedRecord;
 use hamok::{Cbor, Field, Jobs, Map, Queue, Record, Ticks};
@@ -9,7 +10,7 @@ use crate::values::{
     Raw, RawMap, Served, any_json, any_text, assert_printable, random, saved_forms,
 };
 
-const ORDERS: Queue<u32> = Queue::new("orders");
+const ORDERS: Queue<u32, Postcard> = Queue::new("orders");
 const IMPORT: &[&str] = &["import", "-", "--json"];
 const REPLACE: &[&str] = &["import", "input", "--json", "--replace", "--yes"];
 

@@ -41,6 +41,7 @@ mod seeded;
 mod serve;
 mod settings;
 mod state;
+mod store;
 mod support;
 mod terminal;
 mod tokens;

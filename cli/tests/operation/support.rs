@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 use std::{env, fs, io, thread};
 
+use hamok::codecs::Postcard;
 use hamok_tokio::{Builder, Map, Node};
 pub(crate) use pollster::block_on;
 pub(crate) use serde_json::{Value, json};
@@ -18,7 +19,7 @@ use crate::log::Log;
 
 pub(crate) type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
-pub(crate) const SCORES: Map<String, u64> = Map::new("scores");
+pub(crate) const SCORES: Map<String, u64, Postcard> = Map::new("scores");
 pub(crate) const HAMOK: &str = env!("CARGO_BIN_EXE_hamok");
 /// The pages for operators.
 pub(crate) const CHAPTER: &str = concat!(

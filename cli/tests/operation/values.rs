@@ -35,6 +35,7 @@ impl Served {
         fs::write(root.path().join("hamok.tokens"), TOKEN)?;
 
         let builder = server(&address, &[]).data_dir(root.path().join("data")).configure(configure);
+        let builder = builder.plain_store(crate::store::Store::default());
         let node = builder.clients(ClientPort::new(&port, TOKEN)).blocking_start()?;
         block_on(node.ready())?;
         Ok(Self { node, root, address, port })
@@ -281,8 +282,8 @@ fn a_doubtful_text_is_reported_and_string_prevents_that() -> Result {
 
 #[test]
 fn the_handle_of_the_first_program_shares_its_map_with_the_command() -> Result {
-    const SHARED: Map<String, u64, Cbor> = Map::new("scores");
-    let handle = r#"const SCORES: Map<String, u64, Cbor> = Map::new("scores");"#;
+    const SHARED: Map<String, u64> = Map::new("scores");
+    let handle = r#"const SCORES: Map<String, u64> = Map::new("scores");"#;
     assert!(include_str!("../../../tokio/examples/scores.rs").contains(handle));
 
     let served = Served::start()?;
@@ -291,9 +292,9 @@ fn the_handle_of_the_first_program_shares_its_map_with_the_command() -> Result {
     served.run(&["get", "scores", "ada"]).ends(0, "8");
 
     let refused = served.node.blocking_retry(SCORES.read("ada")).unwrap_err();
-    assert!(refused.to_string().contains("the codec `Cbor`"));
+    assert!(refused.to_string().contains("codec"));
     let unread = served.node.read(|view| view.map(&SCORES).get("ada")).unwrap_err();
-    assert!(unread.to_string().contains("the codec `Cbor`"));
+    assert!(unread.to_string().contains("codec"));
     Ok(())
 }
 

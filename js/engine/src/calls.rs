@@ -1,16 +1,12 @@
 //! Makes calls from lists of the form `[kind, name, method, ...arguments]`.
 
-use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
-
 use futures_util::future::LocalBoxFuture;
 use hamok::embedding::{Incarnation, Peer, Reply, Request};
 use hamok::internal::{RoomFor, UncheckedRecord};
 use hamok::operating::{Export, Index, MemberChange};
 use hamok::results::{ConditionFailed, LockRequest, Results};
-use hamok::{Call, Collection, Condition, EncodeError, Failure, Ticks, Transaction};
+use hamok::{Call, Cbor, Collection, Condition, EncodeError, Failure, Ticks, Transaction};
 use hamok_app::AppNode;
-use serde::ser::{Serialize, SerializeStruct, SerializeTuple, Serializer};
 
 use crate::error::Error;
 use crate::handles::{
@@ -204,7 +200,7 @@ fn on_queue(queue: &Queue, method: &str, from: &mut Arguments) -> Made {
 }
 
 fn on_record(record: &Record, method: &str, from: &mut Arguments) -> Made {
-    let unchecked: &UncheckedRecord = record;
+    let unchecked: &UncheckedRecord<Cbor> = record;
     match method {
         "set" => made(unchecked.set(&from.field()?, from.data()?)),
         "insert" => made(unchecked.insert(&from.field()?, from.data()?)),
@@ -212,8 +208,8 @@ fn on_record(record: &Record, method: &str, from: &mut Arguments) -> Made {
         "delete" => made(record.delete(&from.field()?)),
         "clear" => made(record.clear()),
         "create" => {
-            let fields = from.each(|from| Ok((constant(from.text()?), from.data()?)))?;
-            made(unchecked.create(&Instance(fields)))
+            let fields = from.each(|from| Ok((from.text()?, from.bytes()?)))?;
+            made(record.create_encoded(&fields))
         }
         "import" => made(record.import(&Export::decode(&from.bytes()?)?, from.flag())?),
         "read" => made(record.read(&from.field()?)),
@@ -297,6 +293,7 @@ fn on_jobs(jobs: Jobs, method: &str, from: &mut Arguments) -> Made {
         "answer" => made(Service::new(jobs).complete(from.token()?, from.data()?)),
         "readResult" => made(Service::new(jobs).read_result(from.token()?, from.ticks()?)),
         "complete" => made(jobs.complete(from.token()?)),
+        "decline" => made(jobs.decline(from.token()?, &from.text()?)),
         "remove" => made(jobs.remove(from.token()?)),
         "retryFailed" => made(jobs.retry_failed(from.token()?)),
         _ => on_any(&jobs, method),
@@ -399,32 +396,4 @@ fn condition(from: &mut Arguments) -> Result<Condition, Error> {
         ("jobs", "valid") => Jobs::named(name)?.is_valid(from.token()?),
         _ => return Err(Error::unknown(&method)),
     })
-}
-
-/// A struct whose fields the default codec writes as they are.
-struct Instance(Vec<(&'static str, Data)>);
-
-impl Serialize for Instance {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut fields = serializer.serialize_struct("", self.0.len())?;
-        self.0.iter().try_for_each(|(name, value)| fields.serialize_field(name, value))?;
-        fields.end()
-    }
-}
-
-impl Serialize for Data {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut bytes = serializer.serialize_tuple(self.0.len())?;
-        self.0.iter().try_for_each(|byte| bytes.serialize_element(byte))?;
-        bytes.end()
-    }
-}
-
-/// Returns the name of a field as serde needs it. Each distinct name stays in memory.
-fn constant(name: String) -> &'static str {
-    static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    let name = names.get(name.as_str()).copied().unwrap_or_else(|| name.leak());
-    names.insert(name);
-    name
 }

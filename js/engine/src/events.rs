@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use hamok::ValueError;
 use hamok::events::{
     Change, EmitterEvent, Event, JobsEvent, LeaseEvent, LockEvent, MapEvent, QueueEvent,
     RecordEvent, RemoteMapEvent, ScheduleEvent,
@@ -9,7 +10,9 @@ use hamok::events::{
 use hamok::operating::CollectionKind;
 
 use crate::error::Error;
-use crate::handles::{Data, Emitter, Jobs, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule};
+use crate::handles::{
+    ANY_FIELD, Data, Emitter, Jobs, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule,
+};
 use crate::list;
 use crate::reads::role;
 use crate::value::Value;
@@ -34,8 +37,11 @@ pub(crate) fn output_of(event: &Event, watched: &BTreeSet<String>) -> Option<Val
         }
         Event::Emitted(emission) => {
             let name = emission.emitter();
-            let emitted = Emitter::named(name.to_owned()).ok()?.emitted(emission)?.ok()?;
-            of_collection(name, Ok(list!["emitted", emitted.event, emitted.payload]))
+            let emitted = Emitter::named(name.to_owned()).ok()?.emitted(emission)?;
+            of_collection(
+                name,
+                emitted.map(|it| list!["emitted", it.event, it.payload]).map_err(Error::from),
+            )
         }
         Event::RemoteRefused { collection, reason, .. } => {
             of_collection(collection, Err(Error::fatal("StoreRefused", reason)))
@@ -65,7 +71,7 @@ fn event_of(change: &Change, name: String) -> Option<Result<Value, Error>> {
     let event = match change.kind() {
         CollectionKind::Map => Map::named(name).ok()?.event(change)?.map(of_map),
         CollectionKind::Queue => Queue::named(name).ok()?.event(change)?.map(of_queue),
-        CollectionKind::Record => Ok(of_record(Record::named(name).ok()?.event(change)?)),
+        CollectionKind::Record => of_record(Record::named(name).ok()?.event(change)?),
         CollectionKind::Emitter => Emitter::named(name).ok()?.event(change)?.map(of_emitter),
         CollectionKind::RemoteMap => RemoteMap::named(name).ok()?.event(change)?.map(of_remote_map),
         CollectionKind::Lock => Lock::named(name).ok()?.event(change)?.map(of_lock),
@@ -109,14 +115,15 @@ fn of_queue(event: QueueEvent<Data>) -> Option<Value> {
     })
 }
 
-fn of_record(event: RecordEvent) -> Option<Value> {
-    Some(match event {
-        RecordEvent::Insert { field, value } => list!["insert", field, &value],
-        RecordEvent::Update { field, old, new } => list!["update", field, &old, &new],
-        RecordEvent::Remove { field, value } => list!["remove", field, &value],
+fn of_record(event: RecordEvent) -> Result<Option<Value>, ValueError> {
+    let data = |value| ANY_FIELD.decode(&value);
+    Ok(Some(match event {
+        RecordEvent::Insert { field, value } => list!["insert", field, data(value)?],
+        RecordEvent::Update { field, old, new } => list!["update", field, data(old)?, data(new)?],
+        RecordEvent::Remove { field, value } => list!["remove", field, data(value)?],
         RecordEvent::Clear | RecordEvent::Dropped => list!["clear"],
-        _ => return None,
-    })
+        _ => return Ok(None),
+    }))
 }
 
 fn of_emitter(event: EmitterEvent<Data>) -> Option<Value> {

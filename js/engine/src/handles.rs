@@ -19,7 +19,7 @@ pub(crate) enum Encoded {}
 pub(crate) type Map = hamok::Map<Data, Data, Encoded>;
 pub(crate) type Counters = hamok::Map<Data, i64, Encoded>;
 pub(crate) type Queue = hamok::Queue<Data, Encoded>;
-pub(crate) type Record = hamok::Record<()>;
+pub(crate) type Record = hamok::Record<(), hamok::Cbor>;
 pub(crate) type Field = hamok::Field<Data, Encoded>;
 pub(crate) type Emitter = hamok::Emitter<Data, Data, Encoded>;
 pub(crate) type RemoteMap = hamok::RemoteMap<Data, Data, Encoded>;
@@ -29,8 +29,12 @@ pub(crate) type Service = hamok::Service<Data, Data, Encoded>;
 pub(crate) type Leases = hamok::Leases<Data, Encoded>;
 pub(crate) type Schedule = hamok::Schedule<Data, Encoded>;
 
+/// Checks that the value of a field is CBOR.
+pub(crate) const ANY_FIELD: Field = Field::new("");
+
 impl Codec<Data> for Encoded {
     const HAS_ONE_FORM: bool = true;
+    const WRITES_CBOR: bool = true;
 
     fn encode(value: &Data) -> Result<Vec<u8>, EncodeError> {
         Ok(value.0.clone())
@@ -45,7 +49,7 @@ impl Codec<Data> for Encoded {
         Ok(Data(bytes.to_vec()))
     }
 
-    // So a handle in Rust with the default codec is refused, instead of misreading the values.
+    // So a handle in Rust with `Postcard` is refused, instead of misreading the values.
     fn shape() -> Option<Shape> {
         <hamok::Cbor as Codec<u8>>::shape()
     }

@@ -6,7 +6,7 @@ use hamok::operating::{Export, Membership, Role, Status};
 use hamok::{Node, ValueError, ViewError};
 
 use crate::error::{Error, describe};
-use crate::handles::{Data, Emitter, Jobs, Leases, Lock, Map, Queue, Record, Schedule};
+use crate::handles::{ANY_FIELD, Data, Emitter, Jobs, Leases, Lock, Map, Queue, Record, Schedule};
 use crate::value::{Arguments, Value};
 use crate::{list, ranges};
 
@@ -36,7 +36,8 @@ pub(crate) fn read(node: &Node, from: &mut Arguments) -> Result<Value, Error> {
         ("queue", "export") => exported(queue(name)?.export())?,
         ("record", "get") => record(name)?.get(&from.field()?)?.into(),
         ("record", "entries") => {
-            Value::list(record(name)?.iter().map(|(field, value)| list![field, &value]))
+            let entries = record(name)?.iter();
+            all(entries.map(|(field, value)| Ok((field, ANY_FIELD.decode(&value)?))))?
         }
         ("record", "export") => exported(record(name)?.export())?,
         ("emitter", "subscriptions") => {

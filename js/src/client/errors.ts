@@ -8,8 +8,6 @@ import { type Explanation, type Failure, denialOf } from './protocol/outcome.js'
 import { type Variant, type Wire, describe } from './protocol/wire.js';
 import type { TypedRequest } from './calls/typed.js';
 
-export const OTHER_SHAPE = 'its types are of Rust; give it the codec Cbor there';
-
 export function errorOf(
   { type, reason, explanation }: Failure,
   request?: TypedRequest,

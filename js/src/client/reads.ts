@@ -1,8 +1,8 @@
 // Local reads of the followed data. `js/engine/src/reads.rs` does the same for a member.
 
 import type { Value } from '../engine/values.js';
-import { HamokError } from '../error.js';
-import { OTHER_SHAPE, notForClients } from './errors.js';
+import { HamokError, OTHER_SHAPE } from '../error.js';
+import { notForClients } from './errors.js';
 import type { Machine } from './machine/machine.js';
 import type { Mirror } from './machine/mirror.js';
 import type { Table } from './machine/table.js';
@@ -29,7 +29,7 @@ export function read(machine: Machine, call: CollectionCall): Value {
   const table = followedTable(mirror, name, key === ALL_KEYS ? WHOLE : spanOfKey(key));
   switch (method) {
     case 'get':
-      return table.items.get(key)?.value;
+      return decodable(table, table.items.get(key))?.value;
     case 'has':
       return table.items.has(key);
     case 'size':
@@ -42,7 +42,7 @@ export function read(machine: Machine, call: CollectionCall): Value {
       return Array.from(table.items.values(), (item) => item.value);
     case 'entries':
     case 'holders':
-      return Array.from(table.items.values(), entryOf);
+      return Array.from(table.items.values(), (item) => entryOf(decodable(table, item)));
     default:
       throw notForClients();
   }
@@ -52,6 +52,9 @@ function readDetails(machine: Machine, { kind, name, method, args }: CollectionC
   const table = machine.mirror.tables.get(name);
   const details = table?.details;
   if (!details) throw new HamokError('NotForClients', NO_DETAILS);
+  if (KINDS_OF_DETAILS_WITH_VALUES.includes(kind) && table.isForeign()) {
+    throw new HamokError('OtherShape', OTHER_SHAPE);
+  }
 
   switch (`${kind} ${method}`) {
     case 'map timeLeft': {
@@ -111,8 +114,14 @@ function takeKey({ kind, args }: CollectionCall): Key {
 function followedTable(mirror: Mirror, name: string, keys: Span): Table {
   const table = mirror.tables.get(name);
   if (!table?.covers(keys)) throw new HamokError('NotFollowed', NOT_FOLLOWED);
-  if (table.isForeign) throw new HamokError('OtherShape', OTHER_SHAPE);
+  if (table.isForeign()) throw new HamokError('OtherShape', OTHER_SHAPE);
   return table;
+}
+
+/** Throws for a field of a record that has another codec. */
+function decodable<T extends Item | undefined>(table: Table, item: T): T {
+  if (table.isForeign(item)) throw new HamokError('OtherShape', OTHER_SHAPE);
+  return item;
 }
 
 function entryOf(item: Item): Value {
@@ -122,6 +131,7 @@ function entryOf(item: Item): Value {
 
 /** A gateway sends only the changes and the details of these. */
 const KINDS_WITHOUT_ITEMS = ['jobs', 'schedule', 'emitter'];
+const KINDS_OF_DETAILS_WITH_VALUES = ['schedule', 'emitter'];
 const READS_OF_DETAILS = ['timeLeft', 'waiting'];
 const JOB_STATES = ['ready', 'delayed', 'blocked', 'running', 'failed'];
 

@@ -2,9 +2,9 @@
 
 import type { Receiver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import type { ErrorCode, HamokError, Outcome } from '../error.js';
+import { type ErrorCode, HamokError, Outcome, OTHER_SHAPE } from '../error.js';
 import type { Report } from './connection.js';
-import { OTHER_SHAPE, disconnection } from './errors.js';
+import { disconnection } from './errors.js';
 import type { Follows } from './follows.js';
 
 /** Emits the events of the client itself. */

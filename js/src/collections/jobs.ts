@@ -1,7 +1,15 @@
 import { Coder, type HamokCodec } from '../codec.js';
 import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { type HamokError, messageOf, requireInteger, requireText, requireTime } from '../error.js';
+import {
+  HamokError,
+  messageOf,
+  requireInteger,
+  requireText,
+  requireTime,
+  shortReason,
+  OTHER_SHAPE,
+} from '../error.js';
 import { type Fence, fenceOf } from '../fence.js';
 import { run } from '../run.js';
 import { traceAll, traceMethods } from '../traces.js';
@@ -260,6 +268,7 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
       timeLimitInMs: requireTime('timeLimitInMs', timeLimitInMs),
       room: this.#room,
       decode: (attempt, onUnstored) => this.#job(attempt, onUnstored),
+      decline: (attempt, reason) => this.#decline(attempt, reason),
       execute: requireFunction('execute', execute),
       store: (job, result) => this.#store(job, result as R),
       remove: (id) => this.#retry(new Call(['jobs', this.id, 'remove', id], same<boolean>)),
@@ -325,7 +334,20 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
     const length = requireInteger('concurrency', concurrency, 1, 1024);
     const workers = Array.from({ length }, () => new Worker(this.driver, this.id, this.#lost));
     const stop = () => workers.forEach((worker) => worker.stop());
-    const attempt: Execute = (it) => execute(this.#job(it));
+    let hasReported = false;
+    const attempt: Execute = (it) => {
+      let job: ClaimedJob<T, R>;
+      try {
+        job = this.#job(it);
+      } catch (error) {
+        // The listeners get the first one, since all further jobs of that version fail alike.
+        if (!hasReported && this.listenerCount('error') > 0)
+          this.report('error', error as HamokError);
+        hasReported = true;
+        return this.#decline(it, error as HamokError);
+      }
+      return execute(job);
+    };
     const runAll = () => Promise.all(workers.map((worker) => worker.run(attempt)));
     return this.#runUntilStopped(signal, stop, runAll);
   }
@@ -382,6 +404,8 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
   }
 
   readonly #status = ([id, value, state, attempts, failure]: Status): JobStatus<T> => {
+    // The engine leaves out a value with another codec.
+    if (value === undefined) throw new HamokError('OtherShape', OTHER_SHAPE);
     return { id, value: this.#value.decode(value), state, attempts, failure };
   };
 
@@ -451,6 +475,14 @@ export class HamokJobs<T, R = unknown> extends Collection<HamokJobsEvents<T>> {
       if (!job.held) return undefined;
       throw new Error(`cannot store the result: ${messageOf(cause)}`, { cause });
     }
+  }
+
+  /** Leaves a job that this process cannot decode to other ones. Where the group cannot do that, the attempt fails. */
+  async #decline({ receipt }: Attempt, reason: Error): Promise<typeof COMPLETED> {
+    const text = shortReason(reason.message);
+    const call = new Call(['jobs', this.id, 'decline', receipt, text], same<boolean>);
+    await this.#retry(call).catch(() => Promise.reject(reason));
+    return COMPLETED;
   }
 
   #job(attempt: Attempt, onUnstored?: OnUnstored): ClaimedJob<T, R> {

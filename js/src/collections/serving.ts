@@ -19,6 +19,8 @@ export interface Service<Job> {
   readonly room: Room;
   /** Throws if the value cannot be decoded. */
   decode(attempt: Attempt, onUnstored: OnUnstored): Job;
+  /** Leaves such a job to other processes. Returns what the worker expects of an attempt. */
+  decline(attempt: Attempt, reason: Error): Promise<unknown>;
   execute(job: Job): unknown;
   /** Returns what the worker expects of an attempt. */
   store(job: Job, result: unknown): Promise<unknown>;
@@ -125,14 +127,21 @@ export class Server<Job> {
     };
 
     try {
+      let job: Job;
+      try {
+        job = this.#service.decode(attempt, onUnstored);
+      } catch (cause) {
+        this.#report(attempt, 'RequestFailed', `has failed: ${messageOf(cause)}`, { cause });
+        return await this.#service.decline(attempt, new Error(HIDDEN_REASON));
+      }
+
       limit.start(timeLimitInMs);
-      const executed = await within(limit, this.#call(attempt, onUnstored));
+      const executed = await within(limit, this.#call(attempt, job));
       if (executed.type !== 'Returned') return await this.#fail(attempt, executed);
 
       phase = 'Storing';
       limit.start(STORING_TIME);
-      const { job, result } = executed.value;
-      const stored = await within(limit, this.#service.store(job, result));
+      const stored = await within(limit, this.#service.store(job, executed.value));
       return stored.type === 'Returned' ? stored.value : await this.#fail(attempt, stored);
     } finally {
       phase = 'Ended';
@@ -159,7 +168,7 @@ export class Server<Job> {
     else this.stop();
   }
 
-  async #call(attempt: Attempt, onUnstored: OnUnstored): Promise<Executed<Job>> {
+  async #call(attempt: Attempt, job: Job): Promise<unknown> {
     // A function that blocks the thread loses each attempt, so its job would return forever.
     const key = `${attempt.id} ${attempt.number}`;
     const losses = this.#losses.get(key) ?? 0;
@@ -167,8 +176,7 @@ export class Server<Job> {
     if (losses === MAX_LOSSES) throw new Error('its worker was blocked or cut off in each run');
     attempt.signal.addEventListener('abort', () => this.#countLoss(key, losses + 1));
 
-    const job = this.#service.decode(attempt, onUnstored);
-    return { job, result: await this.#service.execute(job) };
+    return await this.#service.execute(job);
   }
 
   #countLoss(key: string, losses: number): void {
@@ -187,7 +195,7 @@ export class Server<Job> {
       const cause = failure.error;
       this.#report(attempt, 'RequestFailed', `has failed: ${messageOf(cause)}`, { cause });
     }
-    throw new Error("the worker's log has the reason");
+    throw new Error(HIDDEN_REASON);
   }
 
   /** Ends a request that has exceeded a time limit. Its function cannot be ended, so it only gets a signal. */
@@ -216,11 +224,6 @@ export class Server<Job> {
     const message = `${job}"${collection}" ${what}${note}`;
     this.#service.report(new HamokError(code, message, 'unknown', { ...details, collection }));
   }
-}
-
-interface Executed<Job> {
-  readonly job: Job;
-  readonly result: unknown;
 }
 
 type Ending<T> = { type: 'Returned'; value: T } | Failure;
@@ -276,3 +279,5 @@ const MAX_LOST_ATTEMPTS = 1024;
 
 const REPORT_PERIOD = 10_000;
 const REPORTS_PER_PERIOD = 10;
+
+const HIDDEN_REASON = "the worker's log has the reason";

@@ -21,7 +21,7 @@ export interface Attempt {
 
 export type Execute = (attempt: Attempt) => unknown;
 
-/** `Execute` returns it if it has completed its job. The engine cannot distinguish that from a lost attempt. */
+/** `Execute` returns it if it has completed or declined its job. The engine cannot distinguish that from a lost attempt. */
 export const COMPLETED = Symbol();
 
 const LOST = 'the worker was blocked or cut off';

@@ -122,7 +122,7 @@ export class Gateway {
       number,
       this.lease && [this.lease, 300],
     ]);
-    const all = [...messages, ...pongs, ['End', [10, Math.floor(this.now / 50), this.lease]]];
+    const all = [...messages, ...pongs, ['End', [10, Math.floor(this.now / 50), this.lease, 0, 9]]];
     await this.send(...all);
   }
 

@@ -23,15 +23,15 @@ const MALFORMED: (Uint8Array | string)[] = [
     ['__proto__'],
     JSON.parse('{"__proto__":["End"]}'),
     welcome(),
-    ['End', [9, 0, null]],
-    ['End', ['11', 0, null]],
+    ['End', [9, 0, null, 0, 9]],
+    ['End', ['11', 0, null, 0, 9]],
     ['Pong', 1, []],
     ['Bye', 1],
     ['Holdings', 'lock', ['Requests', [[-1]]]],
     change(['constructor', ['Insert']]),
     change(['Map', ['Shuffle']]),
     change(['Map', ['Insert', ['key', 'value']]]),
-  ].map((message) => frameOf(change(insert('half', 1)), message, ['End', [10, 0, null]])),
+  ].map((message) => frameOf(change(insert('half', 1)), message, ['End', [10, 0, null, 0, 9]])),
 ];
 
 test('a malformed frame changes nothing, and the client connects again', async (t) => {

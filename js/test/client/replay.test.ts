@@ -18,6 +18,7 @@ import { read } from '../../src/client/reads.js';
 import { Arguments, collectionCall } from '../../src/client/calls/call.js';
 import { takeBoundaries } from '../../src/client/calls/ranges.js';
 import { requestOf } from '../../src/client/calls/convert.js';
+import { ownShapes } from '../../src/client/calls/shapes.js';
 import { type TypedRequest, decodeAnswer } from '../../src/client/calls/typed.js';
 import type { Value } from '../../src/engine/values.js';
 import { nativeProgram, runs } from '../support/native.js';
@@ -274,7 +275,9 @@ function recordedRequest(call: Item): TypedRequest {
   const decode = (): void => {};
   if (call[0] === 'method') {
     const [, needsLease, method] = call;
-    return { method, needsLease, decode } as unknown as TypedRequest;
+    const isAcquire = (method as Value[]).flat(2).includes('Acquire');
+    const shapes = isAcquire ? ownShapes({ kind: 'lock', name: 'lock', method: 'acquire' }) : [];
+    return { method, needsLease, shapes, decode } as unknown as TypedRequest;
   }
   if (call[0] === 'follow') {
     const [, isWanted, keys] = call as [string, boolean, Uint8Array | Value[]];
@@ -317,7 +320,7 @@ const REASONS = ['Refusal', 'NotExecuted', 'Unknown', 'Goodbye'];
 const UNUSED =
   `RemoteCommand RemoteOperation RemoteQuery RemoteOutcome RemoteAnswer RemoteMap RemoteRead Remote
   RemoteFailed Submit OpenSession Import DropIfEmpty Never UpdateIfVersion ContainsEither Within Exists
-  HasContents Usable Denial Retried Removed Progress TimeLeft`.split(/\s+/);
+  HasContents Usable Denial Retried Removed Progress TimeLeft ForgetShape WithinCbor`.split(/\s+/);
 /** These show the paths that no single variant shows. */
 const CASES =
   `a reload, OwnershipLost, close Malformed, close TimedOut, close Unauthorized, close Expired,

@@ -119,11 +119,11 @@ describe('with servers in Rust', { concurrency: 3 }, () => {
     ['with_typescript', 'HAMOK_RELEASED_NODEJS'],
     async (world) => {
       const [a, b, c] = await world.addresses();
-      const [seeds, dataDir] = [[a, b, c], world.folder()];
+      const [seeds, dataDir] = [[a, c], world.folder()];
       const script = [join(releasedPackage(RELEASE), 'server.mjs'), a, dataDir, ...seeds];
       const released = new Program(world, process.execPath, script, {});
       const rust = world.rust([b, world.folder(), ...seeds]);
-      const node = await world.local({ address: c, seeds });
+      const node = await world.local({ address: c, seeds, formatVersion: RELEASED_FORMAT });
       for (const leader of [released, rust, node]) {
         const id = await insist(leader, 'id');
         await until('it leads', async () => {
@@ -148,8 +148,9 @@ describe('with servers in Rust', { concurrency: 3 }, () => {
       const [a, b, c] = await world.addresses();
       const [seeds, dataDir, folder] = [[a, b, c], world.folder(), world.folder()];
       const released = world.released([a, folder, ...seeds]);
-      const one = await world.local({ address: b, seeds });
-      let other = await world.local({ address: c, seeds, dataDir });
+      const formatVersion = RELEASED_FORMAT;
+      const one = await world.local({ address: b, seeds, formatVersion });
+      let other = await world.local({ address: c, seeds, dataDir, formatVersion });
       await assertShared(one, other);
       await released.ask('lead');
 

@@ -10,6 +10,7 @@ const target =
 const ELSEWHERE: Record<string, string> = {
   with_typescript: process.env.HAMOK_RUST_SERVER ?? join(target, 'debug/examples/with_typescript'),
   clients: process.env.HAMOK_CLIENTS_SERVER ?? join(target, 'debug/examples/clients'),
+  changed_types: join(target, 'debug/examples/changed_types'),
   rooms: join(target, 'debug/examples/rooms'),
   released_server: join(target, 'debug/examples/released_server'),
   HAMOK_RELEASED_SERVER: process.env.HAMOK_RELEASED_SERVER ?? '',

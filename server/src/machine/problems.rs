@@ -82,8 +82,10 @@ impl Problems {
         }
         self.logged = Some(Line { problem: problem.clone(), at: now, delay });
 
-        let level = if matches!(problem.kind(), ProblemKind::StoreFailing | ProblemKind::SlowSteps)
-        {
+        let level = if matches!(
+            problem.kind(),
+            ProblemKind::StoreFailing | ProblemKind::SlowSteps | ProblemKind::UndecodableJobs
+        ) {
             Level::Warn
         } else if problem.kind() != ProblemKind::Waiting {
             Level::Error

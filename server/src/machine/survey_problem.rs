@@ -61,7 +61,10 @@ fn usefulness(problem: &Problem) -> Usefulness {
         Usefulness::Decisive
     } else if matches!(
         problem.kind(),
-        ProblemKind::Waiting | ProblemKind::DiskSlow | ProblemKind::StoreFailing
+        ProblemKind::Waiting
+            | ProblemKind::DiskSlow
+            | ProblemKind::StoreFailing
+            | ProblemKind::UndecodableJobs
     ) {
         Usefulness::Symptom
     } else {

@@ -135,7 +135,7 @@ mod tests {
         for node in step.nodes.values_mut().filter(|node| node.id != step.node) {
             node.confirmed = Stored::new();
         }
-        assert_reports::<CommitQuorum>(&recording, "in {n1 n2 n3} v8, but it is only durable on");
+        assert_reports::<CommitQuorum>(&recording, "in {n1 n2 n3} v9, but it is only durable on");
     }
 
     /// A correct leader can commit before its own copy is durable, but then it needs both other

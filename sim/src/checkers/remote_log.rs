@@ -34,7 +34,7 @@ impl<'a> RemoteEntry<'a> {
     pub(super) fn of(entry: &'a Entry) -> Option<Self> {
         let [_version, kind, fields @ ..] = entry.command()? else { return None };
         match *kind {
-            EXECUTE | EXECUTE_WITH_SHAPES => {
+            EXECUTE | EXECUTE_WITH_SHAPES | EXECUTE_AS_RECORDED => {
                 let ((_id, operation, map, kind), rest): (([u64; 3], u8, &str, u8), _) =
                     postcard::take_from_bytes(fields).ok()?;
                 if operation != ON_COLLECTION || kind != ON_REMOTE_MAP {
@@ -58,6 +58,7 @@ const READABLE: &str = "a member has encoded the command";
 const EXECUTE: u8 = 1;
 const COMPLETE: u8 = 2;
 const EXECUTE_WITH_SHAPES: u8 = 4;
+const EXECUTE_AS_RECORDED: u8 = 9;
 const REPORT_STALL: u8 = 8;
 const ON_COLLECTION: u8 = 2;
 const ON_REMOTE_MAP: u8 = 4;

@@ -1,6 +1,7 @@
 //! Calls of clients: a request, and how its reply is read.
 
 use crate::setup::parts_of;
+use hamok::Cbor;
 use hamok::embedding::{Reply, Request, Ticket};
 use hamok::results::{ConditionFailed, Fields, Results};
 use hamok::{Call, Failure, Field};
@@ -21,6 +22,8 @@ pub(super) enum AnyTicket {
     Entries(Ticket<Vec<(String, String)>>),
     Keys(Ticket<Vec<String>>),
     Fields(Ticket<Fields>),
+    /// The model has the fields in the order of their names, and a read in that of their writes.
+    Instance(Ticket<Fields>),
     Flag(Ticket<bool>),
     Count(Ticket<u64>),
     Nothing(Ticket<()>),
@@ -36,7 +39,14 @@ impl ClientCall {
             AnyTicket::Values(ticket) => ticket.redeem(reply).map(CallResult::Values),
             AnyTicket::Entries(ticket) => ticket.redeem(reply).map(CallResult::Entries),
             AnyTicket::Keys(ticket) => ticket.redeem(reply).map(CallResult::Keys),
-            AnyTicket::Fields(ticket) => entries_of(&ticket.redeem(reply)?),
+            AnyTicket::Fields(ticket) => {
+                entries_of(&ticket.redeem(reply)?).map(CallResult::Entries)
+            }
+            AnyTicket::Instance(ticket) => {
+                let mut entries = entries_of(&ticket.redeem(reply)?)?;
+                entries.sort();
+                Ok(CallResult::Entries(entries))
+            }
             AnyTicket::Flag(ticket) => ticket.redeem(reply).map(CallResult::Flag),
             AnyTicket::Count(ticket) => ticket.redeem(reply).map(CallResult::Count),
             AnyTicket::Nothing(ticket) => ticket.redeem(reply).map(|()| CallResult::Nothing),
@@ -53,10 +63,10 @@ pub(super) fn typed<R>(call: Call<R>, ticket: fn(Ticket<R>) -> AnyTicket) -> Cli
     ClientCall { request, ticket: ticket(typed) }
 }
 
-fn entries_of(fields: &Fields) -> Result<CallResult, Failure> {
+fn entries_of(fields: &Fields) -> Result<Vec<(String, String)>, Failure> {
     let entry = |name: std::borrow::Cow<'_, str>| {
-        let value = fields.get(&Field::<String>::named(name.to_string()))?;
+        let value = fields.get(&Field::<String, Cbor>::named(name.to_string()))?;
         Ok((name.into_owned(), value.unwrap_or_default()))
     };
-    fields.names().map(entry).collect::<Result<_, _>>().map(CallResult::Entries)
+    fields.names().map(entry).collect()
 }

@@ -128,6 +128,7 @@ impl ExecutedOperations {
 
 #[cfg(test)]
 mod tests {
+    use hamok::Cbor;
     use hamok::embedding::{Bootstrap, Incarnation, Input, Output, RequestId};
     use hamok::events::Event;
     use hamok::{Config, Node, NodeId, RemoteMap, Ticks};
@@ -136,7 +137,7 @@ mod tests {
     use crate::setup::request_of;
     use crate::world::ExternalStore;
 
-    const FAR: RemoteMap<String, String> = RemoteMap::new("far");
+    const FAR: RemoteMap<String, String, Cbor> = RemoteMap::new("far");
 
     /// Returns the calls of a single node for three operations, with the results of a correct
     /// store, and the changes that the node reports.

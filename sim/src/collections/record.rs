@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use hamok::Cbor;
 use hamok::events::RecordEvent;
 use hamok::{Field, Node, Record};
 use serde::{Deserialize, Serialize, Serializer};
@@ -102,7 +103,7 @@ impl fmt::Display for RecordOperation {
 }
 
 /// A record with text fields.
-pub(super) type TextRecord = Record<Instance>;
+pub(super) type TextRecord = Record<Instance, Cbor>;
 
 /// The type of the clients' records.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -157,7 +158,7 @@ pub(super) fn draw(generator: &mut Generator<'_>, reads: bool) -> Drawn<RecordOp
 fn call(record: &TextRecord, operation: &RecordOperation) -> ClientCall {
     use AnyTicket::{Count, Fields, Flag, Value};
     use RecordOperation as Op;
-    let named = |name: &String| Field::<String>::named(name.clone());
+    let named = |name: &String| Field::<String, Cbor>::named(name.clone());
     match operation {
         Op::Set { field, value } => typed(record.set(&named(field), value), Value),
         Op::Insert { field, value } => typed(record.insert(&named(field), value), Value),
@@ -167,7 +168,7 @@ fn call(record: &TextRecord, operation: &RecordOperation) -> ClientCall {
         Op::Delete { field } => typed(record.delete(&named(field)), Flag),
         Op::Clear => typed(record.clear(), Count),
         Op::Read { field } => typed(record.read(&named(field)), Value),
-        Op::ReadInstance { .. } => typed(record.read_instance(), Fields),
+        Op::ReadInstance { .. } => typed(record.read_instance(), AnyTicket::Instance),
         Op::InsertInstance { entries } => {
             typed(record.insert_instance(&Partial::of(entries)), Fields)
         }
@@ -223,8 +224,8 @@ impl Generator<'_> {
 
 /// Reads a reported change. Returns `None` if it is not a change to a record with text fields.
 pub(super) fn report(change: &hamok::events::Change) -> Option<Report> {
-    let record = Record::<()>::named(change.collection().to_owned()).ok()?;
-    let text = |bytes| Field::<String>::new("").decode(&bytes).ok();
+    let record = Record::<(), Cbor>::named(change.collection().to_owned()).ok()?;
+    let text = |bytes| Field::<String, Cbor>::new("").decode(&bytes).ok();
     let change = match record.event(change)? {
         RecordEvent::Insert { field: key, value } => Change::Insert { key, value: text(value)? },
         RecordEvent::Update { field: key, old, new } => {
@@ -239,8 +240,9 @@ pub(super) fn report(change: &hamok::events::Change) -> Option<Report> {
 
 /// Returns the fields of a record on one node.
 pub(super) fn contents(node: &Node, name: &'static str) -> State<String> {
-    let text =
-        |bytes: &hamok::codecs::Bytes| Field::<String>::new("").decode(bytes).unwrap_or_default();
-    let record = node.record(&Record::<()>::new(name));
+    let text = |value: &hamok::results::FieldValue| {
+        Field::<String, Cbor>::new("").decode(value).unwrap_or_default()
+    };
+    let record = node.record(&Record::<(), Cbor>::new(name));
     State::Entries(record.iter().map(|(field, value)| (field, text(&value))).collect())
 }

@@ -1,5 +1,6 @@
 //! Maps in an external store. Their operations and their sequential model are those of maps.
 
+use hamok::Cbor;
 use hamok::RemoteMap;
 use hamok::events::RemoteMapEvent;
 use hamok::stores::{RemoteAction, RemoteCall, RemoteFence};
@@ -10,7 +11,7 @@ use super::map::{self, MapOperation, call_on, pairs};
 use super::state::{Change, Report};
 
 /// A map of text to text in the external store.
-type TextRemoteMap = RemoteMap<String, String>;
+type TextRemoteMap = RemoteMap<String, String, Cbor>;
 
 /// The names of the remote maps.
 pub(super) const NAMES: map::Names =

@@ -4,7 +4,7 @@ use super::causes::Cause;
 use super::deployment::Deployment;
 use super::neighbours::{self, User};
 use super::operations;
-use super::programs::run_contest;
+use super::programs::{run_contest, run_rollback};
 use crate::setup::Stream;
 use crate::setup::servers::Seeds;
 
@@ -85,6 +85,9 @@ impl Deployment<'_> {
         }
         if rng.chance(200_000) {
             neighbours::run_ordinary_day(self.world, &mut rng, &[User::Member, User::Trusted]);
+        }
+        if rng.chance(250_000) {
+            run_rollback(self.world, &mut rng);
         }
     }
 

@@ -62,7 +62,7 @@ pub fn invariants(scenario: ServerProfile) -> Vec<Invariant> {
     } else {
         invariants.extend(checks::RULES_OF_DEPLOYMENTS);
         invariants.extend(programs::RULES_OF_CONTESTS);
-        invariants.push(operations::OPERATED);
+        invariants.extend([programs::WRITTEN, operations::OPERATED]);
     }
     if scenario != ServerProfile::Evenings {
         invariants.extend(neighbours::RULES_OF_NEIGHBOURS);

@@ -108,9 +108,14 @@ impl Narrator<'_> {
             line.suspicion = suspicion;
         }
 
-        if failure == Some(&Failure::Refused(Refusal::OtherShape)) {
+        if let Some(
+            Failure::Refused(Refusal::OtherShape | Refusal::OtherKeys) | Failure::NeedsCodec(_),
+        ) = failure
+        {
             for (name, expected) in call.shapes() {
-                if let Some(stored) = self.shapes.get(name).filter(|stored| ***stored != expected) {
+                if let Some(stored) =
+                    self.shapes.get(name.as_str()).filter(|stored| ***stored != expected)
+                {
                     line.remarks.push(format!("{name} contains {stored}"));
                     line.remarks.push(format!("the call expects {expected}"));
                 }

@@ -97,6 +97,7 @@ pub(super) const EVENTS_COMPLETE: Invariant =
 
 #[cfg(test)]
 mod tests {
+    use hamok::Cbor;
     use hamok::embedding::{Bootstrap, Incarnation, Input, Output, Request, RequestId};
     use hamok::{Config, Map, Node, Queue, Record, Ticks};
 
@@ -105,13 +106,13 @@ mod tests {
 
     const MAP: Map<String, String> = Map::new("keys");
     const QUEUE: Queue<String> = Queue::new("queue1");
-    const RECORD: Record<()> = Record::new("record1");
+    const RECORD: Record<(), Cbor> = Record::new("record1");
 
     fn requests() -> Vec<Request> {
         let text = |text: &str| text.to_owned();
         let set = |value| request_of(MAP.set(text("k"), text(value)));
         let push = |value| request_of(QUEUE.push(text(value)));
-        let field = hamok::Field::<String>::new("f0");
+        let field = hamok::Field::<String, Cbor>::new("f0");
         let store = |value| request_of(RECORD.set(&field, text(value)));
         let pop = request_of(QUEUE.pop());
         vec![set("1"), set("2"), push("a"), push("b"), pop, store("1"), store("2")]

@@ -3,6 +3,7 @@
 //! Two nodes must never both report the lock as held. The clocks of the run are at most 30 % too fast
 //! or too slow, as the library requires.
 
+use hamok::Cbor;
 use hamok::embedding::Reply;
 use hamok::events::{Event, LockEvent};
 use hamok::internal::SortedMap;
@@ -18,7 +19,7 @@ use crate::observation::{Invariant, Phase, Violation};
 use crate::setup::{SimTime, Stream};
 
 pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Lock);
-const LOCK: Lock<()> = Lock::new("lock");
+const LOCK: Lock<(), Cbor> = Lock::new("lock");
 
 /// The tasks of all nodes.
 #[derive(Default)]

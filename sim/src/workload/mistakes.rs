@@ -4,10 +4,11 @@
 
 use std::collections::VecDeque;
 
+use hamok::codecs::Postcard;
 use hamok::embedding::{JobClaim, Outcome, Reply, Request, Sequence, SessionId};
 use hamok::operating::{CollectionKind as Kind, Index, drop_collection};
 use hamok::{
-    Call, Collection, Emitter, Jobs, Leases, Lock, Map, NodeId, NotExecuted, Queue, Refusal,
+    Call, Cbor, Collection, Emitter, Jobs, Leases, Lock, Map, NodeId, NotExecuted, Queue, Refusal,
     RemoteMap, Schedule, Ticks, Transaction, Unknown,
 };
 
@@ -154,7 +155,8 @@ impl Mistakes {
 fn calls(name: &'static str) -> Vec<(Kind, Request)> {
     let (map, queue, jobs) =
         (Map::<(u8, u8), u8>::new(name), Queue::<u8>::new(name), Jobs::<u8>::new(name));
-    let (emitter, remote) = (Emitter::<u8, ()>::new(name), RemoteMap::<u8, u8>::new(name));
+    let (emitter, remote) =
+        (Emitter::<u8, (), Cbor>::new(name), RemoteMap::<u8, u8, Cbor>::new(name));
     let mut transaction = Transaction::new();
     transaction.add(Map::<u8, u8>::new("mistake: never created").set(1, 1));
     transaction.add(queue.push(1));
@@ -168,15 +170,17 @@ fn calls(name: &'static str) -> Vec<(Kind, Request)> {
         (Kind::Queue, request_of(transaction.commit())),
         (Kind::Jobs, request_of(jobs.release(JobClaim::at(Index::ZERO)))),
         (Kind::Jobs, request_of(jobs.push(1))),
-        (Kind::Schedule, request_of(Schedule::<u8>::new(name).cancel(0))),
+        (Kind::Schedule, request_of(Schedule::<u8, Cbor>::new(name).cancel(0))),
         (Kind::Emitter, request_of(emitter.unsubscribe("event"))),
         (Kind::Emitter, request_of(emitter.publish("event", 1))),
         (Kind::RemoteMap, request_of(remote.set(0, 0))),
         (Kind::RemoteMap, request_of(remote.read(0))),
-        (Kind::Leases, request_of(Leases::<u8>::new(name).open(0, Ticks::new(9)))),
+        (Kind::Leases, request_of(Leases::<u8, Cbor>::new(name).open(0, Ticks::new(9)))),
         (
             Kind::Lock,
-            request_of(Lock::<u8>::new(name).release(hamok::results::LockRequest::at(Index::ZERO))),
+            request_of(
+                Lock::<u8, Cbor>::new(name).release(hamok::results::LockRequest::at(Index::ZERO)),
+            ),
         ),
         dropped(Kind::Record),
         dropped(Kind::Map),
@@ -187,9 +191,10 @@ fn calls(name: &'static str) -> Vec<(Kind, Request)> {
 fn on_map(name: &'static str) -> Vec<(Request, Outcome)> {
     let (map, first) = (Map::<(u8, u8), u8>::new(name), Sequence::new(1));
     let prefix = map.prefix(0).expect("a number can be encoded");
+    let other_codec = Map::<(u8, u8), u8, Postcard>::new(name);
     let in_no_session = map.clear().in_session(SessionId::new(Index::ZERO), first, first);
     vec![
-        (request_of(Map::<String, bool>::new(name).set("a", true)), refused(Refusal::OtherShape)),
+        (request_of(other_codec.set((0, 0), 0)), refused(Refusal::OtherShape)),
         (request_of(prefix.read()), refused(Refusal::NoIndex)),
         (request_of(prefix.delete_up_to(1)), refused(Refusal::NoIndex)),
         (request_of(in_no_session), Outcome::Unknown(Unknown::SessionExpired)),
@@ -222,7 +227,7 @@ fn refused(reason: Refusal) -> Outcome {
     Outcome::Refused { index: Index::ZERO, reason }
 }
 
-const STORE: RemoteMap<u8, u8> = RemoteMap::new(FOREIGN);
+const STORE: RemoteMap<u8, u8, Cbor> = RemoteMap::new(FOREIGN);
 const COLLECTIONS: [(Kind, &str); 5] = [
     (Kind::Map, "mistake: map"),
     (Kind::Queue, "mistake: queue"),

@@ -9,6 +9,9 @@
 //!   `order.rs`, `exports.rs`, `mistakes.rs`, `emitter_tasks.rs`, `event_copies.rs`, `consistency/`, `large/`,
 //!   `stores.rs`, `progress/`, `model/` and `scripts/`.
 //! - `application/` uses the application layer, and `processes/` runs it beside each node.
+//!
+//! Some runs stay at format version 8, where the default codec only has maps, queues and job queues. So the handles of
+//! other kinds name `Cbor`.
 
 mod api;
 mod application;

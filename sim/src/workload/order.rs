@@ -6,6 +6,7 @@
 
 use std::ops::Range;
 
+use hamok::Cbor;
 use hamok::embedding::{Outcome, Reply, RequestId, Ticket, cancel};
 use hamok::events::{Event, MapEvent};
 use hamok::internal::{SortedMap, SortedSet};
@@ -25,7 +26,7 @@ const POSITIONS: Map<(u64, u64), u64> = Map::new("positions");
 /// Its deadline is so distant that the leader seldom appends the time.
 const DISTANT: Map<(), ()> = Map::new("distant");
 /// The clients write it.
-const FAR: RemoteMap<String, String> = RemoteMap::new("far-keys");
+const FAR: RemoteMap<String, String, Cbor> = RemoteMap::new("far-keys");
 
 /// The tasks of all nodes.
 #[derive(Debug, Default)]

@@ -8,6 +8,7 @@
 
 use std::collections::VecDeque;
 
+use hamok::Cbor;
 use hamok::codecs::{Codec, Postcard};
 use hamok::embedding::{Reply, Request};
 use hamok::internal::SortedMap;
@@ -27,7 +28,7 @@ pub(super) const ROUNDS: Rounds = Rounds::new(Stream::PlainStore);
 type Value = (u64, u8);
 /// The values in a result.
 type Found = Vec<Value>;
-type Far = RemoteMap<u64, Value>;
+type Far = RemoteMap<u64, Value, Cbor>;
 
 const MAPS: [Far; 2] = [Far::new(PLAIN), Far::new(WITH_ROW)];
 /// The token of `give_up`, and of the timer for the next look at the problem.

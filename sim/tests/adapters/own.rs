@@ -112,8 +112,13 @@ impl Variant {
 }
 
 const RUN: &[u8] = &[b'x'; 64];
-/// It has the same length, so that a power cut still zeroes whole sectors of the log.
-const ESCAPE: &[u8] = &[b'y'; 64];
+/// It has the same length, so that a power cut still zeroes whole sectors of the log. Its first byte differs from
+/// the others, so that the byte before it never seems to be its beginning.
+const ESCAPE: &[u8] = &{
+    let mut bytes = [b'y'; 64];
+    bytes[0] = b'z';
+    bytes
+};
 
 fn replace(mut bytes: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
     let mut result = Vec::new();

@@ -119,7 +119,7 @@ fn wrong_numbers_in_a_session() -> Result<(), Failure> {
 #[test]
 fn calls_that_a_node_does_not_accept() -> Result<(), Failure> {
     let cluster = &mut cluster(1, |config| config.max_entry_bytes = 100);
-    let too_large = Emitter::<String, ()>::new("events").publish("", "x".repeat(100));
+    let too_large = Emitter::<String, ()>::new("events").publish("", "x".repeat(99));
     assert_fails(
         cluster,
         too_large,
@@ -169,7 +169,7 @@ fn local_reads_and_imports_with_the_wrong_handle() {
     let (mut cluster, record) = (cluster(1, |_| {}), Record::<Pair>::new("pair"));
     cluster.call(record.set(&record.field("a"), 1_u8)).expect("it is a correct call");
     let (node, other, actual) =
-        (cluster.node(1), Map::<u8, String>::new("map"), CollectionKind::Map);
+        (cluster.node(1), Map::<u8, String, Postcard>::new("map"), CollectionKind::Map);
     assert_eq!(
         node.record(&Record::<Pair>::new("map")).instance(),
         Err(ViewError::WrongKind { actual })

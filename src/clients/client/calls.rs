@@ -26,15 +26,15 @@ use super::comparison::Comparison;
 use super::outbox::Outbox;
 use super::pending::Pending;
 use super::replaceable::Replaceable;
-use super::request::{Class, Shapes, needs_lease, sent_bytes};
+use super::request::{Class, adapt_to_version_8, convert, needs_lease, sent_bytes};
 use super::store_commands::StoreCommands;
 use crate::calls::answer_if_empty;
 use crate::clients::ids::CallId;
 use crate::clients::limits::MAX_PENDING_CALLS;
-use crate::commands::{Answer, AnswerData};
+use crate::commands::{ALL_SHAPES_FROM_VERSION, Answer, AnswerData};
 use crate::interface::{Follow, NodeRequest, NotExecuted, Outcome, Request, RequestKind, Unknown};
 use crate::protocol::{Moment, Terms};
-use crate::types::{Index, RecentMap, RequestId, Sequence, SessionId, SortedSet};
+use crate::types::{Index, KnownShapes, RecentMap, RequestId, Sequence, SessionId, SortedSet};
 
 #[derive(Debug)]
 pub(super) struct Calls {
@@ -72,7 +72,9 @@ pub(super) struct Calls {
     next_deadline: Duration,
     /// No default timeout ends earlier, since a transfer may have delayed its call.
     earliest_default: Duration,
-    shapes: Shapes,
+    shapes: KnownShapes,
+    /// The format version of the group, as of the last update.
+    version: u8,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -113,7 +115,8 @@ impl Calls {
             pause: Duration::ZERO,
             next_deadline: Duration::MAX,
             earliest_default: Duration::ZERO,
-            shapes: Shapes::default(),
+            shapes: KnownShapes::default(),
+            version: 0,
         }
     }
 
@@ -177,7 +180,7 @@ impl Calls {
         let needs_lease = needs_lease(&request);
         let is_marked = request.is_replaceable;
         let comparison = Comparison::of(&mut request);
-        let Some((call, class)) = self.shapes.convert(self.last_id.next(), request) else {
+        let Some((call, class)) = convert(self.last_id.next(), request, &mut self.shapes) else {
             outbox.reply(request_id, Outcome::NotExecuted(NotExecuted::NotForClients));
             return;
         };
@@ -215,6 +218,7 @@ impl Calls {
     ) {
         debug_assert!(self.held.len() <= self.numbered.len(), "held commands are numbered");
         let is_paused = now < self.paused_until;
+        self.version = moment.version;
 
         // The reply to a copy that is under way may still be a result.
         if self.is_session_lost && self.held.len() == self.numbered.len() {
@@ -408,6 +412,17 @@ impl Calls {
         for id in self.others.iter().chain(self.stores.in_session.values()).chain(&self.closing) {
             assert!(self.pending.get(id).is_some(), "an ended call is listed");
         }
+    }
+
+    /// Prepares a call for the format version of the group. Returns why it cannot be sent, if it cannot.
+    fn obstacle(&mut self, id: CallId, limit: u64) -> Option<NotExecuted> {
+        let pending = self.pending.get_mut(&id)?;
+        // A frame that no gateway accepts would end each connection.
+        if pending.bytes > limit {
+            return Some(NotExecuted::TooLarge { bytes: pending.bytes, limit });
+        }
+        let is_older = self.version < ALL_SHAPES_FROM_VERSION;
+        if is_older { adapt_to_version_8(&mut pending.call).err() } else { None }
     }
 
     fn cancel(&mut self, request: RequestId, is_withdrawal: bool, outbox: &mut Outbox) {

@@ -41,7 +41,7 @@ impl Comparison {
                 name: expected.name.clone(),
                 kind: expected.kind,
                 key: expected.key.into(),
-                has_one_form: expected.types.values.has_one_form,
+                has_one_form: expected.types.codec.has_one_form,
             });
             None
         });

@@ -35,6 +35,8 @@ pub(super) struct Mirror {
     /// The follows whose contents it has, numbered in the order in which they began.
     follows: SortedMap<Follow, u64>,
     last_follow: u64,
+    /// Of the followed locks and emitters, whose entries arrive without it.
+    shapes: SortedMap<Name, Shape>,
     /// Of the followed locks, by their requests.
     holders: SortedMap<Name, SortedMap<Index, Holder>>,
     /// Of the locks with details: the owners of all requests.
@@ -99,6 +101,7 @@ impl Mirror {
             followed: Arc::default(),
             follows: SortedMap::new(),
             last_follow: 0,
+            shapes: SortedMap::new(),
             holders: SortedMap::new(),
             requests: SortedMap::new(),
             was_detailed: SortedSet::new(),
@@ -144,7 +147,14 @@ impl Mirror {
                 outbox.event(Event::Changed(change));
             }
             ToClient::Renewed(version, name, key) => self.renew(&name, &key, version),
-            ToClient::Contents(follow, shape) => {
+            ToClient::Contents { follow, main, parts } => {
+                let shape = match (main, parts) {
+                    (main, None) => main,
+                    (main, Some(parts)) => Some(Shape::new(
+                        [main.as_ref().map_or("", Shape::as_str), parts.as_str()].concat(),
+                    )),
+                };
+                self.note_shape(&follow.name, shape.as_ref());
                 outbox.event(Event::Restored { index, collection: follow.name.as_str().into() });
                 self.begin_contents(follow, shape);
             }
@@ -211,9 +221,16 @@ impl Mirror {
         let target = Target { name, kind: change.kind(), shape: change.shape.as_ref() };
 
         match &change.kind {
-            ChangeKind::Map(change) | ChangeKind::Record(change) => {
+            ChangeKind::Map(change) => {
                 self.edit(target, index, |entries| change_entries(entries, change));
             }
+            ChangeKind::Record(what) => self.edit(target, index, |record| {
+                // An import may remove the shape.
+                if change.shape.is_none() {
+                    record.set_shape(None);
+                }
+                change_entries(record, what);
+            }),
             ChangeKind::Expired(entry) => self.edit(target, index, |map| {
                 map.remove(entry.key());
             }),
@@ -227,14 +244,27 @@ impl Mirror {
             ChangeKind::Lease(LeaseChange::Ended { lease, .. }) => {
                 self.edit(target, index, |leases| lease::remove(leases, *lease));
             }
-            ChangeKind::Lock(change) => self.change_holders(name, change.clone(), index),
+            ChangeKind::Lock(what) => {
+                self.note_shape(name, change.shape.as_ref());
+                self.change_holders(name, what.clone(), index);
+            }
             ChangeKind::Dropped(_) => self.remove_collection(name),
-            ChangeKind::Emitter(change) => self.change_subscriptions(name, (**change).clone()),
+            ChangeKind::Emitter(what) => {
+                self.note_shape(name, change.shape.as_ref());
+                self.change_subscriptions(name, (**what).clone());
+            }
             ChangeKind::RemoteMap { .. }
             | ChangeKind::RemoteFailed { .. }
             | ChangeKind::Jobs(_)
             | ChangeKind::Schedule(_) => {}
         }
+    }
+
+    fn note_shape(&mut self, name: &Name, shape: Option<&Shape>) {
+        match shape {
+            Some(shape) => self.shapes.insert(name.clone(), shape.clone()),
+            None => self.shapes.remove(name),
+        };
     }
 
     fn change_holders(&mut self, name: &Name, change: LockChange, index: Index) {
@@ -278,9 +308,14 @@ impl Mirror {
         let context =
             Edit { index: version, time: 0, ended: &SortedSet::new(), changes: &mut Vec::new() };
         let edited = self.collections.edit(target.name, target.kind, context, |collection| {
-            if let Some(shape) = target.shape {
-                // A collection without a shape stores this one.
-                collection.accepts(shape);
+            let shape = match matches!(target.kind, CollectionKind::Lock | CollectionKind::Emitter)
+            {
+                true => self.shapes.get(target.name),
+                false => target.shape.or(collection.as_ref().shape()),
+            };
+            if shape != collection.as_ref().shape() {
+                let shape = shape.cloned();
+                collection.set_shape(shape);
             }
             if target.kind == CollectionKind::Map && !collection.as_ref().has_index() {
                 collection.extend_index(1);
@@ -310,7 +345,10 @@ impl<'a> Target<'a> {
 
     fn differs_from(self, stored: CollectionRef<'_>) -> bool {
         let has_other_shape = match (stored.shape(), self.shape) {
-            (Some(stored), Some(own)) => stored != own,
+            // A record that is replaced reports that by its changes.
+            (Some(stored), Some(own)) => {
+                self.kind != CollectionKind::Record && stored.main() != own.main()
+            }
             (None, _) | (_, None) => false,
         };
         stored.kind() != self.kind || has_other_shape

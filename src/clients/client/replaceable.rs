@@ -107,7 +107,8 @@ impl Replaceable {
             }
             ConditionKind::Lacks(key)
             | ConditionKind::HasKey(key)
-            | ConditionKind::Within { key, .. } => self.keep(name, key),
+            | ConditionKind::Within { key, .. }
+            | ConditionKind::WithinCbor { key, .. } => self.keep(name, key),
             ConditionKind::Exists(_)
             | ConditionKind::HasContents
             | ConditionKind::Held(_)

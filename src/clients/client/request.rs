@@ -2,17 +2,12 @@
 
 use crate::clients::ids::CallId;
 use crate::commands::{
-    CollectionCommand, CollectionKind, LockCommand, Operation, SubscriptionChange,
+    ALL_SHAPES_FROM_VERSION, CollectionCommand, CollectionKind, LockCommand, Operation,
+    SubscriptionChange, shapes_for_version_8,
 };
-use crate::interface::{ExpectedTypes, Follow, NodeRequest, Request, RequestKind};
+use crate::interface::{Follow, NodeRequest, NotExecuted, Request, RequestKind};
 use crate::protocol::{Call, Lenient, Method};
-use crate::types::{HandleTypes, List, Name, Shape, SortedMap};
-
-/// The shapes of the handles that were used. To describe a type takes longer than to send a call.
-///
-/// The key is the address of the function that describes the types.
-#[derive(Debug, Default)]
-pub(super) struct Shapes(SortedMap<usize, Option<Shape>>);
+use crate::types::{KnownShapes, Name};
 
 /// How a call is ordered and repeated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,70 +34,70 @@ pub(super) enum Class {
     Lookup(CallId),
 }
 
-impl Shapes {
-    /// Returns the call and its class, or `None` if only a member can make the request.
-    pub(super) fn convert(&mut self, id: CallId, request: Request) -> Option<(Call, Class)> {
-        let mut session = None;
-        let (method, class) = match *request.kind {
-            RequestKind::Command { operation, id: command_id, .. } => {
-                session = command_id;
-                let class = if session.is_some() { Class::InSession } else { Class::Command };
-                (command(operation)?, class)
-            }
-            RequestKind::Read(query) | RequestKind::Ready(query) => {
-                let class = if request.overtakes || query.renews().is_some() {
-                    Class::UrgentRead
-                } else {
-                    Class::Read
-                };
-                (Method::Read(query), class)
-            }
-            RequestKind::RemoteRead(read) => (Method::RemoteRead(read), Class::Read),
-            RequestKind::Publish(publish) => (Method::Publish(publish), Class::Publish),
-            RequestKind::NodeRequest(NodeRequest::Follow { follow, kind, is_wanted }) => {
-                let class = if request.overtakes { Class::UrgentFollow } else { Class::Follow };
-                (Method::Follow { follow, kind, is_wanted }, class)
-            }
-            RequestKind::Subscription { emitter, change, .. } => {
-                (subscription(emitter, change)?, Class::Subscription)
-            }
-            RequestKind::NodeRequest(_) | RequestKind::AdminRequest(_) => return None,
-        };
-
-        let shapes = self.shapes_of(&method, request.types);
-        let method = Lenient(Some(method));
-        Some((Call { id: id.0, session, timeout: None, shapes, method }, class))
-    }
-
-    /// Returns the shapes that a call states, by the names of their collections.
-    fn shapes_of(&mut self, method: &Method, types: ExpectedTypes) -> List<(Name, Shape)> {
-        let mut shapes = List::new();
-        match types {
-            ExpectedTypes::OfHandle(types) => {
-                if let Some(name) = collection_of(method)
-                    && let Some(types) = types
-                    && let Some(shape) = self.describe(types)
-                {
-                    shapes.push((name.clone(), shape));
-                }
-            }
-            ExpectedTypes::OfCollections(collections) => {
-                for (name, types) in collections.handles {
-                    let Some(shape) = self.describe(types) else { continue };
-                    let named = (name, shape);
-                    if !shapes.contains(&named) {
-                        shapes.push(named);
-                    }
-                }
-            }
-            ExpectedTypes::Stated(stated) => shapes.extend(stated.iter().cloned()),
+/// Returns the call and its class, or `None` if only a member can make the request.
+pub(super) fn convert(
+    id: CallId,
+    request: Request,
+    known: &mut KnownShapes,
+) -> Option<(Call, Class)> {
+    let mut shapes = request.types.shapes(request.kind.collection(), known);
+    let mut session = None;
+    let (method, class) = match *request.kind {
+        RequestKind::Command { operation, id: command_id, .. } => {
+            session = command_id;
+            let class = if session.is_some() { Class::InSession } else { Class::Command };
+            (command(operation)?, class)
         }
-        shapes
-    }
+        RequestKind::Read(query) | RequestKind::Ready(query) => {
+            let class = if request.overtakes || query.renews().is_some() {
+                Class::UrgentRead
+            } else {
+                Class::Read
+            };
+            (Method::Read(query), class)
+        }
+        RequestKind::RemoteRead(read) => (Method::RemoteRead(read), Class::Read),
+        RequestKind::Publish(publish) => (Method::Publish(publish), Class::Publish),
+        RequestKind::NodeRequest(NodeRequest::Follow { follow, kind, is_wanted }) => {
+            let class = if request.overtakes { Class::UrgentFollow } else { Class::Follow };
+            (Method::Follow { follow, kind, is_wanted }, class)
+        }
+        RequestKind::Subscription { emitter, change, .. } => {
+            shapes.clear();
+            (subscription(emitter, change)?, Class::Subscription)
+        }
+        RequestKind::NodeRequest(_) | RequestKind::AdminRequest(_) => return None,
+    };
 
-    fn describe(&mut self, types: HandleTypes) -> Option<Shape> {
-        self.0.entry(types.shape as usize).or_insert_with(types.shape).clone()
+    let method = Lenient(Some(method));
+    Some((Call { id: id.0, session, timeout: None, shapes, method }, class))
+}
+
+/// Removes the shapes that a group of format version 8 does not have. Fails if the call needs them.
+#[cold]
+pub(super) fn adapt_to_version_8(call: &mut Call) -> Result<(), NotExecuted> {
+    let has_shape = |used: &Name| match &call.method.0 {
+        Some(Method::Command(name, command)) => command.has_shape_in_version_8(name, used),
+        Some(Method::Transaction(transaction)) => transaction.has_shape_in_version_8(used),
+        Some(Method::Read(query)) => {
+            query.kind().is_some_and(CollectionKind::has_shape_in_version_8)
+        }
+        Some(_) | None => false,
+    };
+    let too_old = NotExecuted::GroupTooOld { version: 8, needed: ALL_SHAPES_FROM_VERSION };
+    let shapes = shapes_for_version_8(&call.shapes, has_shape).ok_or(too_old)?;
+
+    // A server of 0.1.6 would reply that no client can make this call.
+    let needed = match &call.method.0 {
+        Some(Method::Command(_, command)) => command.first_version(),
+        Some(Method::Transaction(transaction)) => transaction.first_version(),
+        Some(_) | None => 0,
+    };
+    if needed >= ALL_SHAPES_FROM_VERSION {
+        return Err(too_old);
     }
+    call.shapes = shapes.into_iter().collect();
+    Ok(())
 }
 
 /// Returns whether a request creates something that belongs to its process.
@@ -118,17 +113,6 @@ fn creates_owned(command: &CollectionCommand) -> bool {
     let releases =
         matches!(command, CollectionCommand::Lock { command: LockCommand::Release { .. }, .. });
     !releases && command.lacks_owner()
-}
-
-/// Returns the collection that the handle of a command or a read names.
-fn collection_of(method: &Method) -> Option<&Name> {
-    if let Method::Command(name, _) = method {
-        Some(name)
-    } else if let Method::Read(query) = method {
-        query.collection()
-    } else {
-        None
-    }
 }
 
 pub(super) fn command(operation: Operation) -> Option<Method> {

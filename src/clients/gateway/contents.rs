@@ -63,8 +63,8 @@ impl Contents {
 
         self.next = match (self.next, found) {
             (Next::Start, _) => {
-                let shape = found.and_then(CollectionRef::shape).cloned();
-                ToClient::Contents(self.follow.clone(), shape).put(frame);
+                let shape = found.and_then(CollectionRef::shape);
+                ToClient::contents(self.follow.clone(), shape).put(frame);
                 match found {
                     Some(collection) if self.follow.is_whole() => begin(collection, frame),
                     Some(collection) => begin_part(collection, keys, frame),

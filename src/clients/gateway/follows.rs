@@ -151,7 +151,7 @@ impl Gateway {
         rejection: Rejection,
     ) {
         self.log_denied_follow(connection, &follow.name, rejection);
-        connection.queue.push(self.encode(&ToClient::Contents(follow.clone(), None)), 1);
+        connection.queue.push(self.encode(&ToClient::contents(follow.clone(), None)), 1);
         self.end_follow(id, connection, follow);
     }
 

@@ -11,6 +11,7 @@ use crate::commands::CollectionKind;
 use crate::node::Serving;
 use crate::protocol::{Held, ToClient};
 use crate::tables::CollectionRef;
+use crate::types::Shape;
 use crate::types::{Identity, Index, Name, SortedMap, SortedSet};
 
 /// The holdings that a client has got.
@@ -307,7 +308,10 @@ impl<'a> Owned<'a> {
             work.bytes += found.bytes() / found.len().max(1) * holders;
             Held::Requests(lock::held_by(found, client, indexes))
         } else if found.kind() == CollectionKind::Jobs {
-            Held::Claims(found.shape().cloned(), jobs::held_by(found, client, indexes))
+            Held::Claims(
+                found.shape().map(Shape::without_parts),
+                jobs::held_by(found, client, indexes),
+            )
         } else {
             Held::Entries(found.kind())
         }

@@ -165,7 +165,7 @@ impl Gateway {
         let mut check = rights.check(node, connection.lease);
         let verdict = node.pending.guarded(|| {
             check.method(method, &stated)?;
-            check.shapes()
+            check.shapes(method)
         });
         self.work.entries += check.entries;
         user.count_overhead(self.now, check.entries * ENTRY_WORK);
@@ -174,12 +174,7 @@ impl Gateway {
         }
 
         let required = verdict.ok_or(NotExecuted::CodecPanicked)??;
-        call.shapes = if let Method::Read(query) = method {
-            let of_query = stated.iter().find(|(name, _)| query.collection() == Some(name));
-            of_query.into_iter().cloned().collect()
-        } else {
-            List::from_iter(required)
-        };
+        call.shapes = List::from_iter(required);
         Ok(check_opening(self.now, method, connection, user, node)?)
     }
 }

@@ -13,7 +13,7 @@ use super::Gateway;
 use super::access::Tier;
 use super::inbox::Read;
 use crate::clients::ids::{CallId, ConnectionId};
-use crate::commands::{Query, Refusal};
+use crate::commands::Query;
 use crate::interface::{ExpectedTypes, Outcome, Request, RequestKind};
 use crate::node::Serving;
 
@@ -35,10 +35,9 @@ impl Read {
     /// Returns an outcome that shares the memory of the state.
     fn outcome(&self, node: &Serving<'_>) -> Outcome {
         let index = node.applied;
-        match node.state.query_in_place(&self.query) {
-            Ok(_) if node.state.has_other_shape(&self.query, self.shape.as_ref()) => {
-                Outcome::Refused { index, reason: Refusal::OtherShape }
-            }
+        let checked =
+            |answer| node.state.check_read(&self.query, self.shape.as_ref()).map(|()| answer);
+        match node.state.query_in_place(&self.query).and_then(checked) {
             Ok(answer) => Outcome::Done { index, answer },
             Err(reason) => Outcome::Refused { index, reason },
         }

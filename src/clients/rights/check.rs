@@ -26,7 +26,7 @@ use crate::interface::{Publish, RemoteRead};
 use crate::node::Serving;
 use crate::protocol::Method;
 use crate::tables::{CollectionRef, IndexedRange};
-use crate::types::{Bytes, HandleTypes, Identity, KeyValue, Name, Shape};
+use crate::types::{Bytes, Identity, KeyValue, Name, Shape};
 
 pub(crate) type Verdict = Result<(), Objection>;
 
@@ -38,9 +38,9 @@ pub(crate) struct Check<'a> {
     /// The owner of what the client owns, while it has a lease.
     owner: Option<Identity>,
     /// The grants that the commands of the call use.
-    used: Vec<&'a Grant>,
+    pub(super) used: Vec<&'a Grant>,
     /// The shapes that the client has stated.
-    stated: &'a [(Name, Shape)],
+    pub(super) stated: &'a [(Name, Shape)],
     quotas: Quotas<'a>,
     /// The collection in the part of a transaction that was checked last.
     pub(crate) part: Option<Name>,
@@ -107,21 +107,6 @@ impl<'a> Check<'a> {
         }
     }
 
-    /// Returns the shapes that the checked commands must state.
-    pub(crate) fn shapes(&mut self) -> Result<Vec<(Name, Shape)>, Objection> {
-        let mut shapes = Vec::new();
-        for grant in &self.used {
-            let Some(shape) = self.shape_of(grant) else { continue };
-            // The first command would otherwise give a collection the client's types for good.
-            if self.stated.iter().any(|(name, stated)| *name == grant.name && *stated != shape) {
-                self.part = Some(grant.name.clone());
-                return Err(Objection::OtherShape);
-            }
-            shapes.push((grant.name.clone(), shape));
-        }
-        Ok(shapes)
-    }
-
     /// Returns whether the rights permit everything that the client owns.
     pub(crate) fn permits_holdings(&mut self, owner: Identity) -> bool {
         for (name, collection) in self.node.state.owned_by(owner.into()) {
@@ -151,14 +136,15 @@ impl<'a> Check<'a> {
         Ok(())
     }
 
-    fn publish(&self, publish: &Publish) -> Verdict {
+    fn publish(&mut self, publish: &Publish) -> Verdict {
         let grants =
             self.candidates(&publish.emitter, Emitter, &[], |right| *right == Right::Publish);
         permitted(!grants.is_empty(), Lacks("publish"))?;
         permitted(core::str::from_utf8(&publish.event).is_ok(), Objection::WrongKey)?;
 
-        let has_type = grants.iter().any(|grant| (grant.types.is_value)(&publish.payload));
-        permitted(has_type, Objection::WrongValue)
+        let with_type = grants.iter().find(|grant| (grant.types.is_value)(&publish.payload));
+        self.record(with_type.ok_or(Objection::WrongValue)?);
+        Ok(())
     }
 
     fn command(&mut self, name: &Name, command: &mut CollectionCommand) -> Verdict {
@@ -187,6 +173,7 @@ impl<'a> Check<'a> {
             | Command::Import { .. }
             | Command::Drop(_)
             | Command::DropIfEmpty(_)
+            | Command::ForgetShape(_)
             | Command::Clear(_) => Err(OnlyTrusted),
         }
     }
@@ -292,6 +279,7 @@ impl<'a> Check<'a> {
             JobsCommand::Release(claim) => self.attempt(name, *claim),
             JobsCommand::Complete(receipt)
             | JobsCommand::Retry { receipt, .. }
+            | JobsCommand::Decline { receipt, .. }
             | JobsCommand::Extend { receipt, .. } => self.attempt(name, receipt.claim),
             // No right has the type of a result, so other programs might fail to decode it.
             JobsCommand::Answer { .. } => Err(OnlyTrusted),
@@ -343,7 +331,8 @@ impl<'a> Check<'a> {
             }
             ConditionKind::Lacks(key)
             | ConditionKind::HasKey(key)
-            | ConditionKind::Within { key, .. } => self.reads(name, *kind, key),
+            | ConditionKind::Within { key, .. }
+            | ConditionKind::WithinCbor { key, .. } => self.reads(name, *kind, key),
             ConditionKind::Exists(_) | ConditionKind::HasContents => self.reads(name, *kind, &[]),
             ConditionKind::Held(_) => reads_or_has(|right| matches!(right, Right::Lock(_))),
             ConditionKind::Claimed(_) => reads_or_has(|right| *right == Right::Work),
@@ -429,8 +418,8 @@ impl<'a> Check<'a> {
         let wanted = stated.or_else(|| self.node.state.shape(name));
 
         grants.sort_by_key(|grant| {
-            let types = HandleTypes::new(grant.types.shape);
-            let has_other_shape = wanted.is_some_and(|shape| types.unless(shape).is_some());
+            let shapes = wanted.zip(grant.types.shape.as_ref());
+            let has_other_shape = shapes.is_some_and(|(wanted, own)| wanted.fit(own).differs());
             (has_other_shape, Reverse(grant.prefix.len()))
         });
     }
@@ -542,14 +531,6 @@ impl<'a> Check<'a> {
     fn record(&mut self, grant: &'a Grant) {
         if !self.used.iter().any(|used| core::ptr::eq(*used, grant)) {
             self.used.push(grant);
-        }
-    }
-
-    fn shape_of(&self, grant: &Grant) -> Option<Shape> {
-        let types = HandleTypes::new(grant.types.shape);
-        match self.node.state.shape(&grant.name) {
-            Some(stored) => Some(types.unless(stored).unwrap_or_else(|| stored.clone())),
-            None => (types.shape)(),
         }
     }
 

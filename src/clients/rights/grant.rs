@@ -4,9 +4,10 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
+use crate::collections::shapes::{types_of_map, types_of_value};
 use crate::collections::{Codec, Collection, Jobs, Map, MapPrefix, Purpose, Queue};
 use crate::commands::{CollectionKind, Expiry, JobOptions};
-use crate::types::{Bytes, HandleTypes, Name, Shape};
+use crate::types::{Bytes, Name, Shape};
 
 /// The most entries, values, jobs, requests, claims or lock requests that a right lets a client create.
 ///
@@ -56,7 +57,7 @@ pub(super) enum Right {
 
 #[derive(Clone)]
 pub(super) struct Types {
-    pub(super) shape: fn() -> Option<Shape>,
+    pub(super) shape: Option<Shape>,
     pub(super) is_key: Accepts,
     pub(super) is_value: Accepts,
 }
@@ -102,23 +103,20 @@ impl Right {
 impl Types {
     /// Accepts no key and no value.
     pub(super) fn none() -> Self {
-        Self { shape: || None, is_key: Arc::new(|_| false), is_value: Arc::new(|_| false) }
+        Self { shape: None, is_key: Arc::new(|_| false), is_value: Arc::new(|_| false) }
     }
 
     pub(super) fn of_value<T, C: Codec<T>>() -> Self {
         let is_value = |bytes: &[u8]| {
             C::is_safe_to_decode(bytes) && C::is_plain(bytes) && C::decode_exact(bytes).is_ok()
         };
-        Self { is_value: Arc::new(is_value), ..Self::none() }
+        let shape = (types_of_value::<T, C>().shape)();
+        Self { shape, is_value: Arc::new(is_value), ..Self::none() }
     }
 
-    pub(super) fn of_queue<T, C: Codec<T>>() -> Self {
-        Self { shape: C::shape, ..Self::of_value::<T, C>() }
-    }
-
-    pub(super) fn of_map<K, V, C: Codec<K> + Codec<V>>(types: HandleTypes) -> Self {
+    pub(super) fn of_map<K, V, C: Codec<K> + Codec<V>>() -> Self {
         Self {
-            shape: types.shape,
+            shape: (types_of_map::<K, V, C>().shape)(),
             is_key: Arc::new(|bytes| is_key::<K, C>(bytes)),
             ..Self::of_value::<V, C>()
         }

@@ -1,7 +1,7 @@
 //! What the user of a client may do. `check.rs` compares a call with that.
 //!
 //! `grant.rs` is one right, and `limited.rs` all rights and limits of a connection. `quotas.rs` counts what a call
-//! adds under each right, `expiry.rs` compares lifetimes, and `objection.rs` has the causes of denials.
+//! adds under each right, `expiry.rs` compares lifetimes, and `shapes.rs` types. `objection.rs` has the causes of denials.
 
 mod check;
 mod expiry;
@@ -9,6 +9,7 @@ mod grant;
 mod limited;
 mod objection;
 mod quotas;
+mod shapes;
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -22,7 +23,7 @@ pub(super) use self::objection::{Objection, Rejection};
 use super::limits::MAX_FRAME_BYTES;
 use crate::collections::{
     Codec, Collection, CounterCodec, Emitter, EncodeAs, EncodeError, Jobs, Lock, Map, Purpose,
-    Queue, Service, TupleCodec, types_of_map,
+    Queue, Service, TupleCodec,
 };
 use crate::types::Bytes;
 
@@ -110,7 +111,7 @@ impl Rights {
         at_most: AtMost,
     ) -> Self {
         let right = Right::Write(keys.map().expiry);
-        let types = Types::of_map::<K, V, C>(types_of_map::<K, V, C>());
+        let types = Types::of_map::<K, V, C>();
         self.with(Grant::new(keys, right, types, at_most))
     }
 
@@ -139,7 +140,7 @@ impl Rights {
         at_most: AtMost,
     ) -> Self {
         let right = Right::Add { expiry: keys.map().expiry, is_cbor: C::IS_CBOR };
-        let types = Types::of_map::<K, i64, C>(types_of_map::<K, i64, C>());
+        let types = Types::of_map::<K, i64, C>();
         self.with(Grant::new(keys, right, types, at_most))
     }
 
@@ -149,7 +150,7 @@ impl Rights {
     /// [ask](crate::Service::ask), and read the results of the jobs that it has asked.
     pub fn push<T, C: Codec<T>>(self, queue: &impl Pushable<T, C>, at_most: AtMost) -> Self {
         let right = Right::Push(queue.jobs().map(|jobs| jobs.options.clone()));
-        self.with(Grant::new(queue, right, Types::of_queue::<T, C>(), at_most))
+        self.with(Grant::new(queue, right, Types::of_value::<T, C>(), at_most))
     }
 
     /// Permits to make [requests](Service#requests), while this user has `at_most` of them in the queue.
@@ -157,12 +158,12 @@ impl Rights {
     /// The requests of other users do not count. Requests get the priority and the other options of the service's queue.
     pub fn request<T, R, C: Codec<T>>(self, service: &Service<T, R, C>, at_most: AtMost) -> Self {
         let right = Right::Request(service.jobs().options.clone());
-        self.with(Grant::new(service.jobs(), right, Types::of_queue::<T, C>(), at_most))
+        self.with(Grant::new(service.jobs(), right, Types::of_value::<T, C>(), at_most))
     }
 
     /// Permits to pop values from a queue.
     pub fn pop<T, C: Codec<T>>(self, queue: &Queue<T, C>) -> Self {
-        self.with(Grant::new(queue, Right::Pop, Types::of_queue::<T, C>(), AtMost(0)))
+        self.with(Grant::new(queue, Right::Pop, Types::of_value::<T, C>(), AtMost(0)))
     }
 
     /// Permits to publish all events of an emitter.
@@ -177,7 +178,7 @@ impl Rights {
 
     /// Permits each connection to have `at_most` claims, each for that many jobs, and to end their attempts.
     pub fn work<T, C: Codec<T>>(self, jobs: &Jobs<T, C>, at_most: AtMost) -> Self {
-        self.with(Grant::new(jobs, Right::Work, Types::of_queue::<T, C>(), at_most))
+        self.with(Grant::new(jobs, Right::Work, Types::of_value::<T, C>(), at_most))
     }
 
     /// Lets the rights expire after this time. The client presents a new token before that, and continues.

@@ -6,17 +6,18 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::collections::call::{Call, Decode, Failure, Types};
-use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode, to_find};
 use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{count, decode_named, flag};
+use crate::collections::shapes::{check_data, types_of_value};
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionKind, EmitterChange, EmitterQuery, Query,
     SubscriptionChange,
 };
 use crate::interface::{Emission, Publish, RequestKind};
-use crate::types::{Bytes, NodeId, ShownTypes};
+use crate::types::{Bytes, NodeId};
 
 /// Named events, sent to every node that has subscribed to them.
 ///
@@ -66,7 +67,7 @@ use crate::types::{Bytes, NodeId, ShownTypes};
 /// # Ok(())
 /// # }
 /// ```
-pub struct Emitter<E, M = (), C = Postcard> {
+pub struct Emitter<E, M = (), C = DefaultCodec> {
     handle: Handle,
     types: Types<E, M, C>,
 }
@@ -202,7 +203,7 @@ impl<E, M, C: Codec<M>> Emitter<E, M, C> {
     pub fn subscribe(&self, event: &str, metadata: impl EncodeAs<M, C>) -> Call<bool> {
         let change = encode::<M, C>(metadata)
             .map(|metadata| SubscriptionChange::Subscribe { event: named(event), metadata });
-        self.change(change, flag)
+        self.change(change, flag).with_types(types_of_value::<M, C>())
     }
 
     /// Sets the metadata of a subscription of the node that executes this call, if the current
@@ -220,7 +221,7 @@ impl<E, M, C: Codec<M>> Emitter<E, M, C> {
             let (new, expected) = (encode::<M, C>(new)?, to_find::<M, C>(expected)?);
             Ok(SubscriptionChange::UpdateMetadata { event: named(event), new, expected })
         };
-        self.change(encode(), flag)
+        self.change(encode(), flag).with_types(types_of_value::<M, C>())
     }
 
     /// Decodes a change of the subscriptions. Returns `None` if it belongs to another collection.
@@ -230,8 +231,13 @@ impl<E, M, C: Codec<M>> Emitter<E, M, C> {
     /// If the metadata cannot be decoded, or the event name is not UTF-8.
     pub fn event(&self, change: &Change) -> Option<Result<EmitterEvent<M>, ValueError>> {
         let kind = change.kind_in(self.name())?;
-        if let ChangeKind::Emitter(change) = kind {
-            return Some(event::<M, C>(change).map_err(|error| error.in_collection(self.name())));
+        if let ChangeKind::Emitter(what) = kind {
+            let checked = check_data(self.name(), change.shape.as_ref(), types_of_value::<M, C>());
+            return Some(
+                checked
+                    .and_then(|()| event::<M, C>(what))
+                    .map_err(|error| error.in_collection(self.name())),
+            );
         }
         kind.drops(CollectionKind::Emitter).then_some(Ok(EmitterEvent::Dropped))
     }
@@ -271,7 +277,7 @@ impl<E, M, C: Codec<E>> Emitter<E, M, C> {
     /// O(m log n), and one message per subscriber.
     pub fn publish(&self, event: &str, payload: impl EncodeAs<E, C>) -> Call<Delivered> {
         self.send(event, encode::<E, C>(payload), true, delivered)
-            .shown_as(ShownTypes::Contents(C::shape))
+            .with_types(types_of_value::<E, C>())
     }
 
     /// Sends an event to all subscribers once, without acknowledgement. Returns the number of
@@ -285,20 +291,24 @@ impl<E, M, C: Codec<E>> Emitter<E, M, C> {
     /// An event is missing only if the network has lost or reordered messages, or if the subscriber was down or has
     /// restarted within the last round trip. That also holds for the first event between two members.
     pub fn notify(&self, event: &str, payload: impl EncodeAs<E, C>) -> Call<u64> {
-        self.send(event, encode::<E, C>(payload), false, count)
-            .shown_as(ShownTypes::Contents(C::shape))
+        self.send(event, encode::<E, C>(payload), false, count).with_types(types_of_value::<E, C>())
     }
 
     /// Decodes an event that this node has received. Returns `None` if it belongs to another
     /// emitter.
     ///
     /// # Errors
-    /// If the payload cannot be decoded, or the event name is not UTF-8.
+    /// If the publisher has used another codec, with `Postcard` also another type. Also if the payload cannot be decoded, or the event name is not UTF-8.
     pub fn emitted(&self, emission: &Emission) -> Option<Result<Emitted<E>, ValueError>> {
         if emission.emitter() != self.name() {
             return None;
         }
-        Some(emitted::<E, C>(emission).map_err(|error| error.in_collection(self.name())))
+        let checked = check_data(self.name(), emission.shape.as_ref(), types_of_value::<E, C>());
+        Some(
+            checked
+                .and_then(|()| emitted::<E, C>(emission))
+                .map_err(|error| error.in_collection(self.name())),
+        )
     }
 }
 
@@ -468,7 +478,8 @@ mod tests {
         let wide: Emitter<String, u64> = Emitter::new("chat");
         assert_eq!(node.emitter(&wide).subscriptions().next(), Some(Ok((string("said"), one, 7))));
         let text: Emitter<String, String> = Emitter::new("chat");
-        let error = ValueError::Malformed.at_key(&r#""said""#).in_collection("chat");
+        let error = ValueError::Mismatch { reason: "expected a string".into() };
+        let error = error.at_key(&r#""said""#).in_collection("chat");
         assert_eq!(node.emitter(&text).subscriptions().next(), Some(Err(error)));
     }
 
@@ -521,10 +532,10 @@ mod tests {
     fn what_is_too_large_is_not_sent() {
         let mut node = node();
         let call = |length: usize| CHAT.publish("said", "x".repeat(length));
-        assert!(ask(&mut node, call(95)).0.is_ok());
+        assert!(ask(&mut node, call(94)).0.is_ok());
         let too_large = NotExecuted::TooLarge { bytes: 101, limit: 100 };
-        assert_eq!(ask(&mut node, call(96)).0, Err(Failure::NotExecuted(too_large)));
-        let notify = CHAT.notify("said", "x".repeat(96));
+        assert_eq!(ask(&mut node, call(95)).0, Err(Failure::NotExecuted(too_large)));
+        let notify = CHAT.notify("said", "x".repeat(95));
         assert_eq!(ask(&mut node, notify).0, Err(Failure::NotExecuted(too_large)));
     }
 
@@ -559,19 +570,20 @@ mod tests {
             event: event.into(),
             payload: payload.into(),
             from: Identity { peer, life: Life::FIRST },
+            shape: Some(crate::types::Shape::new("CBOR")),
         };
         let of_said = |error: ValueError| error.at_key(&r#""said""#).in_collection("chat");
         let cases = [
-            (emission(b"said", &[1, b'a']), Ok(said("a"))),
-            (emission(b"said", &[2, b'a']), Err(of_said(ValueError::Malformed))),
-            (emission(b"said", &[1, b'a', 0]), Err(of_said(ValueError::LeftOver { bytes: 1 }))),
-            (emission(b"\xff", &[1, b'a']), Err(ValueError::Malformed.in_collection("chat"))),
+            (emission(b"said", b"\x61a"), Ok(said("a"))),
+            (emission(b"said", b"\x62a"), Err(of_said(ValueError::Malformed))),
+            (emission(b"said", b"\x61a\0"), Err(of_said(ValueError::LeftOver { bytes: 1 }))),
+            (emission(b"\xff", b"\x61a"), Err(ValueError::Malformed.in_collection("chat"))),
         ];
         for (emission, emitted) in cases {
             assert_eq!(CHAT.emitted(&emission), Some(emitted), "{emission}");
         }
         let other: Emitter<String> = Emitter::new("other");
-        assert_eq!(other.emitted(&emission(b"said", &[1, b'a'])), None);
+        assert_eq!(other.emitted(&emission(b"said", b"\x61a")), None);
     }
 
     #[test]

@@ -8,8 +8,9 @@ use core::marker::PhantomData;
 use super::handle::{named, text};
 use super::state::{self, Subscription};
 use crate::collections::call::Types;
-use crate::collections::codec::{Codec, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, ValueError};
 use crate::collections::results::{decode_named, within};
+use crate::collections::shapes::{check_view, types_of_value};
 use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
 use crate::tables::{CollectionRef, Slot};
@@ -20,7 +21,7 @@ use crate::types::{Configuration, NodeId};
 ///
 /// An emitter that does not exist reads as empty, and so does a name that belongs to a collection
 /// of another kind. The costs are for an emitter of *n* subscriptions in a group of *m* members.
-pub struct EmitterView<'a, E, M = (), C = Postcard> {
+pub struct EmitterView<'a, E, M = (), C = DefaultCodec> {
     emitter: Option<CollectionRef<'a>>,
     members: &'a Configuration,
     visible: Visible<'a>,
@@ -72,7 +73,9 @@ impl<'a, E, M, C: Codec<M>> EmitterView<'a, E, M, C> {
         &self,
     ) -> impl DoubleEndedIterator<Item = Result<(String, NodeId, M), ValueError>> + use<'a, E, M, C>
     {
-        let decoded = self.slots().map(|slot| {
+        let checked = check_view(self.emitter, types_of_value::<M, C>());
+        let decoded = self.slots().map(move |slot| {
+            checked.clone()?;
             let Subscription { event, subscriber } =
                 Subscription::from_slot(&slot).ok_or(ValueError::Malformed)?;
             Ok((text(&event)?, subscriber.id, decode_named::<M, C>(&event, &slot.value)?))

@@ -27,7 +27,10 @@ pub(crate) fn release_all(jobs: &mut CollectionMut<'_>) {
         | Key::Unstored(..)
         | Key::Aside(_)
         | Key::AsideByUser(_)
-        | Key::Unfinished => None,
+        | Key::Unfinished
+        | Key::DeclinedBy(_)
+        | Key::Decliners(_)
+        | Key::Declined { .. } => None,
     });
     // A waiting claim that gets a released job keeps its id, and is released in its turn.
     for claim in claims.collect::<Vec<_>>() {

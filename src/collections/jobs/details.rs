@@ -27,7 +27,7 @@ pub(crate) fn job_in(
     let Job { value, attempts, state, origin, .. } = decode::<Job>(entry.value())?;
     Some(JobDetail {
         value,
-        shape: shape.cloned(),
+        shape: shape.map(Shape::without_parts),
         attempts,
         state,
         deadline: lifetime.deadline(),
@@ -59,7 +59,10 @@ pub(crate) fn claim_in(entry: &KeyValue) -> Option<(JobClaim, Vec<JobId>)> {
         | Key::Unstored(..)
         | Key::Aside(_)
         | Key::AsideByUser(_)
-        | Key::Unfinished => None,
+        | Key::Unfinished
+        | Key::DeclinedBy(_)
+        | Key::Decliners(_)
+        | Key::Declined { .. } => None,
     }
 }
 

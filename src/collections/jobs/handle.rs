@@ -5,13 +5,12 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::collections::call::{Call, Decode, Types};
-use crate::collections::codec::{
-    Codec, EncodeError, Postcard, ValueError, check_types, types_of_queue,
-};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode};
 use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{count, flag, index};
+use crate::collections::shapes::{check_data, types_of_value};
 use crate::commands::{
     AnswerData, Change, ChangeKind, CollectionCommand, CollectionKind, JobClaim, JobFailure, JobId,
     JobOptions, JobReceipt, JobsChange, JobsCommand, WORKER_LIMIT,
@@ -63,7 +62,7 @@ use crate::types::{Identity, Name, NameTooLong, Ticks};
 /// # Ok(())
 /// # }
 /// ```
-pub struct Jobs<T, C = Postcard> {
+pub struct Jobs<T, C = DefaultCodec> {
     handle: Handle,
     pub(crate) options: JobOptions,
     types: Types<T, T, C>,
@@ -223,6 +222,19 @@ impl<T, C> Jobs<T, C> {
         self.command(Ok(JobsCommand::Retry { receipt, delay, reason }), flag)
     }
 
+    /// Returns a job whose value this process cannot decode. Returns whether the attempt was valid.
+    ///
+    /// The attempt does not count. The job stays ready, and goes to each other process once, until one completes it or fails.
+    /// Meanwhile it keeps the turn of its [ordering key](Jobs::with_ordering_key), and members report
+    /// [`ProblemKind::UndecodableJobs`](crate::operating::ProblemKind::UndecodableJobs). Workers make this call themselves.
+    ///
+    /// A [request](crate::Service#requests) does not wait. It fails with `reason` unless another process has a waiting claim.
+    ///
+    /// Emits [`JobsEvent::Returned`] with `reason`. It needs format version 9, and cannot be part of a transaction.
+    pub fn decline(&self, receipt: JobReceipt, reason: &str) -> Call<bool> {
+        self.command(Ok(JobsCommand::Decline { receipt, reason: reason.into() }), flag)
+    }
+
     /// Gives a worker `time` from now on to complete a job. Returns false if the attempt had ended
     /// before.
     ///
@@ -264,7 +276,7 @@ impl<T, C: Codec<T>> Jobs<T, C> {
         let options = self.options.clone();
         let command = encode::<T, C>(value).map(|value| JobsCommand::Push { value, options });
         let call = self.command(command, |answer| count(answer).map(JobId));
-        call.with_types(types_of_queue::<T, C>())
+        call.with_types(types_of_value::<T, C>())
     }
 
     /// Decodes a change. Returns `None` if it belongs to another collection.
@@ -274,7 +286,12 @@ impl<T, C: Codec<T>> Jobs<T, C> {
     pub fn event(&self, change: &Change) -> Option<Result<JobsEvent<T>, ValueError>> {
         let kind = change.kind_in(self.name())?;
         if let ChangeKind::Jobs(what) = kind {
-            let checked = check_types(change.shape.as_ref(), types_of_queue::<T, C>());
+            // A queue that only has claims has recorded no codec yet.
+            let has_value = matches!(what, JobsChange::Pushed { .. } | JobsChange::Failed { .. });
+            let checked = match has_value {
+                true => check_data(self.name(), change.shape.as_ref(), types_of_value::<T, C>()),
+                false => Ok(()),
+            };
             let decoded = checked.and_then(|()| event::<T, C>(what));
             return Some(decoded.map_err(|error| error.in_collection(self.name())));
         }

@@ -7,6 +7,7 @@
 //! - `model.rs` is a simple model for tests, and `random_requests.rs` tests requests.
 
 pub(crate) mod backup;
+mod declined;
 pub(crate) mod details;
 pub(crate) mod handle;
 pub(crate) mod held;

@@ -114,7 +114,8 @@ impl Model {
                 | JobsCommand::Ask { .. }
                 | JobsCommand::Answer { .. }
                 | JobsCommand::Request { .. }
-                | JobsCommand::Forget { .. },
+                | JobsCommand::Forget { .. }
+                | JobsCommand::Decline { .. },
             ) => unreachable!("it is not drawn"),
             Action::PassTime => self.pass_time(now),
             Action::EndOwner(owner) => self.end_owner(*owner),

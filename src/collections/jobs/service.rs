@@ -9,16 +9,17 @@ use core::time::Duration;
 use super::handle::Jobs;
 use super::results::{EXPIRED, PENDING};
 use crate::collections::call::{Call, Decode, Failure};
-use crate::collections::codec::{Codec, Postcard, types_of_queue};
+use crate::collections::codec::{Codec, DefaultCodec};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::encode_as::{EncodeAs, encode};
 use crate::collections::results::{flag, nothing};
+use crate::collections::shapes::types_of_service;
 use crate::commands::{
     Answer, AnswerData, CollectionCommand, JobReceipt, JobTicket, JobsCommand, Operation, Query,
     ResultQuery, RoomFor,
 };
 use crate::interface::RequestKind;
-use crate::types::{ShownTypes, Ticks};
+use crate::types::Ticks;
 
 /// A queue of jobs of the type `T`, whose pushers await results of the type `R`.
 ///
@@ -104,7 +105,7 @@ use crate::types::{ShownTypes, Ticks};
 /// # Ok(())
 /// # }
 /// ```
-pub struct Service<T, R, C = Postcard> {
+pub struct Service<T, R, C = DefaultCodec> {
     jobs: Jobs<T, C>,
     limits: ServiceLimits,
     result: PhantomData<fn() -> R>,
@@ -236,7 +237,7 @@ impl<T, R, C: Codec<T> + Codec<R>> Service<T, R, C> {
             deadline: deadline.get(),
             pusher: None,
         });
-        self.jobs.command(command, ticket).with_types(types_of_queue::<T, C>())
+        self.jobs.command(command, ticket).with_types(types_of_service::<T, R, C>())
     }
 
     /// Reads the state of a request, and waits like [`read_result`](Service::read_result). O(log n).
@@ -249,7 +250,7 @@ impl<T, R, C: Codec<T> + Codec<R>> Service<T, R, C> {
         let options = Box::new(self.jobs.options.clone());
         let command =
             encode::<T, C>(value).map(|value| JobsCommand::Ask { value, options, pusher: None });
-        self.jobs.command(command, ticket).with_types(types_of_queue::<T, C>())
+        self.jobs.command(command, ticket).with_types(types_of_service::<T, R, C>())
     }
 
     /// Completes a job like [`Jobs::complete`], and stores its result in the same command. O(log n).
@@ -257,7 +258,7 @@ impl<T, R, C: Codec<T> + Codec<R>> Service<T, R, C> {
     /// It stores nothing if the attempt had ended before, or if the job was only pushed.
     pub fn complete(&self, receipt: JobReceipt, result: impl EncodeAs<R, C>) -> Call<bool> {
         let command = encode::<R, C>(result).map(|result| JobsCommand::Answer { receipt, result });
-        self.jobs.command(command, flag).shown_as(ShownTypes::Result(<C as Codec<R>>::shape))
+        self.jobs.command(command, flag).with_types(types_of_service::<T, R, C>())
     }
 
     /// Reads the result of a job, linearizably. O(log n).
@@ -272,7 +273,7 @@ impl<T, R, C: Codec<T> + Codec<R>> Service<T, R, C> {
         let handle = self.jobs.handle();
         let query = Box::new(ResultQuery { ticket, wait, user: None });
         let read = RequestKind::Read(Query::JobResult { name: handle.to_name(), query });
-        Call::new(handle.request(read), decode).shown_as(ShownTypes::Result(<C as Codec<R>>::shape))
+        Call::new(handle.request(read), decode).with_types(types_of_service::<T, R, C>())
     }
 }
 

@@ -12,7 +12,7 @@ use crate::commands::{
     Expiry, JobClaim, JobId, JobState, JobTicket, JobTotals, Origin, Pusher, WORKER_LIMIT,
 };
 use crate::tables::{CollectionMut, CollectionRef, Slot, size_of_slot};
-use crate::types::{Bytes, Index, KeyValue, Lifetime, Name, Writer};
+use crate::types::{Bytes, Identity, Index, KeyValue, Lifetime, Name, Writer};
 
 /// A job and its progress.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -165,6 +165,12 @@ pub(super) enum Key {
     AsideByUser(Bytes),
     /// Further jobs must be set aside, at its deadline.
     Unfinished,
+    /// The processes that have declined a job; see `declined.rs`.
+    DeclinedBy(JobId),
+    /// A group of waiting jobs with the same decliners, by their digest.
+    Decliners(u64),
+    /// A ready job in such a group. Higher priorities come first.
+    Declined { group: u64, priority: u8, job: JobId },
 }
 
 impl Key {
@@ -191,7 +197,22 @@ impl Key {
             Self::Aside(rest) => [&[ASIDE], &**rest].concat(),
             Self::AsideByUser(rest) => [&[ASIDE_BY_USER], &**rest].concat(),
             Self::Unfinished => Vec::from([UNFINISHED]),
+            Self::DeclinedBy(job) => encoded(DECLINED_BY, &[], job.0),
+            Self::Decliners(group) => encoded(DECLINERS, &[], *group),
+            Self::Declined { group, priority, job } => encoded(
+                DECLINED,
+                &[&group.to_be_bytes()[..], &[u8::MAX - priority]].concat(),
+                job.0,
+            ),
         }
+    }
+
+    /// Returns the priority of a ready job.
+    pub(super) fn priority(&self) -> Option<u8> {
+        let (Self::Ready(priority, _) | Self::ReadyRequest { priority, .. }) = self else {
+            return None;
+        };
+        Some(*priority)
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
@@ -228,6 +249,13 @@ impl Key {
             (LINE, pusher) => Some(Self::Line(pusher.into(), JobId(number))),
             (OUTCOME, []) => Some(Self::Outcome(JobId(number))),
             (UNSTORED, pusher) => Some(Self::Unstored(pusher.into(), JobId(number))),
+            (DECLINED_BY, []) => Some(Self::DeclinedBy(JobId(number))),
+            (DECLINERS, []) => Some(Self::Decliners(number)),
+            (DECLINED, [group @ .., priority]) => Some(Self::Declined {
+                group: u64::from_be_bytes(group.try_into().ok()?),
+                priority: u8::MAX - priority,
+                job: JobId(number),
+            }),
             _ => None,
         }
     }
@@ -249,8 +277,10 @@ pub(crate) fn is_valid(slot: &Slot) -> bool {
             | Key::Unstored(..)
             | Key::Aside(_)
             | Key::AsideByUser(_)
-            | Key::Unfinished,
+            | Key::Unfinished
+            | Key::Declined { .. },
         ) => slot.value.is_empty(),
+        Some(Key::DeclinedBy(_) | Key::Decliners(_)) => decode::<Vec<u64>>(&slot.value).is_some(),
         Some(Key::Result(_)) => decode::<KeptResult>(&slot.value).is_some(),
         Some(Key::Kept(..)) => decode::<u64>(&slot.value).is_some(),
         Some(Key::Request(_)) => decode::<Request>(&slot.value).is_some(),
@@ -320,6 +350,34 @@ pub(super) fn first_manual_claim(jobs: CollectionRef<'_>) -> Option<JobClaim> {
         let Key::Waiting(claim) = Key::decode(&slot.key)? else { return None };
         (decode::<WaitingClaim>(&slot.value)?.limit != WORKER_LIMIT).then_some(claim)
     })
+}
+
+/// Returns the waiting claims in their order, with their processes.
+pub(super) fn waiting_claims(
+    jobs: CollectionRef<'_>,
+) -> impl Iterator<Item = (JobClaim, Identity)> {
+    jobs.with_prefix([WAITING][..].into()).filter_map(move |slot| {
+        let Key::Waiting(claim) = Key::decode(&slot.key)? else { return None };
+        Some((claim, jobs.lifetime(&slot.key)?.process()?))
+    })
+}
+
+/// Returns the groups of declined jobs, with their decliners.
+pub(super) fn groups_of_decliners<T: DeserializeOwned>(
+    jobs: CollectionRef<'_>,
+) -> impl Iterator<Item = (u64, T)> {
+    jobs.with_prefix([DECLINERS][..].into()).filter_map(|slot| {
+        let Key::Decliners(group) = Key::decode(&slot.key)? else { return None };
+        Some((group, decode(&slot.value)?))
+    })
+}
+
+/// Returns the first job of such a group, with its priority.
+pub(super) fn first_declined(jobs: CollectionRef<'_>, group: u64) -> Option<(u8, JobId)> {
+    let Key::Declined { priority, job, .. } = first(jobs, &encoded(DECLINED, &[], group))? else {
+        return None;
+    };
+    Some((priority, job))
 }
 
 /// Returns the first job that waits for others with this ordering key.
@@ -461,6 +519,8 @@ fn counter_of<'a>(totals: &'a mut JobTotals, entry: &KeyValue) -> Option<&'a mut
         REQUEST => Some(&mut totals.requests),
         UNSTORED => Some(&mut totals.waiting_results),
         ASIDE => Some(&mut totals.set_aside),
+        DECLINED_BY => Some(&mut totals.declined),
+        DECLINED => Some(&mut totals.undecodable),
         _ => None,
     }
 }
@@ -511,3 +571,6 @@ const UNSTORED: u8 = b'n';
 const ASIDE: u8 = b's';
 const ASIDE_BY_USER: u8 = b'p';
 const UNFINISHED: u8 = b'e';
+const DECLINED_BY: u8 = b'y';
+const DECLINERS: u8 = b'g';
+const DECLINED: u8 = b'd';

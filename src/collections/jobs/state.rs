@@ -2,6 +2,7 @@
 //!
 //! Ready jobs and waiting claims never exist at the same time: after each change, the first jobs go
 //! to the first claims. Only a request that is about to expire delays that, and workers skip the jobs of some users; see `ready.rs`.
+//! A process also skips the jobs that it has declined; see `declined.rs`.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -11,7 +12,7 @@ use super::slots::{
     Ending, Job, Key, Request, WaitingClaim, WorkerClaim, decode, first_blocked, may_read, read,
     remove, write,
 };
-use super::{results, service_jobs};
+use super::{declined, results, service_jobs};
 use crate::commands::{
     Answer, AnswerData, ChangeKind, Expiry, JobClaim, JobFailure, JobId, JobOptions, JobReceipt,
     JobState, JobTicket, JobsChange, JobsCommand, MAX_CLAIMED, Origin, Pusher, WORKER_LIMIT,
@@ -68,13 +69,7 @@ pub(crate) fn apply(
         JobsCommand::Claim { owner, limit, ticks, waits } => {
             let least = if has_worker_claims && *waits { WORKER_LIMIT } else { 1 };
             let request = WaitingClaim { limit: (*limit).clamp(least, MAX_CLAIMED), ticks: *ticks };
-            if *waits || ready::first_job(jobs).is_some() {
-                let claim = Key::Waiting(JobClaim(jobs.index()));
-                write(jobs, &claim, &request, Expiry::WithOwner(owner.map(Owner::from)));
-                AnswerData::Index(jobs.index())
-            } else {
-                AnswerData::Nothing
-            }
+            claim(jobs, *owner, request, *waits)
         }
         JobsCommand::Release(claim) => AnswerData::Flag(release(jobs, *claim)),
         JobsCommand::Complete(receipt) => AnswerData::Flag(complete(jobs, *receipt, None)),
@@ -83,6 +78,9 @@ pub(crate) fn apply(
         }
         JobsCommand::Retry { receipt, delay, reason } => {
             AnswerData::Flag(retry(jobs, *receipt, *delay, reason, is_excused))
+        }
+        JobsCommand::Decline { receipt, reason } => {
+            AnswerData::Flag(decline(jobs, *receipt, reason))
         }
         JobsCommand::Extend { receipt, ticks } => {
             let found = job_of(jobs.as_ref(), *receipt);
@@ -255,16 +253,50 @@ fn admit(jobs: &mut CollectionMut<'_>, id: JobId, mut job: Job, expiry: Expiry) 
     }
 }
 
+fn claim(
+    jobs: &mut CollectionMut<'_>,
+    owner: Option<Identity>,
+    request: WaitingClaim,
+    waits: bool,
+) -> AnswerData {
+    let declined = owner.and_then(|owner| declined::first_for(jobs.as_ref(), owner));
+    if !waits && declined.is_none() && ready::first_job(jobs).is_none() {
+        return AnswerData::Nothing;
+    }
+
+    let claim = JobClaim(jobs.index());
+    write(jobs, &Key::Waiting(claim), &request, Expiry::WithOwner(owner.map(Owner::from)));
+    if let Some((priority, id)) = declined {
+        if !declined::comes_first(jobs.as_ref(), priority) {
+            serve_claims(jobs);
+        }
+        serve_declined(jobs, claim, id);
+    }
+    AnswerData::Index(jobs.index())
+}
+
+/// Gives a declined job to a claim, if that still waits.
+fn serve_declined(jobs: &mut CollectionMut<'_>, claim: JobClaim, id: JobId) {
+    let Some(job) = read::<Job>(jobs.as_ref(), &Key::Job(id)) else { return };
+    let Some((owner, request)) = end_wait(jobs, claim) else { return };
+    declined::unlist(jobs, id, &job);
+    begin_attempt(jobs, id, job, claim, request);
+    grant(jobs, claim, owner, request, Vec::from([id]));
+}
+
+/// Removes a waiting claim. Returns it, unless its process has ended.
+fn end_wait(jobs: &mut CollectionMut<'_>, claim: JobClaim) -> Option<(Identity, WaitingClaim)> {
+    let key = Key::Waiting(claim).encode();
+    let owner = jobs.as_ref().lifetime(&key).and_then(Lifetime::process);
+    let request = jobs.remove(&key).and_then(|entry| decode(entry.value()));
+    owner.filter(|owner| !jobs.has_ended(*owner)).zip(request)
+}
+
 /// Gives the first jobs to the first claims, and removes those of processes that have ended.
 fn serve_claims(jobs: &mut CollectionMut<'_>) {
     let mut search = Search::new();
     while let Some(claim) = search.next_claim(jobs) {
-        let key = Key::Waiting(claim).encode();
-        let owner = jobs.as_ref().lifetime(&key).and_then(Lifetime::process);
-        let request = jobs.remove(&key).and_then(|entry| decode(entry.value()));
-        if let (Some(owner), Some(request)) = (owner, request)
-            && !jobs.has_ended(owner)
-        {
+        if let Some((owner, request)) = end_wait(jobs, claim) {
             serve(jobs, &mut search, claim, owner, request);
         }
     }
@@ -285,16 +317,36 @@ fn serve(
         let job = read::<Job>(jobs.as_ref(), &Key::Job(id));
         ready::unlist(jobs, &listed.key, job.as_ref());
 
-        let Some(mut job) = job else { continue };
-        job.attempts += 1;
-        job.state = JobState::Claimed(claim);
-        write(jobs, &Key::Job(id), &job, Expiry::After(request.ticks));
+        let Some(job) = job else { continue };
+        begin_attempt(jobs, id, job, claim, request);
         claimed.push(id);
-
-        service_jobs::on_claimed(jobs, id, &job);
-        advance_line(jobs, &job);
     }
+    grant(jobs, claim, owner, request, claimed);
+}
 
+fn begin_attempt(
+    jobs: &mut CollectionMut<'_>,
+    id: JobId,
+    mut job: Job,
+    claim: JobClaim,
+    request: WaitingClaim,
+) {
+    job.attempts += 1;
+    job.state = JobState::Claimed(claim);
+    write(jobs, &Key::Job(id), &job, Expiry::After(request.ticks));
+
+    service_jobs::on_claimed(jobs, id, &job);
+    advance_line(jobs, &job);
+}
+
+/// Records that a claim has got its jobs.
+fn grant(
+    jobs: &mut CollectionMut<'_>,
+    claim: JobClaim,
+    owner: Identity,
+    request: WaitingClaim,
+    claimed: Vec<JobId>,
+) {
     let owned = Expiry::WithOwner(Some(owner.into()));
     if request.limit == WORKER_LIMIT {
         let value = WorkerClaim { jobs: claimed.clone(), is_of_worker: true };
@@ -310,6 +362,7 @@ fn complete(jobs: &mut CollectionMut<'_>, receipt: JobReceipt, result: Option<&B
     leave_claim(jobs, receipt.claim, receipt.job);
     ready::on_attempt_ended(jobs, receipt.job, &job);
     remove(jobs, &Key::Job(receipt.job));
+    declined::forget(jobs, receipt.job, &job);
     if service_jobs::find(jobs.as_ref(), receipt.job).is_some() {
         close_request(jobs, receipt.job, &job, Some(Ending::Completed(result.cloned())));
     } else if let Some(origin) = job.origin.filter(|origin| origin.asked_at.is_some()) {
@@ -333,6 +386,34 @@ fn retry(
     job.attempts = job.attempts.saturating_sub(is_excused.into());
     leave_claim(jobs, receipt.claim, receipt.job);
     end_attempt(jobs, receipt.job, job, JobFailure::Reported(String::from(reason)), delay);
+    true
+}
+
+fn decline(jobs: &mut CollectionMut<'_>, receipt: JobReceipt, reason: &str) -> bool {
+    let JobReceipt { claim, job: id } = receipt;
+    let owner = jobs.as_ref().lifetime(&Key::Claim(claim).encode()).and_then(Lifetime::process);
+    let Some((mut job, owner)) = job_of(jobs.as_ref(), receipt).zip(owner) else { return false };
+    leave_claim(jobs, claim, id);
+
+    let next_claim = declined::record(jobs, id, owner);
+    let is_request = service_jobs::find(jobs.as_ref(), id).is_some();
+    let cannot_wait = is_request && (next_claim.is_none() || !may_return(jobs.as_ref(), id));
+    if cannot_wait || declined::has_too_many(jobs.as_ref(), id) {
+        end_attempt(jobs, id, job, JobFailure::Reported(reason.into()), 0);
+        return true;
+    }
+
+    ready::on_attempt_ended(jobs, id, &job);
+    let public = if job.is_asked() { String::new() } else { reason.into() };
+    report(jobs, JobsChange::Returned { job: id, failure: JobFailure::Reported(public) });
+
+    job.attempts = job.attempts.saturating_sub(1);
+    job.state = JobState::Ready;
+    write(jobs, &Key::Job(id), &job, Expiry::Never);
+    declined::list(jobs, id, &job);
+    if let Some(next_claim) = next_claim {
+        serve_declined(jobs, next_claim, id);
+    }
     true
 }
 
@@ -415,6 +496,7 @@ fn release(jobs: &mut CollectionMut<'_>, claim: JobClaim) -> bool {
 fn remove_job(jobs: &mut CollectionMut<'_>, id: JobId, ending: Option<Ending>) -> bool {
     let Some(job) = read::<Job>(jobs.as_ref(), &Key::Job(id)) else { return false };
     remove(jobs, &Key::Job(id));
+    declined::forget(jobs, id, &job);
     report(jobs, JobsChange::Removed { job: id });
 
     let mut has_turn = true;

@@ -6,8 +6,9 @@ use core::marker::PhantomData;
 
 use super::slots::{self, Job, Key, read};
 use crate::collections::call::Types;
-use crate::collections::codec::{Codec, Postcard, ValueError, check_types, types_of_queue};
+use crate::collections::codec::{Codec, DefaultCodec, ValueError};
 use crate::collections::local_process::LocalProcess;
+use crate::collections::shapes::{check_data, types_of_value};
 use crate::commands::{CollectionKind, JobClaim, JobCounts, JobId, JobReceipt, JobState, Pusher};
 use crate::tables::CollectionRef;
 use crate::types::{Fence, Lifetime, SortedSet, Ticks};
@@ -16,7 +17,7 @@ use crate::types::{Fence, Lifetime, SortedSet, Ticks};
 ///
 /// A queue that does not exist, or whose name belongs to a collection of another kind, reads as empty.
 /// The costs are for a queue of *n* jobs.
-pub struct JobsView<'a, T, C = Postcard> {
+pub struct JobsView<'a, T, C = DefaultCodec> {
     jobs: Option<CollectionRef<'a>>,
     time: u64,
     process: LocalProcess,
@@ -152,7 +153,7 @@ fn status<T, C: Codec<T>>(jobs: CollectionRef<'_>, id: JobId, job: Job) -> JobSt
 }
 
 fn value<T, C: Codec<T>>(jobs: CollectionRef<'_>, id: JobId, job: &Job) -> Result<T, ValueError> {
-    check_types(jobs.shape(), types_of_queue::<T, C>())?;
+    check_data(jobs.name(), jobs.shape(), types_of_value::<T, C>())?;
     C::decode(&job.value).map_err(|error| error.at_key(&id).in_collection(jobs.name()))
 }
 

@@ -3,16 +3,17 @@
 use serde::{Deserialize, Serialize};
 
 use crate::collections::call::{Call, Failure, Types};
-use crate::collections::codec::{Codec, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode};
 use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{flag, values};
+use crate::collections::shapes::{check_data, types_of_value};
 use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, LeaseChange, LeaseCommand, Query,
 };
 use crate::interface::RequestKind;
-use crate::types::{Lease, ShownTypes, Ticks};
+use crate::types::{Lease, Ticks};
 
 /// Leases: they end if they are not renewed, with everything that belongs to them.
 ///
@@ -55,7 +56,7 @@ use crate::types::{Lease, ShownTypes, Ticks};
 /// # Ok(())
 /// # }
 /// ```
-pub struct Leases<T, C = Postcard> {
+pub struct Leases<T, C = DefaultCodec> {
     handle: Handle,
     types: Types<T, T, C>,
 }
@@ -120,7 +121,7 @@ impl<T, C: Codec<T>> Leases<T, C> {
                 let values = values(answer)?;
                 Ok(Postcard::decode(values.first().ok_or(Failure::WrongReply)?)?)
             })
-            .shown_as(ShownTypes::Contents(C::shape))
+            .with_types(types_of_value::<T, C>())
     }
 
     /// Decodes a change. Returns `None` if it belongs to another collection.
@@ -129,8 +130,13 @@ impl<T, C: Codec<T>> Leases<T, C> {
     /// If the value cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<LeaseEvent<T>, ValueError>> {
         let kind = change.kind_in(self.name())?;
-        if let ChangeKind::Lease(change) = kind {
-            let decoded = match *change {
+        if let ChangeKind::Lease(what) = kind {
+            if let Err(error) =
+                check_data(self.name(), change.shape.as_ref(), types_of_value::<T, C>())
+            {
+                return Some(Err(error));
+            }
+            let decoded = match *what {
                 LeaseChange::Opened { lease, ref value } => {
                     C::decode(value).map(|value| LeaseEvent::Opened { lease, value })
                 }

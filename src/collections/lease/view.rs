@@ -5,8 +5,9 @@ use core::marker::PhantomData;
 
 use super::state::{lease_of, value_of};
 use crate::collections::call::Types;
-use crate::collections::codec::{Codec, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, ValueError};
 use crate::collections::results::within;
+use crate::collections::shapes::{check_data, types_of_value};
 use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
 use crate::tables::CollectionRef;
@@ -15,7 +16,7 @@ use crate::types::Lease;
 /// Local reads of leases: what one node has applied. It may lag behind the group.
 ///
 /// A collection that does not exist, or that is of another kind, reads as empty.
-pub struct LeasesView<'a, T, C = Postcard> {
+pub struct LeasesView<'a, T, C = DefaultCodec> {
     leases: Option<CollectionRef<'a>>,
     visible: Visible<'a>,
     types: Types<T, T, C>,
@@ -47,8 +48,7 @@ impl<'a, T, C: Codec<T>> LeasesView<'a, T, C> {
         if !self.visible.covers(&[]) {
             return Err(ValueError::NotFollowed);
         }
-        let value = self.leases.and_then(|leases| value_of(leases, lease));
-        value.map(|value| C::decode(&value).map_err(within(self.leases))).transpose()
+        self.leases.and_then(|leases| value::<T, C>(leases, lease)).transpose()
     }
 
     /// Iterates over the open leases and their values, in the order in which they were opened.
@@ -57,10 +57,15 @@ impl<'a, T, C: Codec<T>> LeasesView<'a, T, C> {
         let all = leases.flat_map(|leases| leases.entries().map(move |entry| (leases, entry)));
         self.visible.all(all.filter_map(|(leases, entry)| {
             let lease = lease_of(entry.key())?;
-            let value = C::decode(&value_of(leases, lease)?).map_err(within(Some(leases)));
-            Some(value.map(|value| (lease, value)))
+            Some(value::<T, C>(leases, lease)?.map(|value| (lease, value)))
         }))
     }
+}
+
+fn value<T, C: Codec<T>>(leases: CollectionRef<'_>, lease: Lease) -> Option<Result<T, ValueError>> {
+    let value = value_of(leases, lease)?;
+    let checked = check_data(leases.name(), leases.shape(), types_of_value::<T, C>());
+    Some(checked.and_then(|()| C::decode(&value).map_err(within(Some(leases)))))
 }
 
 impl<T, C> Clone for LeasesView<'_, T, C> {

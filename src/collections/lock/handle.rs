@@ -3,15 +3,16 @@
 use serde::{Deserialize, Serialize};
 
 use crate::collections::call::{Call, Decode, Failure, Types};
-use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode};
 use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{flag, index};
+use crate::collections::shapes::{check_data, types_of_value};
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionCommand, LockChange, LockCommand,
 };
-use crate::types::{Identity, Index, ShownTypes};
+use crate::types::{Identity, Index};
 
 /// A lock that one process of the group holds at a time, or [several](Lock::with_permits).
 ///
@@ -61,7 +62,7 @@ use crate::types::{Identity, Index, ShownTypes};
 /// # Ok(())
 /// # }
 /// ```
-pub struct Lock<T, C = Postcard> {
+pub struct Lock<T, C = DefaultCodec> {
     handle: Handle,
     pub(crate) permits: u32,
     types: Types<T, T, C>,
@@ -164,7 +165,7 @@ impl<T, C: Codec<T>> Lock<T, C> {
     ///
     /// Emits [`LockEvent::Acquired`] when it holds the lock. O(1).
     pub fn acquire(&self, value: impl EncodeAs<T, C>) -> Call<LockRequest> {
-        self.command(self.request(value, true), request).shown_as(ShownTypes::Contents(C::shape))
+        self.command(self.request(value, true), request).with_types(types_of_value::<T, C>())
     }
 
     /// Requests the lock if it is free, or has a permit left. Returns `None` otherwise.
@@ -174,7 +175,7 @@ impl<T, C: Codec<T>> Lock<T, C> {
         self.command(self.request(value, false), |answer| {
             if answer.0 == AnswerData::Nothing { Ok(None) } else { request(answer).map(Some) }
         })
-        .shown_as(ShownTypes::Contents(C::shape))
+        .with_types(types_of_value::<T, C>())
     }
 
     fn request(&self, value: impl EncodeAs<T, C>, waits: bool) -> Result<LockCommand, EncodeError> {
@@ -187,8 +188,13 @@ impl<T, C: Codec<T>> Lock<T, C> {
     /// # Errors
     /// If the value cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<LockEvent<T>, ValueError>> {
-        let ChangeKind::Lock(change) = change.kind_in(self.name())? else { return None };
-        Some(event::<T, C>(change).map_err(|error| error.in_collection(self.name())))
+        let ChangeKind::Lock(what) = change.kind_in(self.name())? else { return None };
+        let checked = check_data(self.name(), change.shape.as_ref(), types_of_value::<T, C>());
+        Some(
+            checked
+                .and_then(|()| event::<T, C>(what))
+                .map_err(|error| error.in_collection(self.name())),
+        )
     }
 }
 

@@ -7,9 +7,10 @@ use core::marker::PhantomData;
 use super::handle::LockRequest;
 use super::state::{Holder, holders, key, permits, request_of};
 use crate::collections::call::Types;
-use crate::collections::codec::{Codec, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, ValueError};
 use crate::collections::local_process::LocalProcess;
 use crate::collections::results::within;
+use crate::collections::shapes::{check_data, types_of_value};
 use crate::collections::view_error::ViewError;
 use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
@@ -21,7 +22,7 @@ use crate::types::{Fence, Identity, Lifetime};
 ///
 /// A lock that does not exist reads as free. If the name belongs to a collection of another kind,
 /// [`holder`](LockView::holder) returns [`ViewError::WrongKind`]; the other methods read it as free.
-pub struct LockView<'a, T, C = Postcard> {
+pub struct LockView<'a, T, C = DefaultCodec> {
     lock: Option<CollectionRef<'a>>,
     wrong_kind: Option<CollectionKind>,
     process: LocalProcess,
@@ -118,8 +119,11 @@ impl<'a, T, C: Codec<T>> LockView<'a, T, C> {
     pub fn holders(
         &self,
     ) -> impl Iterator<Item = Result<LockHolder<T>, ValueError>> + use<'a, T, C> {
-        let within = within(self.lock);
+        let (lock, within) = (self.lock, within(self.lock));
         self.visible.all(self.holding().map(move |Holder { request, owner, value, .. }| {
+            lock.map_or(Ok(()), |lock| {
+                check_data(lock.name(), lock.shape(), types_of_value::<T, C>())
+            })?;
             let value = C::decode(&value).map_err(within)?;
             Ok(LockHolder { request: LockRequest(request), owner, value })
         }))

@@ -22,7 +22,7 @@ pub(super) fn encode(number: i64) -> Vec<u8> {
 }
 
 /// Returns the number, unless the bytes are anything other than one integer that fits.
-pub(super) fn decode(bytes: &[u8]) -> Option<i64> {
+pub(crate) fn decode(bytes: &[u8]) -> Option<i64> {
     let (head, rest) = bytes.split_first()?;
     let argument = match (head & !NEGATIVE, rest.len()) {
         (small @ ..24, 0) => small.into(),

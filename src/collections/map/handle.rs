@@ -6,9 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::view::MapView;
 use crate::collections::call::{Call, Decode, Types};
-use crate::collections::codec::{
-    Codec, EncodeError, Postcard, ValueError, check_types, types_of_map,
-};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{
     EncodeAs, all_to_find, encode_entries, encode_entry, entry_to_find, to_find,
@@ -19,6 +17,7 @@ use crate::collections::results::{
     all_entries, all_keys, any_found, count, decode_entry, decode_value, first_value, flag,
     nothing, removed_entries, removed_value, time_left,
 };
+use crate::collections::shapes::{check_data, types_of_map};
 use crate::collections::view_error::ViewError;
 use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, Contents, EntryChange, Expiry,
@@ -62,7 +61,7 @@ use crate::types::Ticks;
 /// # Ok(())
 /// # }
 /// ```
-pub struct Map<K, V, C = Postcard> {
+pub struct Map<K, V, C = DefaultCodec> {
     handle: Handle,
     /// When written entries expire. `None`: depends on the operation.
     pub(crate) expiry: Option<Expiry>,
@@ -381,8 +380,10 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// If the key or a value cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<MapEvent<K, V>, ValueError>> {
         let kind = change.kind_in(self.name())?;
-        let checked = || check_types(change.shape.as_ref(), types_of_map::<K, V, C>());
-        let decoded = if let ChangeKind::Map(change) = kind {
+        let checked = || check_data(self.name(), change.shape.as_ref(), types_of_map::<K, V, C>());
+        let decoded = if let ChangeKind::Map(EntryChange::Clear) = kind {
+            Ok(MapEvent::Clear)
+        } else if let ChangeKind::Map(change) = kind {
             checked().and_then(|()| event::<K, V, C>(change))
         } else if let ChangeKind::Expired(entry) = kind {
             let entry = checked().and_then(|()| decode_entry::<K, V, C>(entry));
@@ -578,7 +579,8 @@ mod tests {
         let narrow: Map<String, u8> = Map::new("m");
         group.run(wide.set(text("k"), 300)).unwrap();
         let change = group.changes[0].clone();
-        let error = ValueError::LeftOver { bytes: 1 }.at_key(&r#""k""#).in_collection("m");
+        let error = ValueError::Mismatch { reason: "invalid value, expected u8".into() };
+        let error = error.at_key(&r#""k""#).in_collection("m");
         assert_eq!(narrow.event(&change), Some(Err(error.clone())));
         assert_eq!(view(group, &narrow).get(text("k")), Err(ViewError::Value(error.clone())));
         assert_eq!(view(group, &narrow).contains_key(text("k")), Ok(true));

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use crate::collections::codec::{Cbor, Codec, Postcard};
+use crate::collections::codec::{Cbor, Codec, DefaultCodec, Postcard};
 
 /// A codec whose tuples can be found by a [prefix](crate::MapPrefix).
 ///
@@ -26,6 +26,12 @@ impl TupleCodec for Cbor {
     }
 }
 
+impl TupleCodec for DefaultCodec {
+    fn tuple_header(len: u8) -> Vec<u8> {
+        Cbor::tuple_header(len)
+    }
+}
+
 /// A codec with which [`Ascending`](crate::Ascending) and [`Descending`](crate::Descending) keep their order.
 ///
 /// These types pass 8 bytes to serde. If one of these byte strings is less than another, its encoding must be
@@ -40,6 +46,8 @@ impl SortedCodec for Postcard {}
 
 impl SortedCodec for Cbor {}
 
+impl SortedCodec for DefaultCodec {}
+
 /// A codec to whose numbers the group can [add](crate::Map::add).
 ///
 /// It must encode an `i64` as [`Postcard`] or [`Cbor`] does.
@@ -53,5 +61,9 @@ impl CounterCodec for Postcard {
 }
 
 impl CounterCodec for Cbor {
+    const IS_CBOR: bool = true;
+}
+
+impl CounterCodec for DefaultCodec {
     const IS_CBOR: bool = true;
 }

@@ -8,7 +8,7 @@
 //! - `update.rs` lets a function change an entry, and `window.rs` one that keeps its first deadline.
 //! - `key_codecs.rs` has what counters, prefixes and ranges require of a codec.
 
-mod cbor_number;
+pub(super) mod cbor_number;
 mod expiry;
 pub(super) mod handle;
 pub(super) mod key_codecs;

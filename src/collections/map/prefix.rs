@@ -12,7 +12,7 @@ use super::state::MAX_DELETED;
 use super::view::MapView;
 use crate::collections::call::Call;
 use crate::collections::codec::sealed::Purpose;
-use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError, ValueError};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, to_find};
@@ -33,7 +33,7 @@ use crate::types::Bytes;
 /// As a [`Collection`], it has the name of the map. The calls that would close, reopen or drop the map fail
 /// with [`EncodeError::NeedsWholeMap`]. The [manual](crate::manual::maps#group-entries-by-a-prefix) has an
 /// example.
-pub struct MapPrefix<K, V, C = Postcard> {
+pub struct MapPrefix<K, V, C = DefaultCodec> {
     map: Map<K, V, C>,
     prefix: Bytes,
 }
@@ -201,6 +201,10 @@ impl<K, V, C> Collection for MapPrefix<K, V, C> {
     }
 
     fn drop_if_empty(&self) -> Call<bool> {
+        Call::encoded(Err(EncodeError::NeedsWholeMap), flag)
+    }
+
+    fn forget_codec(&self) -> Call<bool> {
         Call::encoded(Err(EncodeError::NeedsWholeMap), flag)
     }
 }

@@ -11,7 +11,7 @@ use super::range_answer::RangeAnswer;
 use super::sorted_keys::SortedKey;
 use crate::collections::call::{Call, Decode, Failure};
 use crate::collections::codec::sealed::Purpose;
-use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError, ValueError};
 use crate::collections::collection::Collection;
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::encode_as::{EncodeAs, to_find};
@@ -81,7 +81,7 @@ use crate::interface::{Follow, NodeRequest, RequestKind};
 /// # Ok(())
 /// # }
 /// ```
-pub struct MapRange<K, V, C = Postcard> {
+pub struct MapRange<K, V, C = DefaultCodec> {
     map: Map<K, V, C>,
     pub(super) keys: Result<KeyRange, EncodeError>,
 }

@@ -7,7 +7,7 @@ use super::range::{MapRange, RangePage, decode_page};
 use super::range_answer::RangeAnswer;
 use super::view::MapView;
 use crate::collections::call::Types;
-use crate::collections::codec::{Codec, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, ValueError};
 use crate::collections::encode_as::{EncodeAs, to_find};
 use crate::collections::results::{decode_entry, within};
 use crate::collections::view_error::ViewError;
@@ -19,7 +19,7 @@ use crate::types::KeyValue;
 ///
 /// [`MapView::range`] returns it. All its results describe the same state as that view. The costs are for a
 /// map of *n* entries.
-pub struct RangeView<'a, K, V, C = Postcard> {
+pub struct RangeView<'a, K, V, C = DefaultCodec> {
     entries: IndexedRange<'a>,
     types: Types<K, V, C>,
 }

@@ -21,9 +21,8 @@ use crate::collections::trace::is_sample;
 /// It is encoded as a string of 8 bytes, whatever the size of the number. NaN cannot be encoded, and -0.0 is
 /// stored as 0.0.
 ///
-/// The default codec records the direction and the type of the number, and rejects other handles and exports.
-/// [`Cbor`](crate::Cbor) records neither. With `Cbor`, you can widen the type, as from `u32` to `u64`. If you change the
-/// direction, or change between unsigned, signed and float, you read wrong numbers. A codec of your own has ranges if
+/// A collection records the direction and the type of the number, and rejects other handles and exports. Except with
+/// `Postcard`, you can widen the type, as from `u32` to `u64`. A codec of your own has ranges if
 /// it implements [`SortedCodec`](crate::codecs::SortedCodec).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ascending<T>(pub T);

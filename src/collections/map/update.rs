@@ -3,16 +3,16 @@
 use core::any::TypeId;
 
 use super::handle::Map;
-use crate::collections::codec::{Codec, EncodeError, types_of_map};
+use crate::collections::codec::{Codec, EncodeError};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::encode_as::{EncodeAs, encode};
-use crate::collections::record::field_codec::FieldCodec;
 use crate::collections::results::decode_value;
+use crate::collections::shapes::types_of_map;
 use crate::collections::unknown_fields::Forms;
 use crate::collections::update::subject::{Edit, State, Subject, Updatable};
 use crate::collections::view_error::ViewError;
 use crate::commands::{CollectionKind, Expiry};
-use crate::types::{KeyValue, ShownTypes};
+use crate::types::KeyValue;
 
 impl<K: 'static, V: 'static, C: Codec<K> + Codec<V> + 'static> Updatable for Map<K, V, C> {
     type Key = K;
@@ -27,9 +27,7 @@ impl<K: 'static, V: 'static, C: Codec<K> + Codec<V> + 'static> Updatable for Map
             keys: [encode::<K, C>(key)?].into(),
             expiry_of_new: self.expiry.unwrap_or(Expiry::Unchanged),
             expiry_of_existing: self.expiry.unwrap_or(Expiry::Unchanged),
-            field_codec: FieldCodec::Postcard,
-            types: Some(types_of_map::<K, V, C>()),
-            shown: ShownTypes::None,
+            types: types_of_map::<K, V, C>(),
         })
     }
 

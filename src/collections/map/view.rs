@@ -5,10 +5,11 @@ use core::fmt;
 use core::marker::PhantomData;
 
 use crate::collections::call::Types;
-use crate::collections::codec::{Codec, Postcard, ValueError, check_types, types_of_map};
+use crate::collections::codec::{Codec, DefaultCodec, ValueError};
 use crate::collections::encode_as::{EncodeAs, to_find};
 use crate::collections::export::Export;
 use crate::collections::results::{decode_key, decode_pair, decode_value, within};
+use crate::collections::shapes::{check_view, types_of_map};
 use crate::collections::view_error::ViewError;
 use crate::collections::visible::Visible;
 use crate::commands::{CollectionKind, Contents, Expiry, KeyRange};
@@ -21,7 +22,7 @@ use crate::types::{Identity, Lifetime, Ticks};
 /// `len`, `is_empty` and the iterators read it as empty; the other methods return
 /// [`ViewError::WrongKind`]. Iteration follows insertion order, which is the same on all nodes. The
 /// costs are for a map of *n* entries.
-pub struct MapView<'a, K, V, C = Postcard> {
+pub struct MapView<'a, K, V, C = DefaultCodec> {
     map: Option<CollectionRef<'a>>,
     wrong_kind: Option<CollectionKind>,
     /// The committed time.
@@ -114,7 +115,7 @@ impl<'a, K, V, C> MapView<'a, K, V, C> {
 impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// Returns an error if the map contains other types.
     pub(super) fn check(&self) -> Result<(), ValueError> {
-        check_types(self.map.and_then(CollectionRef::shape), types_of_map::<K, V, C>())
+        check_view(self.map, types_of_map::<K, V, C>())
     }
 
     pub(super) fn value(&self, slot: &Slot) -> Result<V, ValueError> {
@@ -156,6 +157,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// # Errors
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
     pub fn contains_key(&self, key: impl EncodeAs<K, C>) -> Result<bool, ViewError> {
+        self.check()?;
         Ok(self.slot(&to_find::<K, C>(key)?)?.is_some())
     }
 
@@ -173,6 +175,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
     pub fn time_left(&self, key: impl EncodeAs<K, C>) -> Result<Option<Ticks>, ViewError> {
         self.visible.check_details()?;
+        self.check()?;
         let key = to_find::<K, C>(key)?;
         if let Some(actual) = self.wrong_kind {
             return Err(ViewError::WrongKind { actual });
@@ -187,6 +190,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
     pub fn owner(&self, key: impl EncodeAs<K, C>) -> Result<Option<Identity>, ViewError> {
         self.visible.check_details()?;
+        self.check()?;
         let key = to_find::<K, C>(key)?;
         Ok(self.slot(&key)?.and_then(|_| self.map?.lifetime(&key)?.process()))
     }

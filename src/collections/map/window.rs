@@ -3,7 +3,7 @@
 use core::fmt;
 
 use super::handle::Map;
-use crate::collections::codec::{Codec, EncodeError, Postcard};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::EncodeAs;
@@ -13,7 +13,7 @@ use crate::commands::{CollectionKind, Expiry};
 use crate::types::Ticks;
 
 /// A handle of a map, for updates that count within a window of time. Returned by [`Map::in_window`].
-pub struct MapWindow<K, V, C = Postcard>(Map<K, V, C>);
+pub struct MapWindow<K, V, C = DefaultCodec>(Map<K, V, C>);
 
 impl<K, V, C> Map<K, V, C> {
     /// Returns a handle for [updates](crate::manual::rules), with which a new entry expires after `window`. Later updates keep that

@@ -5,14 +5,13 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::collections::call::{Call, Decode, Failure, Types};
-use crate::collections::codec::{
-    Codec, EncodeError, Postcard, ValueError, check_types, types_of_queue,
-};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode_all};
 use crate::collections::export::{Export, ImportError};
 use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{at_most_one, count, flag, nothing, removed, values};
+use crate::collections::shapes::{check_data, types_of_value};
 use crate::commands::{
     Answer, Change, ChangeKind, CollectionCommand, CollectionKind, Contents, Query, QueueChange,
     QueueCommand, QueueQuery,
@@ -55,7 +54,7 @@ use crate::interface::RequestKind;
 /// # Ok(())
 /// # }
 /// ```
-pub struct Queue<T, C = Postcard> {
+pub struct Queue<T, C = DefaultCodec> {
     handle: Handle,
     types: Types<T, T, C>,
 }
@@ -154,7 +153,7 @@ impl<T, C: Codec<T>> Queue<T, C> {
     pub fn read_front(&self) -> Call<Option<T>> {
         let query = Query::Queue { name: self.handle.to_name(), query: QueueQuery::Front };
         let request = self.handle.request(RequestKind::Read(query));
-        Call::new(request, first_value::<T, C>).with_types(types_of_queue::<T, C>())
+        Call::new(request, first_value::<T, C>).with_types(types_of_value::<T, C>())
     }
 
     /// Creates the queue with these values, in order, if it does not exist. Returns whether it was
@@ -176,7 +175,7 @@ impl<T, C: Codec<T>> Queue<T, C> {
     /// # Errors
     /// If the export is not of a queue, or contains another type.
     pub fn import(&self, export: &Export, events: bool) -> Result<Call<()>, ImportError> {
-        let contents = export.contents(CollectionKind::Queue, types_of_queue::<T, C>())?;
+        let contents = export.contents(CollectionKind::Queue, types_of_value::<T, C>())?;
         Ok(self.call(Ok(CollectionCommand::Import { contents, events }), nothing))
     }
 
@@ -187,7 +186,7 @@ impl<T, C: Codec<T>> Queue<T, C> {
     pub fn event(&self, change: &Change) -> Option<Result<QueueEvent<T>, ValueError>> {
         let kind = change.kind_in(self.name())?;
         if let ChangeKind::Queue(what) = kind {
-            let checked = check_types(change.shape.as_ref(), types_of_queue::<T, C>());
+            let checked = check_data(self.name(), change.shape.as_ref(), types_of_value::<T, C>());
             let decoded = checked.and_then(|()| event::<T, C>(what));
             return Some(decoded.map_err(|error| error.in_collection(self.name())));
         }
@@ -203,7 +202,7 @@ impl<T, C: Codec<T>> Queue<T, C> {
         command: Result<CollectionCommand, EncodeError>,
         decode: Decode<R>,
     ) -> Call<R> {
-        self.handle.call(command, decode).with_types(types_of_queue::<T, C>())
+        self.handle.call(command, decode).with_types(types_of_value::<T, C>())
     }
 }
 
@@ -335,7 +334,8 @@ mod tests {
         let wide: Queue<u64> = Queue::new("q");
         let narrow: Queue<u8> = Queue::new("q");
         group.run(wide.push(300)).unwrap();
-        let error = ValueError::LeftOver { bytes: 1 }.in_collection("q");
+        let error = ValueError::Mismatch { reason: "invalid value, expected u8".into() };
+        let error = error.in_collection("q");
         assert_eq!(narrow.event(&group.changes[0]), Some(Err(error.clone())));
         let peek = QueueView::<u8>::new(group.collection("q")).peek();
         assert_eq!(peek, Err(ViewError::Value(error.clone())));

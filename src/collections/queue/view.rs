@@ -5,9 +5,10 @@ use core::fmt;
 use core::marker::PhantomData;
 
 use crate::collections::call::Types;
-use crate::collections::codec::{Codec, Postcard, ValueError, check_types, types_of_queue};
+use crate::collections::codec::{Codec, DefaultCodec, ValueError};
 use crate::collections::export::Export;
 use crate::collections::results::within;
+use crate::collections::shapes::{check_view, types_of_value};
 use crate::collections::view_error::ViewError;
 use crate::collections::visible::Visible;
 use crate::commands::{CollectionKind, Contents};
@@ -18,7 +19,7 @@ use crate::tables::{CollectionRef, Slot};
 /// A queue that does not exist reads as empty. If the name belongs to a collection of another kind,
 /// [`peek`](QueueView::peek) and [`export`](QueueView::export) return [`ViewError::WrongKind`]; the
 /// other methods read it as empty. The costs are for a queue of *n* values.
-pub struct QueueView<'a, T, C = Postcard> {
+pub struct QueueView<'a, T, C = DefaultCodec> {
     queue: Option<CollectionRef<'a>>,
     wrong_kind: Option<CollectionKind>,
     visible: Visible<'a>,
@@ -86,8 +87,7 @@ impl<'a, T, C: Codec<T>> QueueView<'a, T, C> {
 
     /// Iterates over the values, from the first to the last. O(n).
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = Result<T, ValueError>> + use<'a, T, C> {
-        let stored = self.queue.and_then(CollectionRef::shape);
-        let checked = check_types(stored, types_of_queue::<T, C>());
+        let checked = check_view(self.queue, types_of_value::<T, C>());
         let within = within(self.queue);
         let decode =
             move |slot: Slot| checked.clone().and_then(|()| C::decode(&slot.value).map_err(within));

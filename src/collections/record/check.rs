@@ -7,8 +7,8 @@ use serde::de::{DeserializeOwned, DeserializeSeed, MapAccess};
 
 use super::field_codec::Reader;
 use super::instance::{FieldError, StructDeserializer, field_names};
+use crate::collections::checked_postcard::{self, Outline};
 use crate::collections::codec_errors::{EncodeError, Unreadable};
-use crate::collections::default_codec::{self, Outline};
 
 /// How the struct of a record reads its fields.
 #[derive(Clone, Copy)]
@@ -25,7 +25,7 @@ struct SingleField<'de> {
     name: Option<&'static str>,
     value: &'de [u8],
     check: Check<'de>,
-    /// `None` until the struct has read the value. Only the default codec reports an outline.
+    /// `None` until the struct has read the value. Only postcard reports an outline.
     outline: Option<Result<Option<Outline>, Unreadable>>,
 }
 
@@ -86,7 +86,7 @@ impl StructCheck {
         })
     }
 
-    fn field(self, name: &str) -> Option<&'static str> {
+    pub(super) fn field(self, name: &str) -> Option<&'static str> {
         self.fields.iter().copied().find(|field| *field == name)
     }
 
@@ -133,7 +133,7 @@ impl<'de> MapAccess<'de> for SingleField<'de> {
     ) -> Result<V::Value, FieldError> {
         self.outline = Some(match self.check {
             Check::Postcard(variants) => {
-                default_codec::read(seed, self.value, variants).map(|(_, outline)| Some(outline))
+                checked_postcard::read(seed, self.value, variants).map(|(_, outline)| Some(outline))
             }
             Check::Cbor(reader) => {
                 reader.read(seed, self.value).map(|_| None).map_err(|_| Unreadable::RejectedAsCbor)

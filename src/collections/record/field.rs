@@ -1,34 +1,39 @@
 //! Single fields of a record.
 
 use alloc::borrow::Cow;
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
+use core::ops::Deref;
 
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
-use super::field_codec::FieldCodec;
+use super::field_codec::{FieldCodec, RecordCodec};
 use super::instance::{self, InstanceError};
+use super::shapes::{StatedField, recorded_field};
 use crate::collections::call::{Decode, Types};
-use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError, ValueError};
 use crate::collections::encode_as::{EncodeAs, to_find};
-use crate::collections::results::entries;
-use crate::types::{Bytes, KeyValue};
+use crate::collections::results::{decode_named, entries};
+use crate::types::{Bytes, Index, KeyValue, Name, Shape};
 
 /// A field of a [`Record`](crate::Record): its name, and the type and codec of its value.
 ///
 /// The name is the one that serde uses, after `rename` and `rename_all`. A write with any other name is refused with
 /// [`EncodeError::UnknownField`], unless the handle [declares](crate::Record::with_extra_fields) that name.
 ///
-/// A field of the struct must have the struct's type and [the codec of the record](crate::Record::with_cbor), since the struct reads it
-/// with that codec. Other writes are refused with [`EncodeError::UnreadableField`]. In place of [`Postcard`], your own codec is accepted if
+/// A field of the struct must have the struct's type and the codec of the record, since the struct reads it with that codec. Other
+/// writes are refused with [`EncodeError::UnreadableField`]. In place of [`Postcard`](crate::codecs::Postcard), your own codec is accepted if
 /// it passes its bytes to that codec, and leaves the value unchanged. A field that is not part of the struct can have any codec.
 ///
 /// These checks need a struct that implements `Deserialize`. In generic code, require `T: DeserializeOwned`.
 ///
-/// Use one name per field. If a record contains a field under its name and under an `alias`, `instance` fails.
-pub struct Field<V, C = Postcard> {
+/// A `Field` only knows its one name. If a record contains a field under its name and under an `alias`, the struct reads the
+/// one that was written last.
+pub struct Field<V, C = DefaultCodec> {
     pub(super) name: Cow<'static, str>,
     types: Types<V, V, C>,
 }
@@ -36,9 +41,39 @@ pub struct Field<V, C = Postcard> {
 /// Some fields of a record, as the result of a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fields {
-    /// Names and values, in the order of the request.
+    /// Names and values, beginning with the one that was written last.
     held: Vec<KeyValue>,
     codec: FieldCodec,
+}
+
+/// The encoded value of a field, which [`Field::decode`] decodes. It is compared and serialized as its bytes.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct FieldValue {
+    bytes: Bytes,
+    /// `None` if the program has made it from bytes.
+    #[serde(skip)]
+    source: Option<Source>,
+}
+
+/// The record of a value, and the shape that it has recorded for it.
+#[derive(Clone)]
+struct Source {
+    record: Name,
+    shape: Option<Box<str>>,
+}
+
+impl FieldValue {
+    /// `version` is the index at which the field was written.
+    pub(super) fn new(
+        record: &Name,
+        shape: Option<&Shape>,
+        field: &KeyValue,
+        version: Index,
+    ) -> Self {
+        let shape = recorded_field(shape, field.key(), version).map(Box::from);
+        Self { bytes: field.value_bytes(), source: Some(Source { record: record.clone(), shape }) }
+    }
 }
 
 impl<V, C> Field<V, C> {
@@ -74,22 +109,34 @@ impl<V, C: Codec<V>> Field<V, C> {
     /// Decodes a value of this field from an event.
     ///
     /// # Errors
-    /// If the value cannot be decoded.
-    pub fn decode(&self, bytes: &Bytes) -> Result<V, ValueError> {
-        C::decode(bytes)
+    /// If the value has another codec or type, or cannot be decoded.
+    pub fn decode(&self, value: &FieldValue) -> Result<V, ValueError> {
+        let Some(Source { record, shape }) = &value.source else { return C::decode(value) };
+        self.decode_from(record.as_str(), shape.as_deref(), value)
+    }
+
+    /// Decodes a value with this recorded shape.
+    pub(super) fn decode_from(
+        &self,
+        record: &str,
+        recorded: Option<&str>,
+        value: &[u8],
+    ) -> Result<V, ValueError> {
+        if !(C::WRITES_CBOR && recorded == Some(Shape::CBOR))
+            && let Some(own) = C::shape()
+        {
+            let stated =
+                StatedField { text: own.as_str(), is_main: false, is_default: C::IS_DEFAULT };
+            stated.check(record, recorded)?;
+        }
+        decode_named::<V, C>(self.name.as_bytes(), value)
+            .map_err(|error| error.in_collection(record))
     }
 }
 
 impl Fields {
-    pub(super) fn decoder(codec: FieldCodec) -> Decode<Self> {
-        match codec {
-            FieldCodec::Postcard => {
-                |answer| Ok(Self { held: entries(answer)?, codec: FieldCodec::Postcard })
-            }
-            FieldCodec::Cbor => {
-                |answer| Ok(Self { held: entries(answer)?, codec: FieldCodec::Cbor })
-            }
-        }
+    pub(super) fn decoder<C: RecordCodec>() -> Decode<Self> {
+        |answer| Ok(Self { held: entries(answer)?, codec: C::FIELDS })
     }
 
     /// Returns the number of fields that have a value.
@@ -118,9 +165,17 @@ impl Fields {
     /// Returns the value of a field, if it has one.
     ///
     /// # Errors
-    /// If the value cannot be decoded.
+    /// If the field has another codec than the record, or the value cannot be decoded.
     pub fn get<V, C: Codec<V>>(&self, field: &Field<V, C>) -> Result<Option<V>, ValueError> {
-        self.value(field.name()).map(|value| C::decode(&value)).transpose()
+        let found = self.held.iter().find(|held| held.key() == field.name.as_bytes());
+        let Some(found) = found else { return Ok(None) };
+
+        let is_cbor = self.codec == FieldCodec::Cbor;
+        if let Some(expected) = C::shape().filter(|own| own.is_cbor() != is_cbor) {
+            let stored = Shape::new(if is_cbor { Shape::CBOR } else { "postcard" });
+            return Err(ValueError::OtherShape { stored, expected });
+        }
+        C::decode(found.value()).map(Some)
     }
 
     /// Converts the fields into a struct.
@@ -128,12 +183,35 @@ impl Fields {
     /// # Errors
     /// If a required field is missing, or a value cannot be decoded.
     pub fn instance<T: DeserializeOwned>(&self) -> Result<T, InstanceError> {
-        instance::from_fields(self.codec, |name| self.value(name))
+        instance::from_fields(self.codec, &self.held).map(|(instance, _)| instance)
     }
+}
 
-    fn value(&self, name: &str) -> Option<Bytes> {
-        let found = self.held.iter().find(|field| field.key() == name.as_bytes());
-        found.map(KeyValue::value_bytes)
+impl From<Bytes> for FieldValue {
+    fn from(bytes: Bytes) -> Self {
+        Self { bytes, source: None }
+    }
+}
+
+impl Deref for FieldValue {
+    type Target = Bytes;
+
+    fn deref(&self) -> &Bytes {
+        &self.bytes
+    }
+}
+
+impl PartialEq for FieldValue {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes == other.bytes
+    }
+}
+
+impl Eq for FieldValue {}
+
+impl fmt::Debug for FieldValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.bytes.fmt(f)
     }
 }
 

@@ -7,14 +7,37 @@ use cbor4ii::core::utils::SliceReader;
 use serde::Serialize;
 use serde::de::DeserializeSeed;
 
-use crate::collections::codec::{EncodeError, ValueError};
+use crate::collections::checked_postcard::{Written, write};
+use crate::collections::codec::{Cbor, Codec, DefaultCodec, EncodeError, Postcard, ValueError};
 use crate::collections::converted_cbor::convert_with;
-use crate::collections::default_codec::{Written, write};
 
+/// A codec with which a [`Record`](crate::Record) can store the fields of its struct. The trait is sealed.
+#[diagnostic::on_unimplemented(
+    message = "a record cannot have the codec `{Self}`",
+    note = "a `Field` outside the struct can have any codec"
+)]
+pub trait RecordCodec: Codec<()> + 'static {
+    #[doc(hidden)]
+    const FIELDS: FieldCodec;
+}
+
+impl RecordCodec for DefaultCodec {
+    const FIELDS: FieldCodec = FieldCodec::Cbor;
+}
+
+impl RecordCodec for Cbor {
+    const FIELDS: FieldCodec = FieldCodec::Cbor;
+}
+
+impl RecordCodec for Postcard {
+    const FIELDS: FieldCodec = FieldCodec::Postcard;
+}
+
+/// Only this crate can name it, and so implement [`RecordCodec`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum FieldCodec {
-    #[default]
+pub enum FieldCodec {
     Postcard,
+    #[default]
     Cbor,
 }
 
@@ -27,7 +50,7 @@ pub(super) enum Reader {
 }
 
 impl FieldCodec {
-    /// Only the default codec reports what it has written.
+    /// Only postcard reports what it has written.
     pub(super) fn write(
         self,
         value: &(impl Serialize + ?Sized),

@@ -2,37 +2,42 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::marker::PhantomData;
 use core::ops::Deref;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::check::StructCheck;
-use super::field::{Field, Fields};
-use super::field_codec::FieldCodec;
+use super::field::{Field, FieldValue, Fields};
+use super::field_codec::{FieldCodec, RecordCodec};
 use super::instance;
+use super::shapes::{types_of_field, types_of_struct};
 use super::writes::{UncheckedRecord, Writes};
 use crate::collections::call::{Call, Decode, Types};
-use crate::collections::codec::{Codec, EncodeError, shape_of_cbor};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError};
 use crate::collections::collection::Collection;
 use crate::collections::encode_as::EncodeAs;
 use crate::collections::export::{Export, ImportError};
 use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{count, first_field, flag, nothing};
-use crate::collections::trace::trace;
+use crate::collections::shapes::{stated, types_of_value};
 use crate::commands::{
-    Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, Query, RecordCommand,
-    RecordQuery,
+    Change, ChangeKind, CollectionCommand, CollectionKind, Contents, EntryChange, Query,
+    RecordCommand, RecordQuery,
 };
 use crate::interface::RequestKind;
-use crate::types::{Bytes, HandleTypes, KeyValue, Shape, ShownTypes};
+use crate::types::{Bytes, Index, KeyValue};
 
 /// A replicated object whose fields are stored separately, so that two nodes may set different
 /// fields without conflict.
 ///
-/// `T` is a struct with named fields that serde supports. Each field is encoded separately, by
-/// postcard, unless the handle [chooses CBOR](Record::with_cbor). A [`Field`] accesses a single field. A record may contain fields that `T` does not
-/// have. A handle only writes those that it [declares](Record::with_extra_fields).
+/// `T` is a struct with named fields that serde supports. Each field is encoded separately, with the codec `C`.
+/// A [`Field`] accesses a single field. A record may contain fields that `T` does not have. A handle only writes those
+/// that it [declares](Record::with_extra_fields).
+///
+/// The group records the codec of each field, and with `Postcard` also its type. A call fails if it would read or replace a value
+/// with another one. Fields in CBOR need no room for that. The names and types of other fields have 16 KiB together, and further
+/// ones are not recorded.
 ///
 /// Creating a handle is free, and it may be a constant. Handles with the same name refer to the
 /// same record. The first command on a record creates it.
@@ -71,9 +76,9 @@ use crate::types::{Bytes, HandleTypes, KeyValue, Shape, ShownTypes};
 /// # Ok(())
 /// # }
 /// ```
-pub struct Record<T> {
-    unchecked: UncheckedRecord,
-    types: Types<T, T, ()>,
+pub struct Record<T, C = DefaultCodec> {
+    unchecked: UncheckedRecord<C>,
+    types: Types<T, T, C>,
 }
 
 /// A change to a record. It contains encoded values, which [`Field::decode`] decodes.
@@ -85,23 +90,23 @@ pub enum RecordEvent {
         /// The name of the field.
         field: String,
         /// The value.
-        value: Bytes,
+        value: FieldValue,
     },
     /// A field with a value was set. The new value may be equal to the old one.
     Update {
         /// The name of the field.
         field: String,
         /// The previous value.
-        old: Bytes,
+        old: FieldValue,
         /// The new value.
-        new: Bytes,
+        new: FieldValue,
     },
     /// The value of a field was removed.
     Remove {
         /// The name of the field.
         field: String,
         /// The removed value.
-        value: Bytes,
+        value: FieldValue,
     },
     /// The values of all fields were removed at once. Clearing an empty record emits no event.
     Clear,
@@ -109,42 +114,9 @@ pub enum RecordEvent {
     Dropped,
 }
 
-handle_basics!(Record<T> in unchecked: UncheckedRecord, "record", codec: FieldCodec::Postcard, extra_fields: &[]);
+handle_basics!(Record<T, C> in unchecked: UncheckedRecord, "record", codec: PhantomData, extra_fields: &[]);
 
-impl<T> Record<T> {
-    /// Returns a handle that stores the fields of `T` with [`Cbor`](crate::Cbor), so that other languages can share them.
-    ///
-    /// It applies to all calls and reads with a struct, and to [updates](crate::manual::rules). A [`Field`] of `T` must then have that
-    /// codec, too.
-    ///
-    /// **All handles of a record must make the same choice.** A record does not store its codec, so the wrong one may read a wrong
-    /// number without an error. To change the codec, copy the fields to a record with another name.
-    ///
-    /// ```
-    /// use hamok::{Cbor, Cluster, Field, Record};
-    /// use serde::{Deserialize, Serialize};
-    ///
-    /// #[derive(Serialize, Deserialize)]
-    /// struct Stats {
-    ///     visits: u32,
-    /// }
-    ///
-    /// const STATS: Record<Stats> = Record::new("stats").with_cbor();
-    /// const VISITS: Field<u32, Cbor> = Field::new("visits");
-    ///
-    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// let mut cluster = Cluster::new(3)?;
-    /// cluster.call(STATS.create(&Stats { visits: 32 }))?;
-    /// assert_eq!(cluster.call(STATS.read(&VISITS))?, Some(32));
-    /// # Ok(())
-    /// # }
-    /// ```
-    #[must_use]
-    pub const fn with_cbor(mut self) -> Self {
-        self.unchecked.codec = FieldCodec::Cbor;
-        self
-    }
-
+impl<T, C: RecordCodec> Record<T, C> {
     /// Returns a handle that may also write these fields, which `T` lacks. They can have any codec.
     ///
     /// A write to any other field outside `T` fails with [`EncodeError::UnknownField`], since its name is probably misspelled.
@@ -174,19 +146,27 @@ impl<T> Record<T> {
     /// Reads these fields, linearizably. Only for the engine of the npm package.
     #[doc(hidden)]
     pub fn read_fields(&self, names: Vec<Bytes>) -> Call<Fields> {
-        self.query(Ok(names), Fields::decoder(self.codec))
+        self.query(Ok(names), Fields::decoder::<C>()).with_types(types_of_value::<(), C>())
     }
 
-    /// Returns a field with the default codec, like [`Field::new`].
+    /// Like `create`, with the names and encoded values of fields. Only for the engine of the npm package.
+    #[doc(hidden)]
+    pub fn create_encoded(&self, fields: &[(String, Vec<u8>)]) -> Call<bool> {
+        let fields = fields.iter().map(|(name, value)| KeyValue::new(name.as_bytes(), value));
+        let command = CollectionCommand::Create(Contents::Record(fields.collect()));
+        self.handle.call(Ok(command), flag).with_types(types_of_value::<(), C>())
+    }
+
+    /// Returns a field with the codec of the record, like [`Field::new`].
     #[must_use]
-    pub fn field<V>(&self, name: &'static str) -> Field<V> {
+    pub fn field<V>(&self, name: &'static str) -> Field<V, C> {
         Field::new(name)
     }
 
     /// Removes the value of a field. Returns whether it had one.
     ///
     /// Emits one [`RecordEvent::Remove`] if it had one. O(log n).
-    pub fn delete<V, C>(&self, field: &Field<V, C>) -> Call<bool> {
+    pub fn delete<V, F>(&self, field: &Field<V, F>) -> Call<bool> {
         self.command(Ok(RecordCommand::Delete { field: field.key() }), flag)
     }
 
@@ -204,16 +184,23 @@ impl<T> Record<T> {
     /// without, no event. O(m log n).
     ///
     /// # Errors
-    /// If the export is not of a record.
+    /// If the export is not of a record, or the handle must name its codec.
     pub fn import(&self, export: &Export, events: bool) -> Result<Call<()>, ImportError> {
-        let contents = export.contents(CollectionKind::Record, HandleTypes::new(|| None))?;
-        Ok(self.handle.call(Ok(CollectionCommand::Import { contents, events }), nothing))
+        let types = types_of_value::<(), C>();
+        let contents = export.contents_for_codec(CollectionKind::Record, types)?;
+        let call = self.handle.call(Ok(CollectionCommand::Import { contents, events }), nothing);
+
+        Ok(match export.shape() {
+            Some(shape) => call.with_shape(self, stated::<(), C>(shape.clone())),
+            None if C::FIELDS == FieldCodec::Cbor => call.with_types(types),
+            None => call,
+        })
     }
 
     /// Reads the value of a field, linearizably. O(log n).
-    pub fn read<V, C: Codec<V>>(&self, field: &Field<V, C>) -> Call<Option<V>> {
-        self.query(Ok([field.key()].into()), first_field::<V, C>)
-            .shown_as(ShownTypes::Field(C::shape))
+    pub fn read<V, F: Codec<V>>(&self, field: &Field<V, F>) -> Call<Option<V>> {
+        self.query(Ok([field.key()].into()), first_field::<V, F>)
+            .expecting(types_of_field::<V, F, C>(&self.handle.to_name(), field.name()))
     }
 
     /// Reads all fields of `T` at one point in time, linearizably. [`Fields::instance`] converts
@@ -224,15 +211,15 @@ impl<T> Record<T> {
     {
         let names = instance::field_names::<T>().map_err(|_| EncodeError::NotAStruct);
         let keys = names.map(|names| names.iter().map(|name| name.as_bytes().into()).collect());
-        self.query(keys, Fields::decoder(self.codec)).shown_as(struct_type::<T>(self.codec))
+        self.query(keys, Fields::decoder::<C>()).with_types(types_of_struct::<T, C>())
     }
 
     /// Converts a change. Returns `None` if it belongs to another collection.
     #[must_use]
     pub fn event(&self, change: &Change) -> Option<RecordEvent> {
         let kind = change.kind_in(self.name())?;
-        if let ChangeKind::Record(change) = kind {
-            return Some(event(change));
+        if let ChangeKind::Record(what) = kind {
+            return Some(event(change, what));
         }
         kind.drops(CollectionKind::Record).then_some(RecordEvent::Dropped)
     }
@@ -259,15 +246,15 @@ impl<T> Record<T> {
 /// They refuse a value that `T` would not read, with [`EncodeError::UnreadableField`], and a field that
 /// `T` lacks with [`EncodeError::UnknownField`]. If `T` does
 /// not implement `Deserialize`, you can call the same methods, but they cannot make these checks.
-impl<T: DeserializeOwned> Record<T> {
+impl<T: DeserializeOwned, C: RecordCodec> Record<T, C> {
     /// Sets the value of a field. Returns the previous value.
     ///
     /// Emits [`RecordEvent::Insert`] or [`RecordEvent::Update`], also if the values are equal.
     /// O(log n).
-    pub fn set<V, C: Codec<V>>(
+    pub fn set<V, F: Codec<V>>(
         &self,
-        field: &Field<V, C>,
-        value: impl EncodeAs<V, C>,
+        field: &Field<V, F>,
+        value: impl EncodeAs<V, F>,
     ) -> Call<Option<V>> {
         self.writes().set(field, value)
     }
@@ -276,10 +263,10 @@ impl<T: DeserializeOwned> Record<T> {
     /// one was inserted.
     ///
     /// Emits one [`RecordEvent::Insert`] if it was inserted. O(log n).
-    pub fn insert<V, C: Codec<V>>(
+    pub fn insert<V, F: Codec<V>>(
         &self,
-        field: &Field<V, C>,
-        value: impl EncodeAs<V, C>,
+        field: &Field<V, F>,
+        value: impl EncodeAs<V, F>,
     ) -> Call<Option<V>> {
         self.writes().insert(field, value)
     }
@@ -289,11 +276,11 @@ impl<T: DeserializeOwned> Record<T> {
     /// Returns whether it did. For example, `update_if(&AGE, 31, 30)` changes 30 to 31.
     /// Values are compared by their encoding. A field without a value never matches. Emits one
     /// [`RecordEvent::Update`] on success. O(log n).
-    pub fn update_if<V, C: Codec<V>>(
+    pub fn update_if<V, F: Codec<V>>(
         &self,
-        field: &Field<V, C>,
-        value: impl EncodeAs<V, C>,
-        expected: impl EncodeAs<V, C>,
+        field: &Field<V, F>,
+        value: impl EncodeAs<V, F>,
+        expected: impl EncodeAs<V, F>,
     ) -> Call<bool> {
         self.writes().update_if(field, value, expected)
     }
@@ -306,7 +293,7 @@ impl<T: DeserializeOwned> Record<T> {
     /// More fields than [`Config::max_keys`](crate::Config) or [`max_values`](crate::Config) are
     /// inserted by several commands, and other changes may come in between.
     pub fn insert_instance<P: Serialize>(&self, partial: &P) -> Call<Fields> {
-        self.writes().insert_instance(partial).shown_as(struct_type::<T>(self.codec))
+        self.writes().insert_instance(partial)
     }
 
     /// Sets all fields of `new` if all fields of `expected` have the expected values. Returns
@@ -321,7 +308,7 @@ impl<T: DeserializeOwned> Record<T> {
         new: &P,
         expected: &Q,
     ) -> Call<bool> {
-        self.writes().update_instance_if(new, expected).shown_as(struct_type::<T>(self.codec))
+        self.writes().update_instance_if(new, expected)
     }
 
     /// Creates the record with the fields of a struct, if the record does not exist. Returns
@@ -331,42 +318,40 @@ impl<T: DeserializeOwned> Record<T> {
     /// startup, one of them creates the record, and removed fields do not come back after a
     /// restart. Emits one [`RecordEvent::Insert`] per field. O(m log n).
     pub fn create<P: Serialize>(&self, initial: &P) -> Call<bool> {
-        self.writes().create(initial).shown_as(struct_type::<T>(self.codec))
+        self.writes().create(initial)
     }
 
-    fn writes(&self) -> Writes<'_> {
-        Writes::new(&self.handle, self.codec, StructCheck::of::<T>(self.extra_fields))
+    fn writes(&self) -> Writes<'_, C> {
+        Writes::of_struct::<T>(&self.handle, self.extra_fields)
     }
 }
 
 // The compiler only tries the methods of the target if `T` does not meet the bound of those above.
-impl<T> Deref for Record<T> {
-    type Target = UncheckedRecord;
+impl<T, C> Deref for Record<T, C> {
+    type Target = UncheckedRecord<C>;
 
-    fn deref(&self) -> &UncheckedRecord {
+    fn deref(&self) -> &UncheckedRecord<C> {
         &self.unchecked
     }
 }
 
-pub(super) fn struct_type<T: DeserializeOwned>(codec: FieldCodec) -> ShownTypes {
-    match codec {
-        FieldCodec::Postcard => ShownTypes::Struct(|| Some(Shape::new(trace::<T>()))),
-        FieldCodec::Cbor => ShownTypes::Field(|| Some(shape_of_cbor())),
-    }
-}
-
-fn event(change: &EntryChange) -> RecordEvent {
+fn event(change: &Change, what: &EntryChange) -> RecordEvent {
     let name = |field: &KeyValue| String::from_utf8_lossy(field.key()).into_owned();
-    match change {
+    let value =
+        |field, version| FieldValue::new(&change.name, change.shape.as_ref(), field, version);
+
+    match what {
         EntryChange::Insert(field) => {
-            RecordEvent::Insert { field: name(field), value: field.value_bytes() }
+            RecordEvent::Insert { field: name(field), value: value(field, change.index) }
         }
         EntryChange::Update { old, new } => {
-            let (old, value) = (old.value_bytes(), new.value_bytes());
+            // The write was compared with the former value.
+            let (old, value) = (value(old, change.index), value(new, change.index));
             RecordEvent::Update { field: name(new), old, new: value }
         }
+        // Its version is not known, so it may be from before the record had a codec.
         EntryChange::Remove(field) => {
-            RecordEvent::Remove { field: name(field), value: field.value_bytes() }
+            RecordEvent::Remove { field: name(field), value: value(field, Index::ZERO) }
         }
         EntryChange::Clear => RecordEvent::Clear,
     }
@@ -404,7 +389,7 @@ mod tests {
     }
 
     fn view(group: &Group) -> RecordView<'_, Profile> {
-        RecordView::new(&PROFILE, group.collection("profile"))
+        RecordView::new(group.collection("profile"))
     }
 
     #[test]
@@ -468,10 +453,10 @@ mod tests {
         };
         group.run(PROFILE.insert_instance(&profile("", 0))).unwrap();
         let inserted = |field, value: &[u8]| {
-            let (field, value) = (text(field), value.into());
+            let (field, value) = (text(field), Bytes::from(value).into());
             RecordEvent::Insert { field, value }
         };
-        assert_eq!(events(group), [inserted("name", b"\x00"), inserted("age", b"\x00")]);
+        assert_eq!(events(group), [inserted("name", b"\x60"), inserted("age", b"\x00")]);
         group.run(PROFILE.set(&AGE, 0)).unwrap();
         let [RecordEvent::Update { field, old, new }] = &events(group)[..] else { panic!() };
         assert_eq!((&**field, AGE.decode(old), AGE.decode(new)), ("age", Ok(0), Ok(0)));

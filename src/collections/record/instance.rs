@@ -13,8 +13,8 @@ use serde::ser::{Impossible, Serialize, SerializeStruct, Serializer};
 
 use super::field_codec::{FieldCodec, Reader};
 use crate::collections::cbor_tags::without_tags;
+use crate::collections::checked_postcard::Written;
 use crate::collections::codec::{EncodeError, ValueError};
-use crate::collections::default_codec::Written;
 use crate::types::{Bytes, KeyValue};
 
 /// A field of a struct.
@@ -34,9 +34,10 @@ pub(super) fn to_fields<T: Serialize + ?Sized>(
 ) -> Result<Vec<EncodedField>, EncodeError> {
     instance.serialize(FieldSerializer { codec, fields: Vec::new() }).map_err(|error| match error {
         FieldError::NotAStruct => EncodeError::NotAStruct,
-        FieldError::Instance(_) | FieldError::Missing(_) | FieldError::Custom(_) => {
-            EncodeError::Unencodable
-        }
+        FieldError::Instance(_)
+        | FieldError::Missing(_)
+        | FieldError::Duplicate(_)
+        | FieldError::Custom(_) => EncodeError::Unencodable,
     })
 }
 
@@ -69,34 +70,58 @@ pub enum InstanceError {
     NotAStruct,
 }
 
-/// Builds a struct from the values that `value` returns for the names of its fields.
+/// A field that a struct has not read, because it has read the same field under another name.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Superseded {
+    pub(super) stored_as: &'static str,
+    /// The name of the field in the struct.
+    pub(super) field: &'static str,
+}
+
+/// Builds a struct from the fields of a record. Of a field and its aliases, the first one counts.
 pub(super) fn from_fields<T: DeserializeOwned>(
     codec: FieldCodec,
-    value: impl Fn(&str) -> Option<Bytes>,
-) -> Result<T, InstanceError> {
+    stored: &[KeyValue],
+) -> Result<(T, Vec<Superseded>), InstanceError> {
     let names = field_names::<T>()?;
-    let mut fields: Vec<(&str, Bytes)> =
-        names.iter().filter_map(|name| Some((*name, value(name)?))).collect();
-    if codec == FieldCodec::Postcard {
-        return read_fields(names, &fields, Reader::Postcard);
+    let mut fields = Vec::new();
+    for entry in stored {
+        let Some(name) = names.iter().find(|name| name.as_bytes() == entry.key()) else { continue };
+        let plain = (codec == FieldCodec::Cbor).then(|| without_tags(entry.value())).flatten();
+        fields.push((*name, plain.map_or_else(|| entry.value_bytes(), Bytes::from)));
     }
 
-    for (_, bytes) in &mut fields {
-        if let Some(plain) = without_tags(bytes) {
-            *bytes = plain.into();
-        }
-    }
-    read_fields(names, &fields, Reader::ExactCbor)
-        .or_else(|_| read_fields(names, &fields, Reader::ConvertedCbor))
+    let mut superseded = Vec::new();
+    let mut read = |reader| read_fields(names, &mut fields, &mut superseded, reader);
+    let instance = match codec {
+        FieldCodec::Postcard => read(Reader::Postcard),
+        FieldCodec::Cbor => read(Reader::ExactCbor).or_else(|_| read(Reader::ConvertedCbor)),
+    };
+    Ok((instance?, superseded))
 }
 
 fn read_fields<T: DeserializeOwned>(
     names: &[&str],
-    fields: &[(&'static str, Bytes)],
+    fields: &mut Vec<(&'static str, Bytes)>,
+    superseded: &mut Vec<Superseded>,
     reader: Reader,
 ) -> Result<T, InstanceError> {
-    T::deserialize(StructDeserializer(Fields { reader, rest: fields, current: None })).map_err(
-        |error| match error {
+    loop {
+        let mut rest = Fields { reader, rest: fields, current: None };
+        let error = match T::deserialize(StructDeserializer(&mut rest)) {
+            Ok(instance) => return Ok(instance),
+            Err(error) => error,
+        };
+
+        // Serde does not list the aliases of a field, but rejects the second of its names.
+        let current = rest.current.map(|(name, _)| *name);
+        if let (FieldError::Duplicate(field), Some(stored_as)) = (&error, current) {
+            superseded.push(Superseded { stored_as, field });
+            fields.retain(|(name, _)| *name != stored_as);
+            continue;
+        }
+
+        return Err(match error {
             FieldError::Instance(error) => error,
             FieldError::NotAStruct => InstanceError::NotAStruct,
             FieldError::Missing(field) => {
@@ -104,9 +129,11 @@ fn read_fields<T: DeserializeOwned>(
                 let unset = names.iter().filter(is_unset).map(ToString::to_string);
                 InstanceError::Missing { field: field.to_owned(), unset: unset.collect() }
             }
-            FieldError::Custom(reason) => InstanceError::Refused { reason },
-        },
-    )
+            FieldError::Duplicate(_) | FieldError::Custom(_) => {
+                InstanceError::Refused { reason: error.to_string() }
+            }
+        });
+    }
 }
 
 /// Returns the names of the fields of a struct.
@@ -122,6 +149,7 @@ pub(super) enum FieldError {
     Instance(InstanceError),
     NotAStruct,
     Missing(&'static str),
+    Duplicate(&'static str),
     Custom(String),
 }
 
@@ -131,6 +159,7 @@ impl fmt::Display for FieldError {
             Self::Instance(error) => error.fmt(f),
             Self::NotAStruct => InstanceError::NotAStruct.fmt(f),
             Self::Missing(field) => write!(f, "field `{field}` has no value"),
+            Self::Duplicate(field) => write!(f, "field `{field}` has two values"),
             Self::Custom(reason) => f.write_str(reason),
         }
     }
@@ -151,6 +180,10 @@ impl serde::de::Error for FieldError {
 
     fn missing_field(field: &'static str) -> Self {
         Self::Missing(field)
+    }
+
+    fn duplicate_field(field: &'static str) -> Self {
+        Self::Duplicate(field)
     }
 }
 
@@ -411,7 +444,9 @@ mod tests {
     }
 
     fn put<T: DeserializeOwned>(fields: &BTreeMap<Bytes, Bytes>) -> Result<T, InstanceError> {
-        from_fields(FieldCodec::Postcard, |name| fields.get(name.as_bytes()).cloned())
+        let stored: Vec<_> =
+            fields.iter().map(|(name, value)| KeyValue::new(name, value)).collect();
+        from_fields(FieldCodec::Postcard, &stored).map(|(instance, _)| instance)
     }
 
     #[test]
@@ -473,8 +508,6 @@ mod tests {
         assert_eq!(put::<Ascending>(&held), Err(refused("it descends")));
         held.insert(b"start".as_slice().into(), b"\x01".as_slice().into());
         assert_eq!(put(&held), Ok(Ascending(Range { start: 1, end: 2 })));
-        held.insert(b"from".as_slice().into(), b"\x01".as_slice().into());
-        assert_eq!(put::<Range>(&held), Err(refused("duplicate field `start`")));
     }
 
     #[test]

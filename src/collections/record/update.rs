@@ -1,16 +1,17 @@
 //! Lets a function update the struct of a record.
 
+use alloc::vec::Vec;
 use core::any::{TypeId, type_name};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::check::StructCheck;
-use super::field_codec::FieldCodec;
-use super::handle::{Record, struct_type};
+use super::field_codec::{FieldCodec, RecordCodec};
+use super::handle::Record;
 use super::instance::{field_names, from_fields};
+use super::shapes::types_of_struct;
 use super::writes::Writes;
-use crate::collections::codec::{EncodeError, Postcard};
+use crate::collections::codec::EncodeError;
 use crate::collections::codec_errors::Unreadable;
 use crate::collections::encode_as::EncodeAs;
 use crate::collections::update::subject::{Edit, State, Subject, Updatable};
@@ -18,12 +19,12 @@ use crate::collections::view_error::ViewError;
 use crate::commands::{CollectionKind, Expiry};
 use crate::types::KeyValue;
 
-impl<T: Serialize + DeserializeOwned + 'static> Updatable for Record<T> {
+impl<T: Serialize + DeserializeOwned + 'static, C: RecordCodec> Updatable for Record<T, C> {
     type Key = ();
     type Value = T;
-    type Codec = Postcard;
+    type Codec = C;
 
-    fn subject(&self, _: impl EncodeAs<(), Postcard>) -> Result<Subject, EncodeError> {
+    fn subject(&self, _: impl EncodeAs<(), C>) -> Result<Subject, EncodeError> {
         let names = field_names::<T>().map_err(|_| EncodeError::NotAStruct)?;
         Ok(Subject {
             handle: self.handle.clone(),
@@ -32,25 +33,21 @@ impl<T: Serialize + DeserializeOwned + 'static> Updatable for Record<T> {
             keys: names.iter().map(|name| name.as_bytes().into()).collect(),
             expiry_of_new: Expiry::Unchanged,
             expiry_of_existing: Expiry::Unchanged,
-            field_codec: self.codec,
-            types: None,
-            shown: struct_type::<T>(self.codec),
+            types: types_of_struct::<T, C>(),
         })
     }
 
-    fn decode_state(subject: &Subject, state: &State) -> Result<T, ViewError> {
-        from_fields(subject.field_codec, |name| {
-            state.get(name.as_bytes()).map(KeyValue::value_bytes)
-        })
-        .map_err(ViewError::Instance)
+    fn decode_state(_: &Subject, state: &State) -> Result<T, ViewError> {
+        let (instance, _) = from_fields(C::FIELDS, &state.0).map_err(ViewError::Instance)?;
+        Ok(instance)
     }
 
     fn encode_state(subject: &Subject, value: &T) -> Result<State, EncodeError> {
-        let writes = Writes::new(&subject.handle, subject.field_codec, StructCheck::of::<T>(&[]));
-        let written = State(writes.fields(value)?);
+        let mut written = Writes::<C>::of_struct::<T>(&subject.handle, &[]).fields(value)?;
 
         // A field that the struct writes but does not read was not compared, so it keeps its value.
-        Ok(select(subject, |key| written.get(key)))
+        written.retain(|field| subject.keys.iter().any(|key| **key == *field.key()));
+        Ok(State(written))
     }
 
     fn state_to_store(subject: &Subject, edit: Edit<'_>) -> Result<State, EncodeError> {
@@ -59,62 +56,33 @@ impl<T: Serialize + DeserializeOwned + 'static> Updatable for Record<T> {
             return Ok(stored.clone());
         }
 
+        // Each changed field precedes the stored ones. For one that the struct now omits, its former value stands in.
         let is_changed = |key: &[u8]| before.get(key) != after.get(key);
-        let mut state =
-            select(subject, |key| if is_changed(key) { after.get(key) } else { stored.get(key) });
+        let changed = subject.keys.iter().filter(|key| is_changed(key));
+        let mut fields: Vec<KeyValue> =
+            changed.filter_map(|key| after.get(key).or(before.get(key))).cloned().collect();
+        fields.extend(stored.0.iter().filter(|field| !is_changed(field.key())).cloned());
 
-        // If a changed field was stored under an alias, the alias would now repeat it, or restore its old value.
-        let unstored =
-            subject.keys.iter().filter(|key| is_changed(key) && stored.get(key).is_none());
-        for field in unstored.filter_map(|key| before.get(key).or(after.get(key))) {
-            if let Some(alias) = alias_of::<T>(subject, stored, field) {
-                state.0.retain(|kept| kept.key() != alias.key());
+        // The aliases of a changed field get its value, too. Otherwise another version would read the old one.
+        let superseded = from_fields::<T>(C::FIELDS, &fields).map(|(_, it)| it).unwrap_or_default();
+        let mut state = State::default();
+        for field in &fields {
+            let alias = superseded.iter().find(|alias| alias.stored_as.as_bytes() == field.key());
+            let name = alias.map_or(field.key(), |alias| alias.field.as_bytes());
+            if !is_changed(name) {
+                state.0.push(field.clone());
+            } else if let Some(new) = after.get(name) {
+                state.0.push(KeyValue::new(field.key(), new.value()));
             }
         }
 
         if !state.0.is_empty() && Self::decode_state(subject, &state).is_err() {
-            return Err(unreadable::<T>(subject));
+            let reason = match C::FIELDS {
+                FieldCodec::Postcard => Unreadable::Rejected,
+                FieldCodec::Cbor => Unreadable::RejectedAsCbor,
+            };
+            return Err(EncodeError::Unreadable { type_name: type_name::<T>(), reason });
         }
         Ok(state)
     }
-}
-
-/// Returns the stored field that is another name of `field`.
-///
-/// Serde does not list the aliases of a field. But a struct rejects a field together with its alias, and accepts either one alone.
-fn alias_of<'a, T: Serialize + DeserializeOwned + 'static>(
-    subject: &Subject,
-    stored: &'a State,
-    field: &KeyValue,
-) -> Option<&'a KeyValue> {
-    let is_readable_without = |omitted: Option<&KeyValue>| {
-        let others = stored.0.iter().filter(|other| Some(*other) != omitted);
-        let state = State(others.chain([field]).cloned().collect());
-        Record::<T>::decode_state(subject, &state).is_ok()
-    };
-    if is_readable_without(None) {
-        return None;
-    }
-
-    // The struct never writes an alias.
-    let written =
-        Record::<T>::encode_state(subject, &Record::<T>::decode_state(subject, stored).ok()?)
-            .ok()?;
-    stored
-        .0
-        .iter()
-        .find(|other| written.get(other.key()).is_none() && is_readable_without(Some(other)))
-}
-
-/// Returns the fields that `field` returns for the keys of a subject.
-fn select<'a>(subject: &Subject, field: impl Fn(&[u8]) -> Option<&'a KeyValue>) -> State {
-    State(subject.keys.iter().filter_map(|key| field(key)).cloned().collect())
-}
-
-fn unreadable<T>(subject: &Subject) -> EncodeError {
-    let reason = match subject.field_codec {
-        FieldCodec::Postcard => Unreadable::Rejected,
-        FieldCodec::Cbor => Unreadable::RejectedAsCbor,
-    };
-    EncodeError::Unreadable { type_name: type_name::<T>(), reason }
 }

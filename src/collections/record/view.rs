@@ -1,47 +1,46 @@
 //! Local reads of a replicated record.
 
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
 use serde::de::DeserializeOwned;
 
-use super::field::Field;
-use super::field_codec::FieldCodec;
-use super::handle::Record;
+use super::field::{Field, FieldValue};
+use super::field_codec::RecordCodec;
+use super::instance::{field_names, from_fields};
+use super::shapes::{check_fields, exported_shape, recorded_field};
+use super::state::newest_first;
 use crate::collections::call::Types;
-use crate::collections::codec::Codec;
+use crate::collections::codec::{Codec, DefaultCodec};
 use crate::collections::export::Export;
-use crate::collections::record::instance;
-use crate::collections::results::{decode_named, within};
 use crate::collections::view_error::ViewError;
 use crate::collections::visible::Visible;
 use crate::commands::{CollectionKind, Contents};
-use crate::tables::{CollectionRef, Slot};
-use crate::types::Bytes;
+use crate::tables::CollectionRef;
+use crate::types::{KeyValue, Name};
 
 /// Local reads of a record: what one node has applied. It may lag behind the group.
 ///
 /// A record that does not exist reads as empty. If the name belongs to a collection of another
 /// kind, `len`, `is_empty` and `iter` read it as empty; the other methods return
 /// [`ViewError::WrongKind`]. The costs are for a record of *n* fields.
-pub struct RecordView<'a, T> {
+pub struct RecordView<'a, T, C = DefaultCodec> {
     record: Option<CollectionRef<'a>>,
     wrong_kind: Option<CollectionKind>,
     visible: Visible<'a>,
-    codec: FieldCodec,
-    types: Types<T, T, ()>,
+    types: Types<T, T, C>,
 }
 
-impl<'a, T> RecordView<'a, T> {
-    pub(crate) fn new(handle: &Record<T>, found: Option<CollectionRef<'a>>) -> Self {
+impl<'a, T, C> RecordView<'a, T, C> {
+    pub(crate) fn new(found: Option<CollectionRef<'a>>) -> Self {
         let is_record = |found: &CollectionRef<'_>| found.kind() == CollectionKind::Record;
         let wrong_kind = found.filter(|found| !is_record(found)).map(CollectionRef::kind);
         Self {
             record: found.filter(is_record),
             wrong_kind,
             visible: Visible::default(),
-            codec: handle.codec,
             types: PhantomData,
         }
     }
@@ -67,10 +66,12 @@ impl<'a, T> RecordView<'a, T> {
     ///
     /// # Errors
     /// If the value cannot be decoded, or the name belongs to a collection of another kind.
-    pub fn get<V, C: Codec<V>>(&self, field: &Field<V, C>) -> Result<Option<V>, ViewError> {
-        let value = self.record()?.and_then(|record| record.get(&field.key()));
-        let value = value.map(|slot| decode_named::<V, C>(&slot.key, &slot.value));
-        Ok(value.transpose().map_err(within(self.record))?)
+    pub fn get<V, F: Codec<V>>(&self, field: &Field<V, F>) -> Result<Option<V>, ViewError> {
+        let Some(record) = self.record()? else { return Ok(None) };
+        let Some(slot) = record.get(field.name().as_bytes()) else { return Ok(None) };
+
+        let recorded = recorded_field(record.shape(), &slot.key, slot.version);
+        Ok(Some(field.decode_from(record.name(), recorded, &slot.value)?))
     }
 
     /// Returns the whole object. O(m log n) for the *m* fields of `T`.
@@ -81,21 +82,28 @@ impl<'a, T> RecordView<'a, T> {
     pub fn instance(&self) -> Result<T, ViewError>
     where
         T: DeserializeOwned,
+        C: RecordCodec,
     {
-        let record = self.record()?;
-        let value = |name: &str| {
-            let slot = record?.get(name.as_bytes())?;
-            Some(slot.value.clone())
-        };
-        instance::from_fields(self.codec, value).map_err(ViewError::Instance)
+        let mut fields = Vec::new();
+        if let Some(record) = self.record()? {
+            let names = field_names::<T>().map_err(ViewError::Instance)?;
+            check_fields::<T, C>(record, names)?;
+            fields = newest_first(record, names);
+        }
+        let (instance, _) = from_fields(C::FIELDS, &fields).map_err(ViewError::Instance)?;
+        Ok(instance)
     }
 
     /// Iterates over the names and encoded values of the fields, in the order in which they were
     /// first set. O(n).
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (String, Bytes)> + use<'a, T> {
-        self.slots().map(|slot| {
-            let name = String::from_utf8_lossy(&slot.key).into_owned();
-            (name, Bytes::copy_from(&slot.value))
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (String, FieldValue)> + use<'a, T, C> {
+        self.record.into_iter().flat_map(|record| {
+            let record_name = Name::new(record.name()).expect("it is the name of a collection");
+            record.slots().map(move |slot| {
+                let field = KeyValue::new(&slot.key, &slot.value);
+                let value = FieldValue::new(&record_name, record.shape(), &field, slot.version);
+                (String::from_utf8_lossy(&slot.key).into_owned(), value)
+            })
         })
     }
 
@@ -109,7 +117,10 @@ impl<'a, T> RecordView<'a, T> {
             return Err(ViewError::WrongKind { actual });
         }
         let fields = self.record.into_iter().flat_map(CollectionRef::entries);
-        Ok(Export::new(Contents::Record(fields.cloned().collect()), None))
+        Ok(Export::new(
+            Contents::Record(fields.cloned().collect()),
+            self.record.and_then(exported_shape).as_ref(),
+        ))
     }
 
     fn record(&self) -> Result<Option<CollectionRef<'a>>, ViewError> {
@@ -119,21 +130,17 @@ impl<'a, T> RecordView<'a, T> {
             None => Ok(self.record),
         }
     }
-
-    fn slots(&self) -> impl DoubleEndedIterator<Item = Slot> + use<'a, T> {
-        self.record.map(CollectionRef::slots).unwrap_or_default()
-    }
 }
 
-impl<T> Clone for RecordView<'_, T> {
+impl<T, C> Clone for RecordView<'_, T, C> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<T> Copy for RecordView<'_, T> {}
+impl<T, C> Copy for RecordView<'_, T, C> {}
 
-impl<T> fmt::Debug for RecordView<'_, T> {
+impl<T, C> fmt::Debug for RecordView<'_, T, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_map().entries(self.iter()).finish()
     }

@@ -10,19 +10,20 @@ use super::results::{
     removed_value, value,
 };
 use crate::collections::call::{Call, Decode, Failure, Types};
-use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError, types_of_map};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{
     EncodeAs, all_to_find, encode_entries, encode_entry, entry_to_find, to_find,
 };
 use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{decode_entry, decode_value};
+use crate::collections::shapes::{check_data, types_of_map};
 use crate::commands::{
     Answer, Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, RemoteCommand,
     RemoteOperation, RemoteQuery, StoreError,
 };
 use crate::interface::{RemoteRead, Request, RequestKind};
-use crate::types::{Bytes, Index, KeyValue, ShownTypes};
+use crate::types::{Bytes, Index, KeyValue};
 
 /// A map whose entries are in an external store, such as Redis or PostgreSQL. The group orders the
 /// operations.
@@ -70,7 +71,7 @@ use crate::types::{Bytes, Index, KeyValue, ShownTypes};
 /// ```
 ///
 /// The [manual](crate::manual::remote_maps) shows how to connect a store.
-pub struct RemoteMap<K, V, C = Postcard> {
+pub struct RemoteMap<K, V, C = DefaultCodec> {
     handle: Handle,
     events: bool,
     types: Types<K, V, C>,
@@ -127,31 +128,6 @@ impl<K, V, C> RemoteMap<K, V, C> {
         self
     }
 
-    /// Removes all entries. Returns how many there were.
-    ///
-    /// Emits one [`RemoteMapEvent::Clear`], unless the map was empty. The store keeps its row for
-    /// the map. O(n) in the store.
-    pub fn clear(&self) -> Call<u64> {
-        self.command(Ok(RemoteOperation::Clear), count)
-    }
-
-    /// Takes over the entries that the external store has under this name, whatever its row
-    /// contains.
-    ///
-    /// Call it when the entries belong to another group or to an earlier group of the same nodes,
-    /// after the map was dropped, or after the store was restored from a backup. Until then the
-    /// store [refuses](crate::events::Event::RemoteRefused) every operation, except those that were queued
-    /// before this call.
-    ///
-    /// Streams report a [gap](crate::events::Event::Unreported), since the stored entries may differ from those that they have shown.
-    ///
-    /// The other group must no longer exist: if two groups adopt the entries alternately, the
-    /// operations of both take effect. In a group that was [recovered](crate::Node::recover), an
-    /// operation takes effect twice if it was executed but its outcome was lost.
-    pub fn adopt(&self) -> Call<()> {
-        self.queue(RemoteCommand::Adopt, nothing)
-    }
-
     /// Gives up the change that blocks this map, so that the later ones continue. Returns whether there was one.
     ///
     /// It only affects the first change of the queue, and only once the group has the problem
@@ -185,28 +161,6 @@ impl<K, V, C> RemoteMap<K, V, C> {
         )
     }
 
-    fn command<R>(
-        &self,
-        operation: Result<RemoteOperation, EncodeError>,
-        decode: Decode<R>,
-    ) -> Call<R> {
-        let request = operation.map(|operation| self.run(operation));
-        Call::encoded(request, decode)
-    }
-
-    fn queue<R>(&self, command: RemoteCommand, decode: Decode<R>) -> Call<R> {
-        Call::new(self.request(command), decode)
-    }
-
-    /// Makes a command whose answer lists results in the order of the keys.
-    fn bulk<R>(
-        &self,
-        operation: Result<(RemoteOperation, Vec<Bytes>), EncodeError>,
-        decode: fn(&[Bytes], Answer) -> Result<R, Failure>,
-    ) -> Call<R> {
-        Call::with_keys(operation.map(|(operation, keys)| (self.run(operation), keys)), decode)
-    }
-
     fn run(&self, operation: RemoteOperation) -> Request {
         self.request(RemoteCommand::Run { operation, events: self.events })
     }
@@ -233,7 +187,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     /// equal.
     pub fn set(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Call<Option<V>> {
         let operation = with_keys(encode_entries::<K, V, C>([(key, value)]), RemoteOperation::Set);
-        self.bulk(operation, self::value::<K, V, C>).shown_as(shown_types::<K, V, C>())
+        self.bulk(operation, self::value::<K, V, C>)
     }
 
     /// Sets all `entries`, in order and in one operation. Returns the previous entries of the keys
@@ -246,7 +200,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         entries: impl IntoIterator<Item = (impl EncodeAs<K, C>, impl EncodeAs<V, C>)>,
     ) -> Call<Vec<(K, V)>> {
         let operation = with_keys(encode_entries::<K, V, C>(entries), RemoteOperation::Set);
-        self.bulk(operation, self::entries::<K, V, C>).shown_as(shown_types::<K, V, C>())
+        self.bulk(operation, self::entries::<K, V, C>)
     }
 
     /// Sets the value of `key` if it has none. Returns the existing value, or `None` if the new one
@@ -256,7 +210,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     pub fn insert(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Call<Option<V>> {
         let operation =
             with_keys(encode_entries::<K, V, C>([(key, value)]), RemoteOperation::Insert);
-        self.bulk(operation, self::value::<K, V, C>).shown_as(shown_types::<K, V, C>())
+        self.bulk(operation, self::value::<K, V, C>)
     }
 
     /// Inserts the `entries` whose keys have no value, in order and in one operation. Returns the
@@ -269,7 +223,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         entries: impl IntoIterator<Item = (impl EncodeAs<K, C>, impl EncodeAs<V, C>)>,
     ) -> Call<Vec<(K, V)>> {
         let operation = with_keys(encode_entries::<K, V, C>(entries), RemoteOperation::Insert);
-        self.bulk(operation, self::entries::<K, V, C>).shown_as(shown_types::<K, V, C>())
+        self.bulk(operation, self::entries::<K, V, C>)
     }
 
     /// Sets `key` to `value` (the new one) if it has the value `expected` (the old one).
@@ -356,19 +310,70 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         self.bulk(keys.map(|keys| (self.deletion(keys.clone()), keys)), keys_with_value::<K, C>)
     }
 
+    /// Removes all entries. Returns how many there were.
+    ///
+    /// Emits one [`RemoteMapEvent::Clear`], unless the map was empty. The store keeps its row for
+    /// the map. O(n) in the store.
+    pub fn clear(&self) -> Call<u64> {
+        self.command(Ok(RemoteOperation::Clear), count)
+    }
+
+    /// Takes over the entries that the external store has under this name, whatever its row
+    /// contains.
+    ///
+    /// Call it when the entries belong to another group or to an earlier group of the same nodes,
+    /// after the map was dropped, or after the store was restored from a backup. Until then the
+    /// store [refuses](crate::events::Event::RemoteRefused) every operation, except those that were queued
+    /// before this call.
+    ///
+    /// Unless this group has changed the map, the handle must name the codec of the entries: [`Cbor`](crate::Cbor) if a handle
+    /// without a codec has written them, and [`Postcard`](crate::codecs::Postcard) if that was in release 0.1.6 or earlier.
+    ///
+    /// Streams report a [gap](crate::events::Event::Unreported), since the stored entries may differ from those that they have shown.
+    ///
+    /// The other group must no longer exist: if two groups adopt the entries alternately, the
+    /// operations of both take effect. In a group that was [recovered](crate::Node::recover), an
+    /// operation takes effect twice if it was executed but its outcome was lost.
+    pub fn adopt(&self) -> Call<()> {
+        Call::new(self.request(RemoteCommand::Adopt), nothing).with_types(types_of_map::<K, V, C>())
+    }
+
     /// Decodes a change. Returns `None` if it belongs to another collection.
     ///
     /// # Errors
     /// If the key or a value cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<RemoteMapEvent<K, V>, ValueError>> {
         let kind = change.kind_in(self.name())?;
-        if let ChangeKind::RemoteMap { change, .. } = kind {
-            Some(event::<K, V, C>(change).map_err(|error| error.in_collection(self.name())))
+        if let ChangeKind::RemoteMap { change: what, .. } = kind {
+            let checked = check_data(self.name(), change.shape.as_ref(), types_of_map::<K, V, C>());
+            Some(
+                checked
+                    .and_then(|()| event::<K, V, C>(what))
+                    .map_err(|error| error.in_collection(self.name())),
+            )
         } else if let ChangeKind::RemoteFailed { operation, error } = kind {
             Some(Ok(RemoteMapEvent::ApplyFailed { index: *operation, error: error.clone() }))
         } else {
             kind.drops(CollectionKind::RemoteMap).then_some(Ok(RemoteMapEvent::Dropped))
         }
+    }
+
+    fn command<R>(
+        &self,
+        operation: Result<RemoteOperation, EncodeError>,
+        decode: Decode<R>,
+    ) -> Call<R> {
+        let request = operation.map(|operation| self.run(operation));
+        Call::encoded(request, decode).with_types(types_of_map::<K, V, C>())
+    }
+
+    fn bulk<R>(
+        &self,
+        operation: Result<(RemoteOperation, Vec<Bytes>), EncodeError>,
+        decode: fn(&[Bytes], Answer) -> Result<R, Failure>,
+    ) -> Call<R> {
+        Call::with_keys(operation.map(|(operation, keys)| (self.run(operation), keys)), decode)
+            .with_types(types_of_map::<K, V, C>())
     }
 
     fn update_from(
@@ -389,10 +394,6 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     fn deletion(&self, keys: Vec<Bytes>) -> RemoteOperation {
         if self.events { RemoteOperation::Remove(keys) } else { RemoteOperation::Delete(keys) }
     }
-}
-
-fn shown_types<K, V, C: Codec<K> + Codec<V>>() -> ShownTypes {
-    ShownTypes::Contents(types_of_map::<K, V, C>().shape)
 }
 
 /// Makes an operation on entries, and returns it with their keys.

@@ -14,6 +14,7 @@ use super::results::{
 use crate::collections::call::{Call, Failure};
 use crate::collections::codec::{Codec, EncodeError};
 use crate::collections::encode_as::{EncodeAs, all_to_find};
+use crate::collections::shapes::types_of_map;
 use crate::commands::{Answer, RemoteQuery};
 use crate::types::Bytes;
 
@@ -144,12 +145,16 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         decode: fn(&[Bytes], Answer) -> Result<R, Failure>,
     ) -> Call<R> {
         let request = keys.map(|keys| (self.query(RemoteQuery::Get(keys.clone()), ordered), keys));
-        Call::with_keys(request, decode)
+        Call::with_keys(request, decode).with_types(types_of_map::<K, V, C>())
     }
 
     fn page_of_keys(&self, from: Option<&Cursor>, limit: u64, ordered: bool) -> Call<Page<K>> {
         let query = RemoteQuery::Keys { cursor: from.map(|from| from.0.clone()), limit };
-        Call::new(self.query(query, ordered), page_of_keys::<K, C>)
+        Call::new(self.query(query, ordered), page_of_keys::<K, C>).with_types(types_of_map::<
+            K,
+            V,
+            C,
+        >())
     }
 
     fn page_of_entries(
@@ -160,5 +165,6 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     ) -> Call<Page<(K, V)>> {
         let query = RemoteQuery::Entries { cursor: from.map(|from| from.0.clone()), limit };
         Call::new(self.query(query, ordered), page_of_entries::<K, V, C>)
+            .with_types(types_of_map::<K, V, C>())
     }
 }

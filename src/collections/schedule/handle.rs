@@ -3,19 +3,20 @@
 use serde::{Deserialize, Serialize};
 
 use crate::collections::call::{Call, Types};
-use crate::collections::codec::{Codec, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode, to_find};
 use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::decode_key;
 use crate::collections::results::flag;
+use crate::collections::shapes::{check_data, types_of_keys};
 use crate::collections::transaction::builder::Transaction;
 use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, Expiry, ScheduleChange, ScheduleCommand,
     ScheduleFailure,
 };
 use crate::interface::Request;
-use crate::types::{Lease, Owner, ShownTypes, Ticks};
+use crate::types::{Lease, Owner, Ticks};
 
 /// Transactions that the group executes later, even if the process that has scheduled them no longer
 /// runs.
@@ -55,7 +56,7 @@ use crate::types::{Lease, Owner, ShownTypes, Ticks};
 /// # Ok(())
 /// # }
 /// ```
-pub struct Schedule<K, C = Postcard> {
+pub struct Schedule<K, C = DefaultCodec> {
     handle: Handle,
     types: Types<K, K, C>,
 }
@@ -163,7 +164,7 @@ impl<K, C: Codec<K>> Schedule<K, C> {
         let command = to_find::<K, C>(key).map(ScheduleCommand::Cancel);
         self.handle
             .call(command.map(CollectionCommand::Schedule), flag)
-            .shown_as(ShownTypes::Contents(C::shape))
+            .with_types(types_of_keys::<K, C>())
     }
 
     /// Decodes a change. Returns `None` if it belongs to another collection.
@@ -172,8 +173,13 @@ impl<K, C: Codec<K>> Schedule<K, C> {
     /// If the key cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<ScheduleEvent<K>, ValueError>> {
         let kind = change.kind_in(self.name())?;
-        if let ChangeKind::Schedule(change) = kind {
-            let decoded = match *change {
+        if let ChangeKind::Schedule(what) = kind {
+            if let Err(error) =
+                check_data(self.name(), change.shape.as_ref(), types_of_keys::<K, C>())
+            {
+                return Some(Err(error));
+            }
+            let decoded = match *what {
                 ScheduleChange::Executed { ref key } => {
                     decode_key::<K, C>(key).map(|key| ScheduleEvent::Executed { key })
                 }
@@ -194,11 +200,12 @@ impl<K, C: Codec<K>> Schedule<K, C> {
         transaction: Transaction,
     ) -> Call<bool> {
         let request = encode::<K, C>(key).and_then(|key| {
-            let (transaction, types) = transaction.encode_for_schedule()?;
+            let (transaction, mut types) = transaction.encode_for_schedule()?;
+            types.handles.push((self.handle.to_name(), types_of_keys::<K, C>()));
             let command = ScheduleCommand::Set { key, expiry, period: period.get(), transaction };
             let request = self.handle.command(CollectionCommand::Schedule(command));
-            Ok(Request { types, ..request })
+            Ok(Request { types: types.into(), ..request })
         });
-        Call::encoded(request, flag).shown_as(ShownTypes::Contents(C::shape))
+        Call::encoded(request, flag)
     }
 }

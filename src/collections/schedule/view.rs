@@ -4,9 +4,11 @@ use core::fmt;
 use core::marker::PhantomData;
 
 use crate::collections::call::Types;
-use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, ValueError};
 use crate::collections::encode_as::{EncodeAs, to_find};
 use crate::collections::results::{decode_key, within};
+use crate::collections::shapes::{check_view, types_of_keys};
+use crate::collections::view_error::ViewError;
 use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
 use crate::tables::CollectionRef;
@@ -15,7 +17,7 @@ use crate::tables::CollectionRef;
 ///
 /// A schedule that does not exist, or whose name belongs to a collection of another kind, reads as
 /// empty.
-pub struct ScheduleView<'a, K, C = Postcard> {
+pub struct ScheduleView<'a, K, C = DefaultCodec> {
     schedule: Option<CollectionRef<'a>>,
     visible: Visible<'a>,
     types: Types<K, K, C>,
@@ -49,8 +51,9 @@ impl<'a, K, C: Codec<K>> ScheduleView<'a, K, C> {
     /// Returns whether there is a transaction for `key`. O(1).
     ///
     /// # Errors
-    /// If the key cannot be encoded.
-    pub fn contains_key(&self, key: impl EncodeAs<K, C>) -> Result<bool, EncodeError> {
+    /// If the key cannot be encoded, or the schedule has another type of keys.
+    pub fn contains_key(&self, key: impl EncodeAs<K, C>) -> Result<bool, ViewError> {
+        check_view(self.schedule, types_of_keys::<K, C>())?;
         let key = to_find::<K, C>(key)?;
         Ok(self.schedule.is_some_and(|schedule| schedule.entry(&key).is_some()))
     }
@@ -59,8 +62,11 @@ impl<'a, K, C: Codec<K>> ScheduleView<'a, K, C> {
     pub fn keys(&self) -> impl Iterator<Item = Result<K, ValueError>> + use<'a, K, C> {
         let entries = self.schedule.into_iter().flat_map(CollectionRef::entries);
         let within = within(self.schedule);
-        self.visible
-            .all_details(entries.map(move |entry| decode_key::<K, C>(entry.key()).map_err(within)))
+        let checked = check_view(self.schedule, types_of_keys::<K, C>());
+        self.visible.all_details(entries.map(move |entry| {
+            checked.clone()?;
+            decode_key::<K, C>(entry.key()).map_err(within)
+        }))
     }
 }
 

@@ -1,14 +1,20 @@
 //! Builds a transaction, and returns the results of its parts.
 
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::slice::from_ref;
+
 use super::conditions::Condition;
 use super::failed::ConditionFailed;
 use crate::collections::call::{Call, Failure, Ticket};
 use crate::collections::codec::EncodeError;
+use crate::collections::record::shapes::StatedField;
 use crate::commands::{
-    Answer, AnswerData, CollectionCommand, ConditionKind, MAX_STEPS, Operation, TransactionCommand,
+    Answer, AnswerData, CollectionCommand, CollectionKind, ConditionKind, MAX_STEPS, Operation,
+    TransactionCommand,
 };
 use crate::interface::{ComparedValue, ExpectedTypes, Request, RequestKind, UsedTypes};
-use crate::types::{Bytes, List, ShownTypes};
+use crate::types::{Bytes, KeyValue, KnownShapes, List, Name, Shape};
 
 /// Calls on any number of collections that are executed together, or not at all.
 ///
@@ -49,6 +55,8 @@ pub struct Transaction {
     pub(crate) types: UsedTypes,
     /// Why the first part that was rejected cannot be used.
     pub(crate) error: Option<EncodeError>,
+    /// The shape with which the parts use each field of a record.
+    field_shapes: Vec<(Name, Bytes, String)>,
 }
 
 /// A call in a transaction, whose result is of type `R`.
@@ -74,7 +82,7 @@ impl Transaction {
         match condition.required {
             Ok(required) => {
                 if let (ConditionKind::Contains(expected), Some(types)) =
-                    (&required.condition, condition.types)
+                    (&required.condition, condition.compared)
                 {
                     let (name, expected) = (required.name.clone(), expected.clone());
                     self.types.compared.push(ComparedValue {
@@ -84,12 +92,12 @@ impl Transaction {
                         types,
                     });
                 }
-                let field = if let ConditionKind::Contains(entry) = &required.condition {
-                    Some(entry)
-                } else {
-                    None
-                };
-                self.types.show(&required.name, condition.shown, field);
+                if let (CollectionKind::Record, ConditionKind::Contains(field)) =
+                    (required.kind, &required.condition)
+                {
+                    self.use_fields(&required.name, from_ref(field), &condition.expected);
+                }
+                self.types.add(&required.name, condition.expected);
                 self.command.conditions.push(required);
             }
             Err(error) => self.reject(error),
@@ -100,13 +108,12 @@ impl Transaction {
     ///
     /// Reads and calls on emitters, remote maps and locks cannot be part of a transaction, nor can
     /// claims of jobs, and calls that open a lease, or create, import, index or drop a whole collection.
-    /// [`drop_if_empty`](crate::Collection::drop_if_empty) can.
+    /// [`drop_if_empty`](crate::Collection::drop_if_empty) can. All parts must use a field of a record with one codec and type.
     pub fn add<R>(&mut self, call: Call<R>) -> Part<R> {
-        let shown = call.shown;
         let (request, ticket) = call.into_request();
         let last_part = ticket.of_last_part();
         if let Err(error) =
-            request.and_then(|request| self.add_request(request, shown, last_part.is_some()))
+            request.and_then(|request| self.add_request(request, last_part.is_some()))
         {
             self.reject(error);
         }
@@ -114,30 +121,24 @@ impl Transaction {
         Part { position, ticket: last_part.unwrap_or(ticket) }
     }
 
-    fn add_request(
-        &mut self,
-        request: Request,
-        shown: ShownTypes,
-        has_parts: bool,
-    ) -> Result<(), EncodeError> {
+    fn add_request(&mut self, request: Request, has_parts: bool) -> Result<(), EncodeError> {
         let RequestKind::Command { operation, .. } = *request.kind else {
             return Err(EncodeError::NotTransactional);
         };
         match operation {
             Operation::Collection { name, command } if command.kind_in_transaction().is_some() => {
-                if let ExpectedTypes::OfHandle(Some(types)) = request.types {
-                    self.types.handles.push((name.clone(), types));
+                if let CollectionCommand::Record(command) = &command {
+                    self.use_fields(&name, command.written(), &request.types);
+                    self.use_fields(&name, command.compared(), &request.types);
                 }
-                let field = if let CollectionCommand::Record(command) = &command {
-                    command.written().first()
-                } else {
-                    None
-                };
-                self.types.show(&name, shown, field);
+                self.types.add(&name, request.types);
                 self.command.commands.push((name, command));
             }
             Operation::Transaction(parts) if has_parts => {
-                self.command.commands.extend(parts.commands)
+                if let ExpectedTypes::OfCollections(types) = request.types {
+                    self.types.append(*types);
+                }
+                self.command.commands.extend(parts.commands);
             }
             Operation::Collection { .. }
             | Operation::Transaction(_)
@@ -151,9 +152,6 @@ impl Transaction {
                 return Err(EncodeError::NotTransactional);
             }
         }
-        if let ExpectedTypes::OfCollections(types) = request.types {
-            self.add_types(*types);
-        }
         Ok(())
     }
 
@@ -162,21 +160,15 @@ impl Transaction {
         debug_assert!(other.error.is_none());
         self.command.conditions.extend(other.command.conditions);
         self.command.commands.extend(other.command.commands);
-        self.add_types(other.types);
-    }
-
-    fn add_types(&mut self, types: UsedTypes) {
-        self.types.handles.extend(types.handles);
-        self.types.compared.extend(types.compared);
-        self.types.shown.extend(types.shown);
+        self.types.append(other.types);
     }
 
     /// Encodes the transaction for a schedule. Also returns the types that it expects.
-    pub(crate) fn encode_for_schedule(mut self) -> Result<(Bytes, ExpectedTypes), EncodeError> {
+    pub(crate) fn encode_for_schedule(mut self) -> Result<(Bytes, UsedTypes), EncodeError> {
         if self.command.writes_owned_entries() {
             return Err(EncodeError::NotTransactional);
         }
-        let types = ExpectedTypes::from(core::mem::take(&mut self.types));
+        let types = core::mem::take(&mut self.types);
         Ok((self.checked()?.encode(), types))
     }
 
@@ -184,6 +176,22 @@ impl Transaction {
         let is_too_large = self.command.steps() > MAX_STEPS;
         let error = self.error.or(is_too_large.then_some(EncodeError::TooManySteps));
         error.map_or(Ok(self.command), Err)
+    }
+
+    /// Rejects a second shape for a field. The group could not tell which part has which.
+    fn use_fields(&mut self, record: &Name, fields: &[KeyValue], types: &ExpectedTypes) {
+        let shapes = types.shapes(Some(record), &mut KnownShapes::default());
+        for field in fields.iter().map(KeyValue::key) {
+            let Some(stated) = StatedField::find(shapes.iter().map(|(_, it)| it), field) else {
+                continue;
+            };
+            let earlier = self.field_shapes.iter().find(|it| it.0 == *record && *it.1 == *field);
+            match earlier {
+                Some((.., text)) if Shape::may_be_equal(text, stated.text) => {}
+                Some(_) => self.reject(EncodeError::NotTransactional),
+                None => self.field_shapes.push((record.clone(), field.into(), stated.text.into())),
+            }
+        }
     }
 
     fn reject(&mut self, error: EncodeError) {

@@ -2,20 +2,26 @@
 
 use core::ops::RangeInclusive;
 
-use crate::collections::codec::{Codec, EncodeError, Postcard, types_of_map, types_of_value};
+use crate::collections::codec::{Codec, EncodeError, Postcard};
 use crate::collections::collection::Collection;
+use crate::collections::collection::sealed::Sealed;
 use crate::collections::encode_as::{EncodeAs, entry_to_find, to_find};
 use crate::collections::jobs::handle::Jobs;
 use crate::collections::jobs::state::is_valid;
 use crate::collections::lock::handle::{Lock, LockRequest};
 use crate::collections::lock::state::holders;
 use crate::collections::map::handle::Map;
+use crate::collections::map::{cbor_number, key_codecs::CounterCodec};
 use crate::collections::queue::handle::Queue;
 use crate::collections::record::field::Field;
+use crate::collections::record::field_codec::RecordCodec;
 use crate::collections::record::handle::Record;
+use crate::collections::record::shapes::types_of_field;
+use crate::collections::shapes::{types_of_map, types_of_value};
 use crate::commands::{ConditionKind, JobReceipt, NamedCondition};
+use crate::interface::ExpectedTypes;
 use crate::tables::CollectionRef;
-use crate::types::{HandleTypes, KeyValue, ShownTypes};
+use crate::types::{HandleTypes, KeyValue};
 
 /// What a [`Transaction`](crate::Transaction) requires of a collection.
 ///
@@ -35,8 +41,9 @@ use crate::types::{HandleTypes, KeyValue, ShownTypes};
 pub struct Condition {
     pub(super) required: Result<NamedCondition, EncodeError>,
     /// The type of the value that it compares.
-    pub(super) types: Option<HandleTypes>,
-    pub(super) shown: ShownTypes,
+    pub(super) compared: Option<HandleTypes>,
+    /// The types that its collection must contain.
+    pub(super) expected: ExpectedTypes,
 }
 
 impl Condition {
@@ -44,13 +51,13 @@ impl Condition {
         let (name, kind) = (collection.handle().to_name(), collection.kind());
         Self {
             required: condition.map(|condition| NamedCondition { name, kind, condition }),
-            types: None,
-            shown: ShownTypes::None,
+            compared: None,
+            expected: ExpectedTypes::OfHandle(None),
         }
     }
 
     fn on_map<K, V, C: Codec<K> + Codec<V>>(self) -> Self {
-        Self { shown: ShownTypes::Contents(types_of_map::<K, V, C>().shape), ..self }
+        Self { expected: ExpectedTypes::OfHandle(Some(types_of_map::<K, V, C>())), ..self }
     }
 
     fn contains<V, C: Codec<V>>(
@@ -58,7 +65,7 @@ impl Condition {
         entry: Result<KeyValue, EncodeError>,
     ) -> Self {
         Self {
-            types: Some(types_of_value::<V, C>()),
+            compared: Some(types_of_value::<V, C>()),
             ..Self::new(collection, entry.map(ConditionKind::Contains))
         }
     }
@@ -82,39 +89,41 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     }
 }
 
-impl<K> Map<K, i64> {
+impl<K, C: Codec<K> + CounterCodec> Map<K, i64, C> {
     /// The value of `key` is within `limits`. A key without a value counts as 0.
-    pub fn is_within(
-        &self,
-        key: impl EncodeAs<K, Postcard>,
-        limits: RangeInclusive<i64>,
-    ) -> Condition {
-        let (key, limits) = (to_find::<K, Postcard>(key), limits.into_inner());
-        Condition::new(self, key.map(|key| ConditionKind::Within { key, limits }))
+    ///
+    /// Except with `Postcard`, it needs format version 9.
+    pub fn is_within(&self, key: impl EncodeAs<K, C>, limits: RangeInclusive<i64>) -> Condition {
+        let (key, limits) = (to_find::<K, C>(key), limits.into_inner());
+        let condition = key.map(|key| match C::IS_CBOR {
+            true => ConditionKind::WithinCbor { key, limits },
+            false => ConditionKind::Within { key, limits },
+        });
+        Condition::new(self, condition).on_map::<K, i64, C>()
     }
 }
 
-impl<T> Record<T> {
+impl<T, C: RecordCodec> Record<T, C> {
     /// The value of `field` equals `value`. One that [another version of the
     /// type](crate::manual::changing_types#what-to-watch-out-for) has stored matches if it is read as `value`.
-    pub fn has<V, C: Codec<V>>(
+    pub fn has<V, F: Codec<V>>(
         &self,
-        field: &Field<V, C>,
-        value: impl EncodeAs<V, C>,
+        field: &Field<V, F>,
+        value: impl EncodeAs<V, F>,
     ) -> Condition {
-        let condition = Condition::contains::<V, C>(self, field.to_find(value));
-        Condition { shown: ShownTypes::Field(C::shape), ..condition }
+        let expected = types_of_field::<V, F, C>(&self.handle().to_name(), field.name());
+        Condition { expected, ..Condition::contains::<V, F>(self, field.to_find(value)) }
     }
 
     /// `field` has a value.
     #[must_use]
-    pub fn has_field<V, C>(&self, field: &Field<V, C>) -> Condition {
+    pub fn has_field<V, F>(&self, field: &Field<V, F>) -> Condition {
         Condition::new(self, Ok(ConditionKind::HasKey(field.name().as_bytes().into())))
     }
 
     /// `field` has no value.
     #[must_use]
-    pub fn lacks<V, C>(&self, field: &Field<V, C>) -> Condition {
+    pub fn lacks<V, F>(&self, field: &Field<V, F>) -> Condition {
         Condition::new(self, Ok(ConditionKind::Lacks(field.name().as_bytes().into())))
     }
 }
@@ -144,7 +153,7 @@ macro_rules! conditions_on_existence {
     )*};
 }
 
-conditions_on_existence!(Map<K, V, C>, Queue<T, C>, Record<T>);
+conditions_on_existence!(Map<K, V, C>, Queue<T, C>, Record<T, C>);
 
 impl<T, C> Lock<T, C> {
     /// This request holds the lock. Then the transaction is not executed after the process has lost
@@ -186,6 +195,10 @@ pub(crate) fn holds(collection: Option<CollectionRef<'_>>, condition: &Condition
             let number =
                 entry(key).map_or(Ok(0), |entry| <Postcard as Codec<i64>>::decode(entry.value()));
             number.is_ok_and(|number| (limits.0..=limits.1).contains(&number))
+        }
+        ConditionKind::WithinCbor { key, limits } => {
+            let number = entry(key).map_or(Some(0), |entry| cbor_number::decode(entry.value()));
+            number.is_some_and(|number| (limits.0..=limits.1).contains(&number))
         }
         ConditionKind::Held(request) => {
             collection.is_some_and(|lock| holders(lock).any(|holder| holder.request == *request))

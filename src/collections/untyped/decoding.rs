@@ -1,6 +1,6 @@
 //! Decodes keys and values by the [shape](crate::codecs::Shape) of their collection.
 //!
-//! A value of the default codec only counts as readable if encoding it again gives the same bytes.
+//! A value of postcard only counts as readable if encoding it again gives the same bytes.
 
 use alloc::boxed::Box;
 use alloc::string::{String, ToString};

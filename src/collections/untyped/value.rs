@@ -8,6 +8,7 @@ use core::fmt;
 use cbor4ii::core::Value as Cbor;
 
 use crate::commands::answer::list;
+use crate::commands::write_cbor;
 
 /// A decoded key or value. It is displayed like Rust's `Debug`, without the names of types.
 #[derive(Debug)]
@@ -55,28 +56,5 @@ impl fmt::Display for Value {
             }
             Self::Cbor(item, _) => write_cbor(f, item),
         }
-    }
-}
-
-#[expect(clippy::wildcard_enum_match_arm, reason = "the enum is not exhaustive")]
-fn write_cbor(f: &mut fmt::Formatter<'_>, item: &Cbor) -> fmt::Result {
-    match item {
-        Cbor::Null => f.write_str("None"),
-        Cbor::Bool(flag) => write!(f, "{flag}"),
-        Cbor::Integer(number) => write!(f, "{number}"),
-        Cbor::Float(number) => write!(f, "{number:?}"),
-        Cbor::Text(text) => write!(f, "{text:?}"),
-        Cbor::Bytes(bytes) => write!(f, "{bytes:?}"),
-        Cbor::Tag(_, content) => write_cbor(f, content),
-        Cbor::Array(items) => list(f, "[]", items, write_cbor),
-        Cbor::Map(entries) => list(f, "{}", entries, |f, (key, value)| {
-            match key {
-                Cbor::Text(field) => f.write_str(field)?,
-                _ => write_cbor(f, key)?,
-            }
-            f.write_str(": ")?;
-            write_cbor(f, value)
-        }),
-        _ => f.write_str("?"),
     }
 }

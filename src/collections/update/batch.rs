@@ -256,7 +256,7 @@ impl Batch {
                 transaction.command.commands.push((name.clone(), command));
             }
         }
-        transaction.types.handles.extend(self.subject.types.map(|types| (name, types)));
+        transaction.types.handles.push((name, self.subject.types));
 
         transaction.append(self.further.clone());
         Some(transaction.commit())
@@ -322,6 +322,7 @@ impl Batch {
             Err(
                 failure @ (Failure::Encode(_)
                 | Failure::Refused(_)
+                | Failure::NeedsCodec(_)
                 | Failure::NotExecuted(
                     Closed
                     | CodecPanicked

@@ -22,7 +22,8 @@ pub(super) fn checked_key(condition: &ConditionKind) -> Option<&[u8]> {
         }
         ConditionKind::Lacks(key)
         | ConditionKind::HasKey(key)
-        | ConditionKind::Within { key, .. } => Some(key),
+        | ConditionKind::Within { key, .. }
+        | ConditionKind::WithinCbor { key, .. } => Some(key),
         ConditionKind::Held(_)
         | ConditionKind::Claimed(_)
         | ConditionKind::Exists(_)

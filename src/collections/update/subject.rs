@@ -5,17 +5,17 @@ use alloc::vec::Vec;
 use core::any::TypeId;
 
 use crate::collections::call::{Call, Failure};
-use crate::collections::codec::EncodeError;
+use crate::collections::codec::{Cbor, EncodeError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::EncodeAs;
 use crate::collections::lock::handle::Lock;
-use crate::collections::record::field_codec::FieldCodec;
+use crate::collections::record::state::newest_first;
 use crate::collections::results::entries;
 use crate::collections::view_error::ViewError;
 use crate::commands::{Answer, CollectionKind, Expiry, MapQuery, Query, RecordQuery};
 use crate::interface::{ExpectedTypes, RequestKind};
 use crate::tables::CollectionRef;
-use crate::types::{Bytes, HandleTypes, KeyValue, ShownTypes};
+use crate::types::{Bytes, HandleTypes, KeyValue};
 
 /// A collection whose values a function can [update](crate::manual::rules): a [`Map`](crate::Map) or a [`Record`](crate::Record).
 ///
@@ -25,11 +25,11 @@ use crate::types::{Bytes, HandleTypes, KeyValue, ShownTypes};
 /// | [`MapWindow<K, V>`](crate::Map::in_window) | a `K` | the key has no value | the entry |
 /// | `Record<T>` | `()` | no field of `T` has a value | the fields of `T` |
 ///
-/// With [`Cbor`](crate::Cbor#unknown-fields), an entry keeps the fields that `V` lacks.
+/// An entry in CBOR [keeps the fields](crate::Cbor#unknown-fields) that `V` lacks.
 ///
 /// A record keeps the fields that `T` lacks, even if the function removes all others. Only its changed fields emit events.
-/// `T` can have up to 511 fields. If the function changes a field that is stored under an `alias`, the update moves that
-/// field to its name.
+/// `T` can have up to 511 fields. If the function changes a field that is stored under an `alias`, the update writes it
+/// under both names. So a version that only knows the alias still reads it.
 pub trait Updatable: Collection + 'static {
     /// What selects a value.
     type Key;
@@ -75,15 +75,12 @@ pub struct Subject {
     pub(crate) expiry_of_new: Expiry,
     /// When an existing entry ends that the update writes.
     pub(crate) expiry_of_existing: Expiry,
-    /// Only a record uses it.
-    pub(crate) field_codec: FieldCodec,
     /// The types that the group compares.
-    pub(crate) types: Option<HandleTypes>,
-    pub(crate) shown: ShownTypes,
+    pub(crate) types: HandleTypes,
 }
 
-/// The entries of a [`Subject`] that have a value.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// The entries of a [`Subject`] that have a value, beginning with the one that was written last.
+#[derive(Clone, Debug, Default)]
 pub struct State(pub(crate) Vec<KeyValue>);
 
 impl Subject {
@@ -105,7 +102,6 @@ impl Subject {
         self.handle_type == other.handle_type
             && self.expiry_of_new == other.expiry_of_new
             && self.expiry_of_existing == other.expiry_of_existing
-            && self.field_codec == other.field_codec
     }
 
     /// Returns the linearizable read of the state.
@@ -119,8 +115,8 @@ impl Subject {
         };
 
         let mut request = self.handle.request(RequestKind::Read(query));
-        request.types = ExpectedTypes::OfHandle(self.types);
-        Call::new(request, State::of_answer).shown_as(self.shown)
+        request.types = ExpectedTypes::OfHandle(Some(self.types));
+        Call::new(request, State::of_answer)
     }
 
     /// Like [`read`](Subject::read), but a client does not wait for its earlier commands. In its turn, it keeps renewing its place, and
@@ -134,12 +130,12 @@ impl Subject {
         let Some(collection) = collection.filter(|found| found.kind() == self.kind) else {
             return State::default();
         };
-        State(self.keys.iter().filter_map(|key| collection.entry(key)).cloned().collect())
+        State(newest_first(collection, &self.keys))
     }
 
     /// Returns the lock with which processes of release 0.1.5 take turns.
     #[must_use]
-    pub fn turns(&self) -> Lock<()> {
+    pub fn turns(&self) -> Lock<(), Cbor> {
         Lock::named(format!("\0turn {}", self.hash())).expect("the name is short")
     }
 
@@ -153,6 +149,16 @@ impl Subject {
         hash
     }
 }
+
+// The order only matters while a record has a field under two names, and then one of the values changes with it.
+impl PartialEq for State {
+    fn eq(&self, other: &Self) -> bool {
+        let has = |entry: &KeyValue| other.get(entry.key()) == Some(entry);
+        self.0 == other.0 || (self.0.len() == other.0.len() && self.0.iter().all(has))
+    }
+}
+
+impl Eq for State {}
 
 impl State {
     fn of_answer(answer: Answer) -> Result<Self, Failure> {

@@ -130,8 +130,10 @@ impl Core {
     /// Founds a group with these members, and appends its first entry.
     pub(crate) fn found_group(&mut self, members: impl IntoIterator<Item = Peer>) {
         let group = GroupId::new(self.rng.next_u64());
-        // The other founders have not reported what they accept. The first leader raises both versions.
-        let versions = Versions { format: self.config.founding_version, schema: 0 };
+        // The other founders have not reported their schema versions, so the first leader raises that one. The format
+        // version cannot wait: with one founder down, a handle without a codec could use no record or lock.
+        let format = self.config.founding_version.min(self.config.newest_version);
+        let versions = Versions { format, schema: 0 };
         let founding = Founding {
             group,
             configuration: Configuration::from_voters(members)

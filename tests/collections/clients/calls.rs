@@ -1,5 +1,6 @@
 //! The calls of a client run at most once, and in their order.
 
+use hamok::codecs::Postcard;
 use hamok::embedding::{Sequence, open_session};
 use hamok::operating::{leave, set_state_limit, take_snapshot};
 use hamok::{
@@ -147,7 +148,7 @@ fn wrong_calls_fail_and_change_nothing() {
     let mut world = World::new();
     let client = world.client(1);
     world.call(client, SCORES.set("ada", 1)).unwrap();
-    let other = Map::<String, String>::new("scores");
+    let other = Map::<String, String, Postcard>::new("scores");
     assert_eq!(
         world.call(client, other.set("ada", "x")),
         Err(Failure::Refused(Refusal::OtherShape))

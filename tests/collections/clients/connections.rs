@@ -46,7 +46,7 @@ fn the_bytes_of_the_protocol_remain() {
     let unknown = b"\x82\x64Call\x86\x07\xf6\xf6\x80\x82\x63New\x81\x01\x09";
     let length = b"\x83\x64Call\x85\x08\xf6\xf6\x80\x82\x64Read\x83\x63Map\x61m\x81\x63Len\xf4";
     let replies = world.send_raw(&[HELLO, RESUME, &[&unknown[..], length].concat()]);
-    insta::assert_snapshot!(replies.escape_ascii(), @r"\x83eReply\x07\x82kNotExecuted\x81mNotForClients\x82cEnd\x86\x03\x00\xf6\x00\x08\x00\x83eReply\x08\x83dDone\x03\x82eCount\x00\x82cEnd\x86\x03\x00\xf6\x00\x08\x00");
+    insta::assert_snapshot!(replies.escape_ascii(), @r"\x83eReply\x07\x82kNotExecuted\x81mNotForClients\x82cEnd\x86\x03\x00\xf6\x00\t\x00\x83eReply\x08\x83dDone\x03\x82eCount\x00\x82cEnd\x86\x03\x00\xf6\x00\t\x00");
     assert_eq!(world.goodbyes, []);
 }
 

@@ -1,6 +1,7 @@
 //! A denial names its collection and what to change, for the program and for the operator.
 
 use hamok::clients::{AtMost, ClientEvent, Rights};
+use hamok::codecs::Postcard;
 use hamok::{Call, Collection, Map, Queue, Transaction};
 
 use super::World;
@@ -33,7 +34,8 @@ fn a_denied_call_is_explained_and_logged() {
     assert_explains(TODOS.pop(), "todos", "`pop`");
     assert_explains(TODOS.clear(), "todos", "on a server");
     assert_explains(TODOS.push_all([1, 2]), "todos", "quota of 1");
-    assert_explains(Queue::<bool>::new("todos").push(true), "todos", "types");
+    assert_explains(Queue::<bool>::new("todos").push(true), "todos", "server's type");
+    assert_explains(Queue::<u8, Postcard>::new("todos").push(1), "todos", "types");
     assert_explains(CURSORS.set((1, 1), 1), "cursors", "owned");
     assert_explains(CURSORS.prefix(1).unwrap().follow(), "cursors", "index");
 }

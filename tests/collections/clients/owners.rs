@@ -1,6 +1,7 @@
 //! What a client owns ends with it, and not before.
 
 use hamok::clients::ClientInput;
+use hamok::codecs::Postcard;
 use hamok::embedding::end_process;
 use hamok::events::Event;
 use hamok::operating::CollectionKind;
@@ -107,7 +108,7 @@ fn entries_outlast_a_move_and_a_new_leader_and_end_with_their_client() {
 #[test]
 fn nobody_else_ends_the_lease_of_a_client() {
     let mut world = World::new();
-    let (client, leases) = (world.client(1), Leases::<()>::new("\0clients"));
+    let (client, leases) = (world.client(1), Leases::<(), Postcard>::new("\0clients"));
     world.call(client, ONLINE.set(1, ())).unwrap();
     let (lease, ()) = world.members[0].node.leases(&leases).iter().next().unwrap().unwrap();
     let mut transaction = Transaction::new();

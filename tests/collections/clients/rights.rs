@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hamok::clients::{AtMost, GatewayInput, Goodbye, Rights};
 use hamok::codecs::Codec;
+use hamok::codecs::Postcard;
 use hamok::embedding::{Sequence, SessionId};
 use hamok::events::Event;
 use hamok::results::Denial;
@@ -61,7 +62,8 @@ enum Tree {
 
 #[test]
 fn keys_and_values_must_have_the_types_of_the_right() {
-    let (trees, texts) = (Map::<u32, Tree>::new("trees"), Queue::<Open, Cbor>::new("any"));
+    let (trees, texts) =
+        (Map::<u32, Tree, Postcard>::new("trees"), Queue::<Open, Cbor>::new("any"));
     let (raw, raw_texts) =
         (Map::<Vec<u8>, Vec<u8>, Raw>::new("trees"), Queue::<Vec<u8>, Raw>::new("any"));
     let panics = Queue::<Vec<u8>, Raw>::new("panics");
@@ -89,7 +91,7 @@ fn keys_and_values_must_have_the_types_of_the_right() {
         assert_eq!(world.call(guest, raw.set(key, value)), denied(Denial::WrongType));
     }
     assert_eq!(
-        world.call(guest, Map::<u32, u8>::new("trees").set(1, 0)),
+        world.call(guest, Map::<u32, u8, Postcard>::new("trees").set(1, 0)),
         denied(Denial::WrongType)
     );
     assert_eq!(world.call(guest, raw_texts.push(field(70))), denied(Denial::WrongType));
@@ -106,7 +108,7 @@ fn keys_and_values_must_have_the_types_of_the_right() {
 
     // The first write stores the shape of the right, although it states none.
     assert_eq!(world.call(guest, raw.set(vec![1], nested(1, 64))), Ok(None));
-    let other = world.on_member(0, Map::<u32, u8>::new("trees").set(2, 0));
+    let other = world.on_member(0, Map::<u32, u8, Postcard>::new("trees").set(2, 0));
     assert_eq!(other, Err(Failure::Refused(hamok::Refusal::OtherShape)));
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use hamok::clients::{AtMost, ClientInput, Rights};
+use hamok::codecs::Postcard;
 use hamok::embedding::{Outcome, Request, RequestId};
 use hamok::operating::{CollectionKind, Index};
 use hamok::results::{Denial, JobReceipt, JobTicket, LockRequest};
@@ -19,7 +20,7 @@ struct Fields {
     size: u8,
 }
 
-const MAP: Map<(u8, u8), i64> = Map::new("map");
+const MAP: Map<(u8, u8), i64, Postcard> = Map::new("map");
 const CBOR: Map<(u8, u8), i64, Cbor> = Map::new("cbor");
 const QUEUE: Queue<u8> = Queue::new("queue");
 const JOBS: Jobs<u8> = Jobs::new("jobs");
@@ -110,6 +111,7 @@ fn calls_of_maps(world: &World, lease: Lease) -> Vec<Row> {
         "Map::ready" MAP.ready(),
         "Map::drop_collection" MAP.drop_collection(),
         "Map::drop_if_empty" MAP.drop_if_empty(),
+        "Map::forget_codec" MAP.forget_codec(),
     ]
 }
 
@@ -130,6 +132,7 @@ fn other_calls(lease: Lease, receipt: JobReceipt) -> Vec<Row> {
         "Jobs::release" JOBS.release(receipt.claim()),
         "Jobs::complete" JOBS.complete(receipt),
         "Jobs::retry" JOBS.retry(receipt, TIME, "failed"),
+        "Jobs::decline" JOBS.decline(receipt, "unknown"),
         "Jobs::extend" JOBS.extend(receipt, TIME),
         "Jobs::remove" JOBS.remove(receipt.job()),
         "Jobs::retry_failed" JOBS.retry_failed(receipt.job()),
@@ -158,12 +161,13 @@ fn other_calls(lease: Lease, receipt: JobReceipt) -> Vec<Row> {
     ]
 }
 
-fn conditions(receipt: JobReceipt) -> [Row; 8] {
+fn conditions(receipt: JobReceipt) -> [Row; 9] {
     [
         condition("Map::has", MAP.has(KEY, 1)),
         condition("Map::has_key", MAP.has_key(KEY)),
         condition("Map::lacks", MAP.lacks(KEY)),
         condition("Map::is_within", MAP.is_within(KEY, 0..=9)),
+        condition("Map::is_within, in CBOR", CBOR.is_within(KEY, 0..=9)),
         condition("Map::exists", MAP.exists()),
         condition("Map::has_contents", MAP.has_contents()),
         condition("Lock::is_held_by", LOCK.is_held_by(LockRequest::at(Index::new(1)))),

@@ -819,11 +819,11 @@ fn removed_values_that_do_not_decode_are_returned_as_bytes() {
         let reason = Box::new(hamok::ValueError::Undecodable {
             collection: "users".into(),
             key: Some(format!(r#""{}""#, char::from(key[1])).into()),
-            reason: Box::new(hamok::ValueError::LeftOver { bytes: 1 }),
+            reason: Box::new(hamok::ValueError::Mismatch { reason: "expected u64".into() }),
         });
         let (keys, values) = (vec![key.into()], vec![value.into()]);
         Failure::Value(hamok::ValueError::Removed { reason, keys, values })
     };
-    assert_eq!(group.call(1, numbers.remove("a")), Err(removed(b"\x01a", b"\x01x")));
-    assert_eq!(group.call(1, numbers.remove_all(["a", "b"])), Err(removed(b"\x01b", b"\x01y")));
+    assert_eq!(group.call(1, numbers.remove("a")), Err(removed(b"\x61a", b"\x61x")));
+    assert_eq!(group.call(1, numbers.remove_all(["a", "b"])), Err(removed(b"\x61b", b"\x61y")));
 }

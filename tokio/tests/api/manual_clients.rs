@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hamok_tokio::{
-    Ascending, Cbor, Client, ClientPort, Collection, Failure, Map, Node, NotExecuted, Tls,
+    Ascending, Client, ClientPort, Collection, Failure, Map, Node, NotExecuted, Tls,
 };
 
 use crate::alone;
@@ -12,7 +12,7 @@ use crate::ports::reserve_address;
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 const TOKEN: &str = "the-token-of-this-test";
-const SCORES: Map<String, u64, Cbor> = Map::new("scores");
+const SCORES: Map<String, u64> = Map::new("scores");
 
 #[test]
 fn the_manual_shows_these_programs() -> Result {
@@ -58,9 +58,9 @@ async fn serve_clients(tls: Tls, token: &str) -> Result<Node> {
 #[expect(dead_code, reason = "it connects to other machines")]
 #[expect(unused_imports, reason = "the next program of the page needs `Collection`")]
 async fn connect(token: &str, authority: &[u8]) -> Result {
-    use hamok_tokio::{Cbor, Client, Collection, Map};
+    use hamok_tokio::{Client, Collection, Map};
 
-    const SCORES: Map<String, u64, Cbor> = Map::new("scores");
+    const SCORES: Map<String, u64> = Map::new("scores");
 
     let ports = ["10.0.0.1:7501", "10.0.0.2:7501", "10.0.0.3:7501"];
     let client = Client::connect(ports).token(token).tls(authority)?.await?;
@@ -144,11 +144,11 @@ async fn verify(token: &str) -> Option<Visitor> {
 fn limit_rights() {
     type Cursor = (u16, u16);
     type Message = String;
-    use hamok_tokio::{AtMost, Cbor, ClientPort, Jobs, Map, Rights, Service};
+    use hamok_tokio::{AtMost, ClientPort, Jobs, Map, Rights, Service};
 
-    const CURSORS: Map<(String, String), Cursor, Cbor> = Map::new("cursors");
-    const CHAT: Map<(String, u64), Message, Cbor> = Map::new("chat");
-    const INBOX: Service<Message, u64, Cbor> = Service::new(Jobs::new("inbox"));
+    const CURSORS: Map<(String, String), Cursor> = Map::new("cursors");
+    const CHAT: Map<(String, u64), Message> = Map::new("chat");
+    const INBOX: Service<Message, u64> = Service::new(Jobs::new("inbox"));
 
     let port = ClientPort::with_check("0.0.0.0:7501", |token| async move {
         let Visitor { name, room } = verify(&token).await?; // `None` refuses the token

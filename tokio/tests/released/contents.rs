@@ -2,6 +2,7 @@
 
 use std::error::Error;
 
+use hamok::codecs::Postcard;
 use hamok::embedding::{Sequence, SessionId, open_session};
 use hamok::{
     Cbor, Emitter, Jobs, Lease, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule, Ticks,
@@ -35,17 +36,17 @@ enum Move {
 
 /// Collections of all kinds.
 pub(crate) struct Collections {
-    pub(crate) map: Map<u8, Player>,
+    pub(crate) map: Map<u8, Player, Postcard>,
     pub(crate) cbor: Map<u8, Player, Cbor>,
-    pub(crate) ids: Map<(), (SessionId, Lease)>,
-    pub(crate) queue: Queue<String>,
-    pub(crate) record: Record<Player>,
-    pub(crate) emitter: Emitter<String, u8>,
-    pub(crate) remote: RemoteMap<u8, String>,
-    pub(crate) lock: Lock<String>,
-    pub(crate) jobs: Jobs<String>,
-    pub(crate) leases: Leases<String>,
-    pub(crate) schedule: Schedule<String>,
+    pub(crate) ids: Map<(), (SessionId, Lease), Postcard>,
+    pub(crate) queue: Queue<String, Postcard>,
+    pub(crate) record: Record<Player, Postcard>,
+    pub(crate) emitter: Emitter<String, u8, Postcard>,
+    pub(crate) remote: RemoteMap<u8, String, Postcard>,
+    pub(crate) lock: Lock<String, Postcard>,
+    pub(crate) jobs: Jobs<String, Postcard>,
+    pub(crate) leases: Leases<String, Postcard>,
+    pub(crate) schedule: Schedule<String, Postcard>,
 }
 
 impl Collections {

@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use hamok::embedding::{Sequence, Stored};
 use hamok::operating::Export;
 use hamok::results::{JobFailure, JobState};
-use hamok::{Cluster, Config};
+use hamok::{Cluster, Config, Map, Queue, Record};
 use hamok_tokio::Node;
 use hamok_tokio::admin::{Origin, Restoration};
 use tempfile::TempDir;
 
-use crate::contents::{Collections, LONG, PLACES, Result, player};
+use crate::contents::{Collections, LONG, PLACES, Player, Result, player};
+use crate::default_codec::refuses_handles_without_a_codec;
 use crate::format_3::{Additions, NOTES};
 use crate::ports::reserve_address;
 use crate::{in_time, pause};
@@ -90,6 +91,9 @@ async fn open(folder: &Path, version: u8, third: Third) -> Result {
         for all in &places {
             node.read(|view| has_all_contents(view, all))?;
         }
+        for place in PLACES {
+            refuses_handles_without_a_codec(node, place).await?;
+        }
     }
 
     // The session returns its result again, and the ends of the lease and of the process have their effects.
@@ -166,6 +170,7 @@ async fn restore(file: &Path, version: u8) -> Result {
         let queue = node.read(|view| list(view.queue(&all.queue).iter()));
         assert_eq!(queue, ["first", "second", "process ended", "lease ended"]);
     }
+    refuses_handles_without_a_codec(&node, PLACES[0]).await?;
     has_lasting_contents(&node).await?;
     Ok(node.shutdown().await?)
 }
@@ -271,6 +276,10 @@ fn exports_open_whole() -> Result {
         let export = |name| -> Result<Export> {
             Ok(Export::decode(&fs::read(folder.join(format!("{name}.export")))?)?)
         };
+        assert!(Map::<u8, Player>::new("map").import(&export("map")?, true).is_err());
+        assert!(Queue::<String>::new("queue").import(&export("queue")?, true).is_err());
+        assert!(Record::<Player>::new("record").import(&export("record")?, true).is_err());
+
         let (mut cluster, all) = (Cluster::new(1)?, Collections::new("imported")?);
         cluster.call(all.map.import(&export("map")?, true)?)?;
         cluster.call(all.cbor.import(&export("cbor")?, true)?)?;

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use hamok::codecs::Postcard;
 use hamok::embedding::{end_process, remove_owned_entries};
 use hamok::{Cbor, Collection, Condition, Leases, Map, Queue, Schedule, Transaction};
 use hamok_tokio::Node;
@@ -25,13 +26,13 @@ struct NewerForm {
 }
 
 pub(crate) struct Additions {
-    pub(crate) scores: Map<(u8, u8), u8>,
-    pub(crate) notes: Queue<String>,
-    pub(crate) leases: Leases<()>,
-    schedule: Schedule<u8>,
+    pub(crate) scores: Map<(u8, u8), u8, Postcard>,
+    pub(crate) notes: Queue<String, Postcard>,
+    pub(crate) leases: Leases<(), Postcard>,
+    schedule: Schedule<u8, Postcard>,
     older: Map<u8, OlderForm, Cbor>,
     newer: Map<u8, NewerForm, Cbor>,
-    dropped: Queue<u8>,
+    dropped: Queue<u8, Postcard>,
 }
 
 impl Additions {

@@ -7,6 +7,7 @@
 use std::time::Duration;
 use std::{io, process};
 
+use hamok::codecs::Postcard;
 use hamok::embedding::SessionId;
 use hamok::operating::{CollectionKind, clear_collection, set_state_limit};
 use hamok::{Cbor, Collection, Failure, Jobs, Lock, Map, NotExecuted, Queue, Transaction};
@@ -26,8 +27,8 @@ pub(crate) const LOCK: Lock<String, Cbor> = Lock::new("lock");
 pub(crate) const JOBS: Jobs<String, Cbor> = Jobs::new("jobs");
 
 /// The recorded session of a client, by its place and its token. Its first command has popped [`kept_value`].
-pub(crate) const SESSIONS: Map<(String, String), SessionId> = Map::new("sessions");
-pub(crate) const CLEARED: Queue<u8> = Queue::new("cleared");
+pub(crate) const SESSIONS: Map<(String, String), SessionId, Postcard> = Map::new("sessions");
+pub(crate) const CLEARED: Queue<u8, Postcard> = Queue::new("cleared");
 
 pub(crate) async fn run(command: &str, arguments: &[String]) -> Result {
     match (command, arguments) {

@@ -6,6 +6,7 @@
 use std::path::Path;
 use std::{fs, io, process};
 
+use hamok::codecs::Postcard;
 use hamok::results::{JobTicket, Pusher};
 use hamok::{Cbor, Map, Service};
 use hamok_tokio::{Client, Node};
@@ -17,7 +18,7 @@ use crate::format_4::{JOBS, TOKENS, client_port};
 pub(crate) const ECHO: Service<String, String, Cbor> = Service::new(JOBS);
 
 /// The tickets of a job with a result and of one that still waits, by the place and the token of their client.
-pub(crate) const TICKETS: Map<(String, String), [JobTicket; 2]> = Map::new("tickets");
+pub(crate) const TICKETS: Map<(String, String), [JobTicket; 2], Postcard> = Map::new("tickets");
 
 pub(crate) async fn run(command: &str, arguments: &[String]) -> Result {
     match (command, arguments) {
@@ -74,7 +75,7 @@ async fn record(folder: &Path) -> Result {
     fill(&node, port, PLACES[0]).await?;
     let filled = node.status().applied;
     while node.status().snapshot.index < filled {
-        node.retry(Map::<u8, u8>::new("filler").set(0, 0)).await?;
+        node.retry(Map::<u8, u8, Postcard>::new("filler").set(0, 0)).await?;
     }
     let snapshot = node.status().snapshot;
     fill(&node, port, PLACES[1]).await?;

@@ -7,17 +7,18 @@
 use std::time::Duration;
 use std::{io, process};
 
+use hamok::codecs::Postcard;
 use hamok::results::{JobReceipt, JobTicket};
 use hamok::{Jobs, Map, Service, Ticks};
 use hamok_tokio::{Client, Node};
 
 use crate::contents::{LONG, PLACES, Result};
 
-pub(crate) const UPPER_CASE: Service<String, String> =
+pub(crate) const UPPER_CASE: Service<String, String, Postcard> =
     Service::new(Jobs::new("upper case")).with_deadline(Duration::from_secs(180));
 
 /// The tickets of an answered, a failed, a forgotten, an expired and a waiting request, by their place.
-pub(crate) const TICKETS: Map<String, [JobTicket; 5]> = Map::new("tickets");
+pub(crate) const TICKETS: Map<String, [JobTicket; 5], Postcard> = Map::new("tickets");
 
 pub(crate) async fn run(command: &str, arguments: &[String]) -> Result {
     match (command, arguments) {
@@ -54,7 +55,7 @@ async fn record(folder: &str) -> Result {
     fill(&node, PLACES[0]).await?;
     let filled = node.status().applied;
     while node.status().snapshot.index < filled {
-        node.retry(Map::<u8, u8>::new("filler").set(0, 0)).await?;
+        node.retry(Map::<u8, u8, Postcard>::new("filler").set(0, 0)).await?;
     }
     let snapshot = node.status().snapshot;
     fill(&node, PLACES[1]).await?;
@@ -88,11 +89,11 @@ pub(crate) async fn fill(node: &Node, place: &str) -> Result {
     Ok(())
 }
 
-pub(crate) fn service_of(place: &str) -> Result<Service<String, String>> {
+pub(crate) fn service_of(place: &str) -> Result<Service<String, String, Postcard>> {
     Ok(Service::new(Jobs::named(place.to_owned())?))
 }
 
-pub(crate) async fn claim_one(node: &Node, jobs: &Jobs<String>) -> Result<JobReceipt> {
+pub(crate) async fn claim_one(node: &Node, jobs: &Jobs<String, Postcard>) -> Result<JobReceipt> {
     let claim = node.retry(jobs.claim(1, LONG)).await?;
     let job = node.read(|view| view.jobs(jobs).claimed(claim).next()).ok_or("no job")?;
     Ok(job.receipt)

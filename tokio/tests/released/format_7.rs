@@ -5,11 +5,12 @@
 use std::io;
 
 use hamok::Map;
+use hamok::codecs::Postcard;
 use hamok_tokio::{AppNode, Client};
 
 use crate::contents::Result;
 
-pub(crate) const TOTAL: Map<(), u64> = Map::new("total");
+pub(crate) const TOTAL: Map<(), u64, Postcard> = Map::new("total");
 
 pub(crate) async fn run(command: &str, arguments: &[String]) -> Result {
     let ("count", [port]) = (command, arguments) else {

@@ -6,6 +6,7 @@
 use std::io;
 
 use hamok::Map;
+use hamok::codecs::Postcard;
 use hamok_tokio::Client;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
@@ -13,7 +14,7 @@ use tokio::task::JoinHandle;
 use crate::contents::Result;
 
 /// The completed rounds of each client.
-pub(crate) const ROUNDS: Map<String, i64> = Map::new("rounds");
+pub(crate) const ROUNDS: Map<String, i64, Postcard> = Map::new("rounds");
 
 type TaskResult = std::result::Result<(), Box<dyn std::error::Error + Send + Sync>>;
 

@@ -4,6 +4,7 @@
 mod clients;
 mod contents;
 mod data;
+mod default_codec;
 #[expect(dead_code, reason = "only `server.rs` writes a backup")]
 mod format_3;
 #[cfg(feature = "clients")]

@@ -3,6 +3,7 @@
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
 
+use hamok::codecs::Postcard;
 use hamok::operating::{Role, Status, transfer_leadership};
 use hamok::{Config, Map};
 use hamok_tokio::Node;
@@ -10,7 +11,7 @@ use tempfile::TempDir;
 use tokio::sync::{Mutex, mpsc};
 
 use self::Version::{Current, Released};
-use crate::contents::{LONG, Result, execute, start};
+use crate::contents::{LONG, Result, execute, start, start_up_to};
 use crate::ports::reserve_address;
 use crate::releases::{FORMAT, released_program, with_release};
 use crate::{format_3, pause};
@@ -45,7 +46,12 @@ async fn commit_as_follower() -> Result {
     for address in &seeds[1..] {
         let _turn = STARTING.lock().await;
         let builder = Node::builder(address).seeds(&seeds).in_memory();
-        let node = builder.configure(|config| config.follower_commit = true).start().await?;
+        let node = builder
+            .configure(|config| {
+                (config.follower_commit, config.newest_version) = (true, FORMAT);
+            })
+            .start()
+            .await?;
         servers.push(Server::Current(node));
     }
 
@@ -194,7 +200,14 @@ async fn upgrade(
         async |at: usize, version| Server::start(version, &seeds[at], &folders[at], &seeds).await;
     let mut servers = Vec::new();
     for (at, version) in versions.into_iter().enumerate() {
-        servers.push(run(at, version).await?);
+        let server = if matches!(version, Current) {
+            // The previous release cannot join a group that begins with a later format version.
+            let _turn = STARTING.lock().await;
+            Server::Current(start_up_to(FORMAT, &seeds[at], &folders[at], &seeds).await?)
+        } else {
+            run(at, version).await?
+        };
+        servers.push(server);
     }
     let mut writes = 0;
     for &(at, version) in restarts {
@@ -242,7 +255,7 @@ pub(crate) async fn write_through_all(servers: &mut [Server], writes: &mut u64) 
         *writes += 1;
         assert_eq!(server.execute(&format!("text {writes}")).await?, writes.to_string());
         if let Server::Current(node) = server {
-            node.retry(Map::<u8, i64>::new("requests").add_in_window(1, 1, LONG)).await?;
+            node.retry(Map::<u8, i64, Postcard>::new("requests").add_in_window(1, 1, LONG)).await?;
         }
     }
     Ok(())

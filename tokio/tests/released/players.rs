@@ -10,6 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 use std::{fs, io, process};
 
+use hamok::codecs::Postcard;
 use hamok::{Collection, Map, Queue};
 use hamok_tokio::lobbies::LobbyPhase;
 use hamok_tokio::{Builder, Node};
@@ -18,7 +19,7 @@ use crate::contents::{Collections, PLACES, Result, execute, fill};
 use crate::format_3;
 
 /// The moves after which the matches differ.
-pub(crate) const MOVES: Queue<String> = Queue::new("moves");
+pub(crate) const MOVES: Queue<String, Postcard> = Queue::new("moves");
 
 pub(crate) async fn play(builder: Builder) -> Result {
     let node = builder.in_memory().start().await?;
@@ -109,7 +110,7 @@ async fn start_match(folder: &Path, count: usize) -> Result<Vec<Node>> {
     fill(owner, &Collections::new(PLACES[0])?).await?;
     format_3::fill(&host, PLACES[0]).await?;
     let filled = host.status().applied;
-    let filler = Map::<u8, u8>::new("filler");
+    let filler = Map::<u8, u8, Postcard>::new("filler");
     while players.iter().any(|player| player.status().snapshot.index < filled) {
         host.retry(filler.set(0, 0)).await?;
     }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use hamok::codecs::Postcard;
 use hamok::operating::set_state_limit;
 use hamok::results::RequestState::{Answered, Expired, Failed, Pending, Unknown};
 use hamok::{Collection, Config, Failure, Jobs, Refusal, Ticks};
@@ -118,7 +119,7 @@ async fn upgrade() -> Result {
 
 /// The only attempt of a payment fails, after a result in another queue was refused. The payment must not run again.
 async fn refuse_result_beside_payment(node: &Node, servers: &mut [Server]) -> Result {
-    let payments = Jobs::<String>::new("payments").with_max_attempts(1);
+    let payments = Jobs::<String, Postcard>::new("payments").with_max_attempts(1);
     node.retry(payments.push("payment")).await?;
     let payment = claim_one(node, &payments).await?;
 

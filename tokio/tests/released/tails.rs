@@ -11,6 +11,7 @@
 use std::fs;
 
 use hamok::Queue;
+use hamok::codecs::Postcard;
 use hamok::embedding::Stored;
 use hamok_tokio::Node;
 use tempfile::TempDir;
@@ -21,7 +22,7 @@ use crate::in_time;
 use crate::mixed_group::{Server, common_state};
 use crate::ports::reserve_address;
 
-const STEPS: Queue<String> = Queue::new("steps");
+const STEPS: Queue<String, Postcard> = Queue::new("steps");
 
 #[test]
 fn the_folders_have_different_snapshots_and_conflicting_entries() -> Result {

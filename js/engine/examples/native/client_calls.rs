@@ -226,6 +226,7 @@ fn holdings(view: &NodeView, choice: u8) -> Vec<Made> {
         let receipt = || list![claim.index(), job.parse::<u64>().expect("it is a number")];
         all.push(method(JOBS.complete(it), false, jobs(list!["Complete", receipt()])));
         all.push(method(JOBS.extend(it, time), false, jobs(list!["Extend", receipt(), time])));
+        all.push(method(JOBS.decline(it, "new"), false, jobs(list!["Decline", receipt(), "new"])));
         let retry = jobs(list!["Retry", receipt(), 1_u32, "bad"]);
         all.push(method(JOBS.retry(it, Ticks::new(1), "bad"), false, retry));
     }

@@ -35,7 +35,7 @@ pub(crate) fn run(seed: u64) {
     let recorder =
         Recorder { calls: calls.clone(), writes, ticks, recording: Rc::clone(&recording) };
     let profile = [Profile::Swarm, Profile::Storm, Profile::Radioactive][seed as usize % 3];
-    // The run ends among its faults. Later phases make calls with the default codec, which TypeScript lacks.
+    // The run ends among its faults. Later phases make calls with `Postcard`, which TypeScript lacks.
     let mut settings = Settings::new();
     (settings.steps, settings.time) = (Some(STEPS), SimTime::from_secs(3600));
     settings.profile = profile;

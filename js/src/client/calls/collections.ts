@@ -120,6 +120,8 @@ export function jobsRequest(
     }
     case 'complete':
       return command(name, ['Jobs', ['Complete', receiptOf(args.text())]], asFlag);
+    case 'decline':
+      return command(name, ['Jobs', ['Decline', receiptOf(args.text()), args.text()]], asFlag);
     case 'remove':
       return command(name, ['Jobs', ['Remove', jobOf(args.text())]], asFlag);
     case 'retryFailed':

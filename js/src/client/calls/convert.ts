@@ -2,7 +2,6 @@
 
 import { nothing } from '../../collections/collection.js';
 import { notForClients } from '../errors.js';
-import { MAP_SHAPE, QUEUE_SHAPE } from '../protocol/shapes.js';
 import { asFlag } from '../protocol/wire.js';
 import type { CollectionCall } from './call.js';
 import {
@@ -14,6 +13,7 @@ import {
 } from './collections.js';
 import { mapRequest } from './maps.js';
 import { rangeRequest } from './ranges.js';
+import { ownShapes } from './shapes.js';
 import { type Convert, scheduleRequest, transactionRequest } from './transactions.js';
 import { type ToTicks, type TypedRequest, command, kindOf, query } from './typed.js';
 
@@ -23,8 +23,8 @@ export const SYNC: TypedRequest = query(['Nothing'], nothing);
 /** Throws if only a member can make the call, or if an id in it is invalid. */
 export function requestOf(call: CollectionCall, toTicks: ToTicks): TypedRequest {
   const request = convertByKind(call, toTicks);
-  const shape = shapeOf(call);
-  return shape === undefined ? request : { ...request, shapes: [{ name: call.name, shape }] };
+  const own = ownShapes(call);
+  return own.length === 0 ? request : { ...request, shapes: [...(request.shapes ?? []), ...own] };
 }
 
 function convertByKind(call: CollectionCall, toTicks: ToTicks): TypedRequest {
@@ -59,23 +59,3 @@ function convertByKind(call: CollectionCall, toTicks: ToTicks): TypedRequest {
       throw notForClients();
   }
 }
-
-/** Returns the shape that a call expects of its own collection. */
-function shapeOf({ kind, method }: CollectionCall): string | undefined {
-  if (METHODS_FOR_ANY_TYPES.includes(method)) return undefined;
-
-  switch (kind) {
-    case 'map':
-    case 'counters':
-    case 'range':
-      return MAP_SHAPE;
-    case 'queue':
-      return QUEUE_SHAPE;
-    case 'jobs':
-      return ['push', 'ask', 'request'].includes(method) ? QUEUE_SHAPE : undefined;
-    default:
-      return undefined;
-  }
-}
-
-const METHODS_FOR_ANY_TYPES = ['clear', 'readSize', 'drop'];

@@ -7,6 +7,7 @@ import type { NamedShape } from '../machine/request.js';
 import { type Wire, type WireVariant, asFlag } from '../protocol/wire.js';
 import * as answers from './answers.js';
 import { type Arguments, type CollectionCall, collectionCall } from './call.js';
+import { ownShapes } from './shapes.js';
 import type { ToTicks, TypedRequest } from './typed.js';
 import { WITH_CLIENT, command, keyBytes, kindOf, receiptOf, withLease } from './typed.js';
 
@@ -15,6 +16,7 @@ export type Convert = (call: CollectionCall) => TypedRequest;
 
 interface Transaction {
   readonly conditions: Wire[];
+  readonly shapesOfConditions: NamedShape[];
   readonly commands: TypedRequest[];
 }
 
@@ -76,6 +78,7 @@ function takeTransaction(args: Arguments, convert: Convert): Transaction {
   const calls = args.list().map(collectionCall);
   return {
     conditions: conditions.map((call) => [call.name, kindOf(call.kind), conditionOf(call)]),
+    shapesOfConditions: conditions.flatMap(ownShapes),
     commands: calls.map(convert),
   };
 }
@@ -111,8 +114,9 @@ function encode({ conditions, commands }: Transaction): Wire {
 /** Returns each shape once. */
 function shapesOf(transaction: Transaction): NamedShape[] {
   const distinct = new Map<string, NamedShape>();
-  for (const { shapes = [] } of transaction.commands) {
-    for (const named of shapes) distinct.set(`${named.name},${named.shape}`, named);
+  const ofCommands = transaction.commands.flatMap(({ shapes = [] }) => shapes);
+  for (const named of [...transaction.shapesOfConditions, ...ofCommands]) {
+    distinct.set(`${named.name},${named.shape}`, named);
   }
   return [...distinct.values()];
 }

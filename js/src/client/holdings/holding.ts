@@ -6,6 +6,7 @@ import type { HamokError } from '../../error.js';
 import type { Connection } from '../connection.js';
 import type { OwnRequest } from '../machine/mirror.js';
 import type { Index, WireVariant } from '../protocol/wire.js';
+import { ownShapes } from '../calls/shapes.js';
 import { command } from '../calls/typed.js';
 
 /** A fence, as the classes of collections take it. */
@@ -87,7 +88,11 @@ export class Holding {
   /** Executes a variant of `LockCommand` or `JobsCommand`. Returns the field of its answer, if it has one. */
   call(variant: WireVariant, { needsLease = false } = {}): Promise<Value> {
     const request = command(this.name, [this.kind, variant], (field) => field as Value);
-    return this.connection.call({ ...request, needsLease, waitsForRate: true });
+    const shapes =
+      variant[0] === 'Acquire'
+        ? ownShapes({ kind: 'lock', name: this.name, method: 'acquire' })
+        : [];
+    return this.connection.call({ ...request, shapes, needsLease, waitsForRate: true });
   }
 
   /** Repeats the last command, by default a release, until the request is removed. Each is idempotent. */

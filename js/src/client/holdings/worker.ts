@@ -1,6 +1,6 @@
 // Claims one job, and extends its attempt while the application executes it.
 
-import type { HamokError } from '../../error.js';
+import { type HamokError, shortReason } from '../../error.js';
 import type { HeldJob } from '../protocol/held.js';
 import { type Index, type Wire, type WireVariant, deferred } from '../protocol/wire.js';
 import type { FenceValue, Holding } from './holding.js';
@@ -136,9 +136,7 @@ class Attempt {
 
   #retry(reason: string): WireVariant {
     const delay = Math.min(FIRST_DELAY * 2 ** (this.#job.attempts - 1), LONGEST_DELAY);
-    // Counting characters keeps the pairs of surrogates together.
-    const shortReason = [...reason].slice(0, MAX_REASON_CHARACTERS).join('');
-    return ['Retry', this.#receipt(), this.#holding.connection.toTicks(delay), shortReason];
+    return ['Retry', this.#receipt(), this.#holding.connection.toTicks(delay), shortReason(reason)];
   }
 
   #receipt(): Wire {
@@ -159,5 +157,3 @@ const EXTENSION_INTERVAL = 7500;
 /** The delay before a failed job runs again. It doubles up to the longest one. */
 const FIRST_DELAY = 1000;
 const LONGEST_DELAY = 60_000;
-
-const MAX_REASON_CHARACTERS = 1000;

@@ -50,6 +50,8 @@ export class Calls {
   #session: Session | undefined;
   /** Whether the group has dropped the session. */
   #isSessionLost = false;
+  /** The format version of the group, as of the last update. */
+  #version = 0;
   /** The call that waits for the session or the lease that is being opened. */
   #openingFor: Pending | undefined;
   /** The end of the pause after a failed attempt. */
@@ -107,6 +109,7 @@ export class Calls {
 
   /** Sends everything that may be sent. */
   send(now: number, terms: Terms, moment: Moment): void {
+    this.#version = moment.version;
     assert(this.#held.size <= this.#numbered.size, 'held commands are numbered');
     const isPaused = now < this.#pausedUntil;
 
@@ -344,7 +347,7 @@ export class Calls {
     call.sequence = sequence;
     call.isSent = true;
     const command = { session: this.#session.id, sequence, answeredBelow };
-    this.#outbox.send(call.message({ command }));
+    this.#outbox.send(call.message(this.#version, { command }));
   }
 
   /** Sends the other calls that no pending command precedes. */
@@ -377,7 +380,9 @@ export class Calls {
 
     // A call without a deadline gets the default timeout of the group.
     const timeout = Math.floor(Math.max(this.timeOf(call.deadline) - now, 0) / terms.tickInMs);
-    this.#outbox.send(call.message(Number.isSafeInteger(timeout) ? { timeout } : {}));
+    this.#outbox.send(
+      call.message(this.#version, Number.isSafeInteger(timeout) ? { timeout } : {}),
+    );
   }
 
   /** Opens the session or the lease that a call needs, unless an opening is pending. */

@@ -45,7 +45,7 @@ export type ClientEvent =
   /** `update` is the number of the update with the change. */
   | { type: 'Changed'; name: string; update: number; change: ChangeEvent }
   | { type: 'Emitted'; name: string; eventName: string; payload: Uint8Array }
-  /** Replaces a change of a collection whose codec is not `Cbor`. */
+  /** Replaces a change or an event whose codec is not CBOR. */
   | { type: 'OtherShape'; name: string }
   /** Contents replace the changes that the client has not got. */
   | { type: 'Missed'; name: string }

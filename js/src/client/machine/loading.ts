@@ -4,10 +4,11 @@ import { compareBytes } from '../../bytes.js';
 import { type Change, type Item, notice } from '../protocol/changes.js';
 import type { Follow } from '../protocol/follow.js';
 import type { Key } from '../protocol/keys.js';
+import type { Foreign } from '../protocol/shapes.js';
 
 export interface Loading {
   readonly follow: Follow;
-  readonly isForeign: boolean;
+  readonly foreign: Foreign;
   /** Each new item, as the change that adds it. */
   readonly additions: Change[];
 }

@@ -39,7 +39,7 @@ export class Machine {
   readonly mirror = new Mirror(this.outbox);
   readonly certainty = new Certainty();
   /** That of the last update. */
-  moment: Moment = { index: 0, time: 0, lease: undefined };
+  moment: Moment = { index: 0, time: 0, lease: undefined, version: 0 };
   /** How often the user has changed. A call that waits outside of this machine must compare it. */
   userChanges = 0;
   readonly #link: Link;

@@ -3,8 +3,9 @@
 import { type Change, eventOf } from '../protocol/changes.js';
 import { type Follow, idOf, isWhole } from '../protocol/follow.js';
 import type { Held, HeldJob } from '../protocol/held.js';
-import { ALL_KEYS, keyOf, nameOf } from '../protocol/keys.js';
+import { ALL_KEYS, type Key, keyOf, nameOf } from '../protocol/keys.js';
 import type { DataMessage, Emission, PingId } from '../protocol/messages.js';
+import type { Foreign } from '../protocol/shapes.js';
 import type { Span } from '../protocol/spans.js';
 import type { Index, Ticks } from '../protocol/wire.js';
 import type { Certainty } from './lease.js';
@@ -91,13 +92,13 @@ export class Mirror {
 
     switch (message.type) {
       case 'Contents':
-        this.#loading = { follow: message.follow, isForeign: message.isForeign, additions: [] };
+        this.#loading = { follow: message.follow, foreign: message.foreign, additions: [] };
         break;
       case 'Item':
         this.#loading?.additions.push(message.change);
         break;
       case 'Change':
-        this.#change(message.name, message.change, message.isForeign);
+        this.#change(message.name, message.change, message.foreign);
         break;
       case 'Unfollowed':
         this.#unfollow(message.follow);
@@ -173,25 +174,24 @@ export class Mirror {
   /** Applies only the differences, so that other follows of the same keys see no change. */
   #endContents(): void {
     if (!this.#loading) return;
-    const { follow, isForeign, additions } = this.#loading;
+    const { follow, foreign, additions } = this.#loading;
     this.#loading = undefined;
 
     const onChanged = (keys: Span): void => this.onChanged?.(follow.name, keys);
     const table = this.tables.get(follow.name) ?? new Table(() => this.#newVersion(), onChanged);
     this.tables.set(follow.name, table);
-    table.isForeign = isForeign;
+    table.foreign = foreign;
 
     if (table.follows.has(idOf(follow))) this.#outbox.event({ type: 'Missed', name: follow.name });
     const former = table.follow(follow);
-    for (const change of differences(former, additions))
-      this.#change(follow.name, change, isForeign);
+    for (const change of differences(former, additions)) this.#change(follow.name, change, foreign);
     if (isWhole(follow)) table.reorder(additions);
   }
 
-  #change(name: string, change: Change, isForeign: boolean): void {
+  #change(name: string, change: Change, foreign: Foreign): void {
     const table = this.tables.get(name);
     if (table) {
-      table.isForeign = isForeign;
+      table.foreign = foreign;
       table.change(change);
     }
     this.#emit(name, change);
@@ -217,19 +217,22 @@ export class Mirror {
     this.#outbox.event({ type: 'Unfollowed', follow });
   }
 
-  #deliver({ emitter, event, payload }: Emission): void {
+  #deliver({ emitter, event, payload, isForeign }: Emission): void {
     // The gateway compares only the beginning of the name.
     const follows = this.tables.get(emitter)?.follows;
-    if ([ALL_KEYS, keyOf(event)].some((prefix) => follows?.has(idOf({ name: emitter, prefix })))) {
-      this.#outbox.event({ type: 'Emitted', name: emitter, eventName: nameOf(event), payload });
-    }
+    const isFollowed = (prefix: Key) => follows?.has(idOf({ name: emitter, prefix }));
+    if (![ALL_KEYS, keyOf(event)].some(isFollowed)) return;
+
+    if (isForeign) this.#outbox.event({ type: 'OtherShape', name: emitter });
+    else this.#outbox.event({ type: 'Emitted', name: emitter, eventName: nameOf(event), payload });
   }
 
   #emit(name: string, change: Change): void {
     const event = eventOf(change);
     if (!event) return;
 
-    if (this.tables.get(name)?.isForeign) this.#outbox.event({ type: 'OtherShape', name });
+    const item = 'item' in change ? change.item : undefined;
+    if (this.tables.get(name)?.isForeign(item)) this.#outbox.event({ type: 'OtherShape', name });
     else this.#outbox.event({ type: 'Changed', name, update: this.updates + 1, change: event });
   }
 

@@ -105,10 +105,14 @@ export class Pending {
   }
 
   /** Returns the message for one copy. Without a timeout, the gateway uses that of the group. */
-  message({ command, timeout }: { command?: CommandId; timeout?: Ticks }): WireVariant {
+  message(
+    version: number,
+    { command, timeout }: { command?: CommandId; timeout?: Ticks },
+  ): WireVariant {
     const { method, shapes = [] } = this.request;
     const session = command ? [command.session, command.sequence, command.answeredBelow] : null;
-    const namedShapes = shapes.map(({ name, shape }) => [name, shape]);
+    const known = shapes.filter(({ fromVersion }) => fromVersion <= version);
+    const namedShapes = known.map(({ name, shape }) => [name, shape]);
     return ['Call', [this.id, session, timeout ?? null, namedShapes, method]];
   }
 }

@@ -25,6 +25,8 @@ export type Timeout = number | 'Default';
 export interface NamedShape {
   readonly name: string;
   readonly shape: string;
+  /** The first format version in which this kind of collection has a shape. */
+  readonly fromVersion: number;
 }
 
 /** How a call is ordered and repeated. */

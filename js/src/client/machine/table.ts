@@ -4,6 +4,7 @@ import type { Change, Item } from '../protocol/changes.js';
 import type { Detail } from '../protocol/details.js';
 import { type Follow, idOf, isWhole, keysOf } from '../protocol/follow.js';
 import { ALL_KEYS, type Key, countBelow } from '../protocol/keys.js';
+import type { Foreign } from '../protocol/shapes.js';
 import { type Span, WHOLE, spanOfKey } from '../protocol/spans.js';
 import { Details } from './details.js';
 import { SortedItems } from './sorted.js';
@@ -25,8 +26,7 @@ export class Table {
   readonly follows = new Map<string, Followed>();
   /** In the order of their insertion. The key of a queued value is its position, in decimal. */
   readonly items = new Map<Key, Item>();
-  /** Whether the collection has another codec than `Cbor`. */
-  isForeign = false;
+  foreign: Foreign = { isForeign: false, foreignFields: new Set() };
   /** Is set while the gateway keeps them current. */
   details: Details | undefined;
   /** Those of the last connection. The first update of the next one may continue them. */
@@ -66,6 +66,12 @@ export class Table {
       next = best.end;
     }
     return version;
+  }
+
+  /** Returns whether an item has another codec than CBOR. Without an item, it is about the whole collection. */
+  isForeign(item?: Item): boolean {
+    const { isForeign, foreignFields } = this.foreign;
+    return isForeign || (typeof item?.label === 'string' && foreignFields.has(item.label));
   }
 
   sorted(): SortedItems {

@@ -9,7 +9,7 @@ import { type Follow, asFollow } from './follow.js';
 import { type Held, asHeldList } from './held.js';
 import { type Key, asKey } from './keys.js';
 import { type Explanation, type Outcome, asOutcome } from './outcome.js';
-import { isForeignShape } from './shapes.js';
+import { type Foreign, asForeign, isForeignShape } from './shapes.js';
 import { type Index, type Ticks, type Variant, malformed } from './wire.js';
 import {
   asAdded,
@@ -47,10 +47,10 @@ export type UpdateMessage =
   | { type: 'Reply'; id: CallId; outcome: Outcome }
   | { type: 'Pong'; pong: Pong };
 
-/** What a mirror applies. `isForeign` marks a collection whose codec is not `Cbor`. */
+/** What a mirror applies. */
 export type DataMessage =
-  | { type: 'Change'; name: string; change: Change; isForeign: boolean }
-  | { type: 'Contents'; follow: Follow; isForeign: boolean }
+  | { type: 'Change'; name: string; change: Change; foreign: Foreign }
+  | { type: 'Contents'; follow: Follow; foreign: Foreign }
   | { type: 'Item'; change: Change }
   | { type: 'Unfollowed'; follow: Follow }
   | { type: 'Emitted'; emission: Emission }
@@ -82,6 +82,8 @@ export interface Moment {
   readonly time: Ticks;
   /** The lease of this client, while it is open. */
   readonly lease: Index | undefined;
+  /** The format version of the group. */
+  readonly version: number;
 }
 
 export interface Pong {
@@ -99,6 +101,8 @@ export interface Emission {
   readonly emitter: string;
   readonly event: Uint8Array;
   readonly payload: Uint8Array;
+  /** Whether the payload has another codec than CBOR. */
+  readonly isForeign: boolean;
 }
 
 /** Throws at the first malformed message. The reader limits the depth, and reserves no memory for a length. */
@@ -118,7 +122,7 @@ function asMessage(message: unknown): ToClient {
     case 'Change':
       return asChangeMessage(first);
     case 'Contents':
-      return { type, follow: asFollow(first), isForeign: isForeignShape(second) };
+      return { type, follow: asFollow(first), foreign: asForeign(second, third) };
     case 'Item':
       return { type, change: asChange(second) };
     case 'Unfollowed':
@@ -176,18 +180,23 @@ function asTerms(terms: unknown): Terms {
 }
 
 function asChangeMessage(change: unknown): DataMessage {
-  const [, name, kind, shape] = asList(change);
+  const [, name, kind, shape, parts] = asList(change);
   return {
     type: 'Change',
     name: asText(name),
     change: asChange(kind),
-    isForeign: isForeignShape(shape),
+    foreign: asForeign(shape, parts),
   };
 }
 
 function asEmission(emission: unknown): Emission {
-  const [emitter, event, payload] = asList(emission);
-  return { emitter: asText(emitter), event: asBytes(event), payload: asBytes(payload) };
+  const [emitter, event, payload, , shape] = asList(emission);
+  return {
+    emitter: asText(emitter),
+    event: asBytes(event),
+    payload: asBytes(payload),
+    isForeign: typeof shape === 'string' && isForeignShape(shape),
+  };
 }
 
 function asExplanation(fields: readonly unknown[]): Explanation {
@@ -201,11 +210,12 @@ function asRenewal(renewal: unknown): Renewal {
 }
 
 function asMoment(moment: unknown): Moment {
-  const [index, time, lease] = asList(moment);
+  const [index, time, lease, , version] = asList(moment);
   return {
     index: asInteger(index),
     time: asInteger(time),
     lease: asOptional(lease, asInteger),
+    version: asInteger(version),
   };
 }
 

@@ -1,5 +1,6 @@
 //! What a lobby stores about itself. It is replicated, so it survives other leaders, restarts and recoveries.
 
+use hamok::codecs::Postcard;
 use hamok::operating::GroupId;
 use hamok::{Call, Map, Node, NodeId, Ticks};
 
@@ -28,7 +29,7 @@ pub(super) type Write = Call<Option<u64>>;
 
 // All versions read these names. They ignore keys that they do not know.
 pub(super) const RULES_NAME: &str = "hamok.lobby";
-const RULES: Map<String, u64> = Map::new(RULES_NAME);
+const RULES: Map<String, u64, Postcard> = Map::new(RULES_NAME);
 const MAX_PLAYERS: &str = "max_players";
 const CLOSED: &str = "closed";
 const ENDED: &str = "ended";

@@ -224,6 +224,7 @@ impl Replied<'_> {
             | Refusal::ScheduleFull
             | Refusal::ResultsFull { .. }
             | Refusal::OtherShape
+            | Refusal::OtherKeys
             | Refusal::ProcessEnded
             | Refusal::LeaseEnded
             | Refusal::TooManyLeases

@@ -218,4 +218,4 @@ fn position(index: Index) -> usize {
 
 /// The code of the command, and of the operation, that opens a session.
 const OPEN_SESSION: u8 = 0;
-const EXECUTE: [u8; 2] = [1, 4];
+const EXECUTE: [u8; 3] = [1, 4, 9];

@@ -170,7 +170,7 @@ fn only_the_step_to_version_8_may_ignore_a_silent_member() {
     };
 
     assert!(objects(|config| config.newest_version += 1));
-    assert!(!objects(|config| config.founding_version = 1));
+    assert!(!objects(|config| (config.founding_version, config.newest_version) = (1, 8)));
 }
 
 /// The simulator of whole servers gives a late leader a low priority, to excuse its handover.

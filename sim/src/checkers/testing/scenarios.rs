@@ -1,5 +1,6 @@
 //! What happens in the recorded groups.
 
+use hamok::codecs::Postcard;
 use hamok::operating::{MemberChange, change_members, join, leave, transfer_leadership};
 use hamok::stores::{RemoteAnswer, RemoteOutcome, RemoteResult, StoreError};
 use hamok::{Config, Map, NodeId, RemoteMap, Ticks};
@@ -139,7 +140,7 @@ impl Recording {
     pub(crate) fn of_full_remote_queue(most_bytes: u64) -> Self {
         let mut group = Group::founded(1, |config| config.remote_queue.bytes = most_bytes);
         for key in 0..3 {
-            let call = RemoteMap::<u8, String>::new("far").set(key, "x".repeat(100));
+            let call = RemoteMap::<u8, String, Postcard>::new("far").set(key, "x".repeat(100));
             group.request(group.leader(), call);
         }
         group.recording

@@ -1,5 +1,6 @@
 //! The requests that the emitter tasks send.
 
+use hamok::Cbor;
 use hamok::embedding::{Request, Ticket};
 use hamok::results::Delivered;
 use hamok::{Call, Emitter};
@@ -8,7 +9,7 @@ use crate::setup::Rng;
 use crate::setup::parts_of;
 
 /// The emitter that all tasks use.
-pub(crate) const EVENTS: Emitter<String, String> = Emitter::new("events");
+pub(crate) const EVENTS: Emitter<String, String, Cbor> = Emitter::new("events");
 /// The names of the events.
 pub(crate) const NAMES: [&str; 3] = ["open", "tick", "close"];
 

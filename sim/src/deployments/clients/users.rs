@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use hamok::clients::{GatewayInput, Rights};
+use hamok::codecs::Postcard;
 use hamok::operating::Index;
 use hamok::results::JobState;
 use hamok::{Collection, Map, Node, Queue};
@@ -280,7 +281,7 @@ fn permit_recorded_calls(mut rights: Rights) -> Rights {
 
 fn is_known_collection(node: &Node, name: &str) -> bool {
     // The server of a player that leaves a lobby announces that in this map.
-    const LOBBY: Map<String, u64> = Map::new("hamok.lobby");
+    const LOBBY: Map<String, u64, Postcard> = Map::new("hamok.lobby");
     if name == LOBBY.name() {
         let is_announcement = |(key, player): (String, u64)| key == format!("leaving/{player}");
         return node.map(&LOBBY).iter().all(|entry| entry.is_ok_and(is_announcement));

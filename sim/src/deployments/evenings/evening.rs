@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::rc::Rc;
 use std::time::Duration;
 
+use hamok::codecs::Postcard;
 use hamok::embedding::{Identity, Peer};
 use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::{GroupId, Index, Role, Status, Term};
@@ -23,7 +24,7 @@ use crate::setup::servers::ServerSetup;
 pub(super) const ONLINE: Map<u64, ()> = Map::new("online").owned();
 pub(super) const CHAIRS: Lock<u64> = Lock::new("chairs").with_permits(32);
 /// The reserved map of a lobby. Its status does not show all rules.
-const STORED_RULES: Map<String, u64> = Map::new("hamok.lobby");
+const STORED_RULES: Map<String, u64, Postcard> = Map::new("hamok.lobby");
 
 pub(super) struct Evening<'a> {
     pub(super) world: &'a mut World,

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join;
 use hamok::clients::{AtMost, Rights};
-use hamok::codecs::{Codec, Postcard};
+use hamok::codecs::{Codec, DefaultCodec};
 use hamok::{Jobs, Lock, Map, Queue, Service, Transaction};
 use hamok_app::{AppNode, Job};
 
@@ -99,7 +99,7 @@ pub(super) async fn clean_up(node: AppNode) {
 
 async fn remove_jobs<T>(node: &AppNode, jobs: &Jobs<T>, is_meant: fn(T) -> bool)
 where
-    Postcard: Codec<T>,
+    DefaultCodec: Codec<T>,
 {
     for job in node.read(|view| Vec::from_iter(view.jobs(jobs).iter())) {
         if job.value.is_ok_and(is_meant) {

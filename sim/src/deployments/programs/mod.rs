@@ -12,6 +12,7 @@
 //! | `run.rs`, `ending.rs` | the phases of a run, and its final check |
 //! | `measurement.rs`, `series.rs` | the application of the option `--real-servers`, and its faults |
 //! | `contests/` | the applications with which `swarm` tests `update` |
+//! | `rollbacks/` | the application with which `swarm` tests changed types |
 
 mod absence;
 mod application;
@@ -32,6 +33,8 @@ mod measurement;
 mod process;
 mod race;
 mod release;
+#[cfg(feature = "command")]
+mod rollbacks;
 mod rollout;
 mod rounds;
 mod run;
@@ -49,4 +52,6 @@ pub use self::machine::Machine;
 #[cfg(feature = "command")]
 pub use self::measurement::measure;
 pub use self::process::{Process, Task};
+#[cfg(feature = "command")]
+pub(super) use self::rollbacks::{WRITTEN, run_rollback};
 pub use self::script::Script;

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join, join_all, join4, select};
+use hamok::Cbor;
 use hamok::events::MapEvent;
 use hamok::internal::SortedMap;
 use hamok::{Failure, FenceCheck, Jobs, Lock, Map, NotExecuted, Unknown};
@@ -16,7 +17,7 @@ use crate::setup::{Fault, Plan, Rng, SimTime};
 use crate::workload::processes::{Program, SimulatedNode};
 
 pub(super) const JOBS: Jobs<usize> = Jobs::new("application jobs").with_max_attempts(u32::MAX);
-pub(super) const LOCK: Lock<()> = Lock::new("application lock");
+pub(super) const LOCK: Lock<(), Cbor> = Lock::new("application lock");
 const COUNTS: Map<u64, i64> = Map::new("application counts");
 const ONLINE: Map<u64, ()> = Map::new("application servers").owned();
 

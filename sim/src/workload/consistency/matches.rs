@@ -22,7 +22,7 @@ pub(super) const RULE: Rule = Rule {
 const OLD_MATCHES: Map<u64, OldRules, Cbor> = Map::new("matches");
 const MATCHES: Map<u64, Rules, Cbor> = Map::new("matches");
 const SEATS: Map<(u64, u64), ()> = Map::new("match seats");
-const ENDS: Schedule<u64> = Schedule::new("match ends");
+const ENDS: Schedule<u64, Cbor> = Schedule::new("match ends");
 
 #[derive(Default, Serialize, Deserialize)]
 struct OldRules {

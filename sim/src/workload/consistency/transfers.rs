@@ -3,6 +3,8 @@
 //! No node may ever see a part of a transfer: the sum of all accounts never changes, and none is
 //! negative.
 
+use hamok::Cbor;
+use hamok::codecs::Postcard;
 use hamok::results::{ConditionFailed, Results};
 use hamok::{Call, Map, Node, Queue, Schedule, Ticks, Transaction};
 
@@ -12,8 +14,8 @@ use crate::setup::Rng;
 
 pub(super) const RULE: Rule =
     Rule { invariant: ATOMIC, label: "transfer", prefix: "accounts", draw, inconsistency };
-const ACCOUNTS: Map<u64, i64> = Map::new("accounts");
-const ORDERS: Schedule<u64> = Schedule::new("standing orders");
+const ACCOUNTS: Map<u64, i64, Postcard> = Map::new("accounts");
+const ORDERS: Schedule<u64, Cbor> = Schedule::new("standing orders");
 /// There is a map with this name, so the group refuses these calls.
 const MISTAKE: Queue<i64> = Queue::new("accounts");
 

@@ -2,6 +2,7 @@
 //!
 //! The first command determines the type. The map of no node may ever contain values of both.
 
+use hamok::codecs::Postcard;
 use hamok::{Map, Node};
 
 use super::rule::{Drawn, Rule, unchecked};
@@ -11,8 +12,8 @@ use crate::world::Raw;
 
 pub(super) const RULE: Rule =
     Rule { invariant: ONE_TYPE, label: "versions.set", prefix: "versions", draw, inconsistency };
-const NUMBERS: Map<u64, u64> = Map::new("versions");
-const TEXTS: Map<u64, String> = Map::new("versions");
+const NUMBERS: Map<u64, u64, Postcard> = Map::new("versions");
+const TEXTS: Map<u64, String, Postcard> = Map::new("versions");
 const STORED: Map<Vec<u8>, Vec<u8>, Raw> = Map::new("versions");
 
 /// The calls of one version are always refused.

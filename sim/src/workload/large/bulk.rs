@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use hamok::codecs::{Codec, Postcard};
+use hamok::codecs::{Codec, DefaultCodec};
 use hamok::internal::SortedMap;
 use hamok::{Ascending, Collection, Lease, Leases, Node, Queue, Ticks};
 
@@ -170,7 +170,7 @@ fn assert_size(node: &Node, name: &str, sizes: impl ExactSizeIterator<Item = u64
 
 fn encoded_len<T>(value: &T) -> u64
 where
-    Postcard: Codec<T>,
+    DefaultCodec: Codec<T>,
 {
-    Postcard::encode(value).expect("it can be encoded").len() as u64
+    DefaultCodec::encode(value).expect("it can be encoded").len() as u64
 }

@@ -2,6 +2,7 @@
 
 use std::convert::identity;
 
+use hamok::Cbor;
 use hamok::embedding::{Identity, end_process, remove_owned_entries};
 use hamok::events::{LeaseEvent, LockEvent};
 use hamok::results::LockRequest;
@@ -18,7 +19,7 @@ impl Draw<'_> {
         let (process, owner) = (self.process, Owner::Process(self.process));
         let current = self.state.permits().filter(|_| self.below(10) > 0);
         let permits = current.unwrap_or_else(|| u32::from(self.below(3)) + 1);
-        let lock = Lock::<()>::new(LOCK);
+        let lock = Lock::<(), Cbor>::new(LOCK);
         let lock = counted!(self.uses, lock.with_permits(permits));
         let lock = counted!(self.uses, lock.with_timeout(self.timeout()));
         let own = self.state.lock.owned(owner);
@@ -48,7 +49,7 @@ impl Draw<'_> {
     }
 
     pub(super) fn lease(&mut self) -> Option<Operation> {
-        let (leases, time) = (Leases::<u64>::new(LEASES), self.ticks());
+        let (leases, time) = (Leases::<u64, Cbor>::new(LEASES), self.ticks());
         let leases = counted!(self.uses, leases.with_timeout(self.timeout()));
         Some(match self.below(12) {
             0..4 if self.state.leases.0.len() < 3 => {
@@ -85,14 +86,14 @@ impl Draw<'_> {
     }
 
     pub(super) fn renewal(&mut self, lease: Lease) -> Operation {
-        let leases = Leases::<u64>::new(LEASES);
+        let leases = Leases::<u64, Cbor>::new(LEASES);
         let leases = counted!(self.uses, leases.with_timeout(self.timeout()));
         self.renews = Some(lease);
         pair(counted!(self.uses, leases.renew(lease)), move |s| s.is_open(lease))
     }
 
     pub(super) fn lease_end(&mut self) -> Option<Operation> {
-        let (leases, lease) = (Leases::<u64>::new(LEASES), self.any(self.leases)?);
+        let (leases, lease) = (Leases::<u64, Cbor>::new(LEASES), self.any(self.leases)?);
         let mut operation =
             pair(counted!(self.uses, leases.end(lease)), move |s| s.end_lease(lease));
         operation.effect.ends = Some(lease);

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use hamok::Cbor;
 use hamok::embedding::{Identity, JobClaim, Peer};
 use hamok::events::{
     Change, JobsEvent, LeaseEvent, LockEvent, MapEvent, QueueEvent, ScheduleEvent,
@@ -196,10 +197,10 @@ impl Changed {
     pub(super) fn decode(change: &Change) -> Option<Self> {
         let decoded = match change.collection() {
             QUEUE => Queue::<i64>::new(QUEUE).event(change)?.map(Self::Queue),
-            LOCK => Lock::<()>::new(LOCK).event(change)?.map(Self::Lock),
-            LEASES => Leases::<u64>::new(LEASES).event(change)?.map(Self::Lease),
+            LOCK => Lock::<(), Cbor>::new(LOCK).event(change)?.map(Self::Lock),
+            LEASES => Leases::<u64, Cbor>::new(LEASES).event(change)?.map(Self::Lease),
             JOBS => Jobs::<i64>::new(JOBS).event(change)?.map(Self::Jobs),
-            SCHEDULE => Schedule::<u8>::new(SCHEDULE).event(change)?.map(Self::Schedule),
+            SCHEDULE => Schedule::<u8, Cbor>::new(SCHEDULE).event(change)?.map(Self::Schedule),
             name => {
                 let map = MAPS.iter().position(|map| *map == name)?;
                 Map::<Key, i64>::new(MAPS[map]).event(change)?.map(|event| Self::Map(map, event))

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hamok::Cbor;
 use hamok::events::QueueEvent;
 use hamok::results::{ConditionFailed, Results};
 use hamok::{
@@ -25,7 +26,7 @@ pub(super) struct Unit {
     level: i64,
 }
 
-pub(super) const FIELD: Field<i64> = Field::new("level");
+pub(super) const FIELD: Field<i64, Cbor> = Field::new("level");
 
 /// A transaction of the library, and the same one of the model.
 #[derive(Default)]
@@ -119,12 +120,14 @@ impl Draw<'_> {
 
     fn condition(&mut self) -> Option<(Condition, Predicate)> {
         let ((at, map), key, value) = (self.map(), self.key(), self.value());
-        let (lock, jobs) = (Lock::<()>::new(LOCK), Jobs::<i64>::new(JOBS));
-        let record = Record::<Unit>::new(RECORD);
+        let (lock, jobs) = (Lock::<(), Cbor>::new(LOCK), Jobs::<i64>::new(JOBS));
+        let record = Record::<Unit, Cbor>::new(RECORD);
         let get = move |s: &State| s.maps[at].get(key);
         match self.below(12) {
             0 => holds(counted!(self.uses, map.has(key, value)), move |s| get(s) == Some(value)),
             1 => holds(counted!(self.uses, map.lacks(key)), move |s| get(s).is_none()),
+            // With CBOR, this condition needs format version 9.
+            2 if self.node.status().version < 9 => None,
             2 => holds(counted!(self.uses, map.is_within(key, value..=value + 1)), move |s| {
                 (value..=value + 1).contains(&get(s).unwrap_or(0))
             }),
@@ -150,7 +153,7 @@ impl Draw<'_> {
 
     fn condition_on_existence(&mut self) -> Option<(Condition, Predicate)> {
         let ((at, map), key) = (self.map(), self.key());
-        let (queue, record) = (Queue::<i64>::new(QUEUE), Record::<Unit>::new(RECORD));
+        let (queue, record) = (Queue::<i64>::new(QUEUE), Record::<Unit, Cbor>::new(RECORD));
         let exists = |name, expected| move |s: &State| s.existing.contains(name) == expected;
         match self.below(11) {
             0 => {
@@ -178,11 +181,11 @@ impl Draw<'_> {
     }
 
     pub(super) fn schedule_drop() -> Operation {
-        pair(Schedule::<u8>::new(SCHEDULE).drop_collection(), State::drop_schedule)
+        pair(Schedule::<u8, Cbor>::new(SCHEDULE).drop_collection(), State::drop_schedule)
     }
 
     fn cancellation(&mut self) -> Operation {
-        let (schedule, key) = (Schedule::<u8>::new(SCHEDULE), self.below(KEYS));
+        let (schedule, key) = (Schedule::<u8, Cbor>::new(SCHEDULE), self.below(KEYS));
         let schedule = counted!(self.uses, schedule.with_timeout(self.timeout()));
         let call = counted!(self.uses, schedule.cancel(key));
         pair(call, move |s| s.schedule.remove(key).is_some()).creating(SCHEDULE)
@@ -190,7 +193,7 @@ impl Draw<'_> {
 
     fn scheduling(&mut self) -> Option<Operation> {
         let (schedule, key, choice) =
-            (Schedule::<u8>::new(SCHEDULE), self.below(KEYS), self.below(4));
+            (Schedule::<u8, Cbor>::new(SCHEDULE), self.below(KEYS), self.below(4));
         let period = if choice == 0 { *self.rng.pick(&[3, 11]) } else { 0 };
         let Both { transaction, parts, .. } = self.scheduled_parts(period > 0);
         let (call, expiry) = match (choice, self.any(self.leases), self.ticks()) {
@@ -272,7 +275,7 @@ impl Draw<'_> {
     }
 
     fn record(&mut self) -> Option<Operation> {
-        let (record, value) = (Record::<Unit>::new(RECORD), self.value());
+        let (record, value) = (Record::<Unit, Cbor>::new(RECORD), self.value());
         Some(match self.below(3) {
             0 => pair(record.set(&FIELD, value), move |s| s.field.replace(value))
                 .adding()

@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 
+use hamok::Cbor;
 use hamok::operating::Status;
 use hamok::results::{JobCounts, JobState};
 use hamok::{Jobs, Leases, Lock, Map, Node, Queue, Record, Schedule, Ticks};
@@ -47,12 +48,16 @@ impl State {
         (0..MAPS.len()).try_for_each(|at| self.compare_ranges(node, at))?;
         let queue = node.queue(&Queue::<i64>::new(QUEUE));
         same(QUEUE, queue.iter().flatten(), self.queue.iter().copied())?;
-        same(RECORD, [node.record(&Record::<Unit>::new(RECORD)).get(&FIELD)], [Ok(self.field)])?;
-        let schedule = node.schedule(&Schedule::<u8>::new(SCHEDULE));
+        same(
+            RECORD,
+            [node.record(&Record::<Unit, Cbor>::new(RECORD)).get(&FIELD)],
+            [Ok(self.field)],
+        )?;
+        let schedule = node.schedule(&Schedule::<u8, Cbor>::new(SCHEDULE));
         same(SCHEDULE, schedule.keys().flatten(), self.schedule.keys())?;
         let open =
             self.leases.0.iter().filter(|it| it.owner.is_some()).map(|it| (it.key, it.value));
-        same(LEASES, node.leases(&Leases::<u64>::new(LEASES)).iter().flatten(), open)
+        same(LEASES, node.leases(&Leases::<u64, Cbor>::new(LEASES)).iter().flatten(), open)
             .map_err(|text| Mistake(LEASES_LAST, text))?;
         self.compare_sizes(node, status)?;
         self.compare_lock(node, status).map_err(|text| Mistake(LOCK_ORDERED, text))?;
@@ -62,7 +67,7 @@ impl State {
 
     fn compare_lock(&self, node: &Node, status: &Status) -> Result<(), String> {
         let (lock, holders, me) =
-            (node.lock(&Lock::<()>::new(LOCK)), self.holders(), status.identity);
+            (node.lock(&Lock::<(), Cbor>::new(LOCK)), self.holders(), status.identity);
         same(LOCK, lock.holders().flatten().map(|it| (it.request, it.owner)), holders.clone())?;
         same(LOCK, [lock.waiting() + holders.len()], [self.lock.0.len()])?;
         same(LOCK, lock.own_requests(), self.lock.owned(Owner::Process(me)))?;

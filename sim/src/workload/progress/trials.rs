@@ -1,5 +1,6 @@
 //! One trial for each kind of collection, call and event. Other checkers judge the results.
 
+use hamok::Cbor;
 use hamok::embedding::{Reply, Request};
 use hamok::{
     Call, Collection, Emitter, Failure, Jobs, Leases, Lock, Map, Node, NodeId, Queue, Record,
@@ -95,7 +96,7 @@ fn record(trial: &Trial) -> Vec<Step> {
         points: u8,
     }
 
-    let record = Record::<Score>::named(trial.name.clone()).expect(SHORT);
+    let record = Record::<Score, Cbor>::named(trial.name.clone()).expect(SHORT);
     vec![
         call(trial.caller, record.insert_instance(&Score { points: 1 })),
         call(trial.partner, record.read_instance()),
@@ -104,7 +105,7 @@ fn record(trial: &Trial) -> Vec<Step> {
 }
 
 fn remote_map(trial: &Trial) -> Vec<Step> {
-    let map = RemoteMap::<u8, u8>::named(trial.name.clone()).expect(SHORT);
+    let map = RemoteMap::<u8, u8, Cbor>::named(trial.name.clone()).expect(SHORT);
     vec![
         call(trial.caller, map.set(1, 1)),
         call(trial.partner, map.read(1)),
@@ -114,7 +115,7 @@ fn remote_map(trial: &Trial) -> Vec<Step> {
 }
 
 fn emitter(trial: &Trial) -> Vec<Step> {
-    let emitter = Emitter::<u8, ()>::named(trial.name.clone()).expect(SHORT);
+    let emitter = Emitter::<u8, (), Cbor>::named(trial.name.clone()).expect(SHORT);
     // The subscription is the first event.
     let received =
         |count| Step::Events { receivers: vec![trial.partner], count, delay: Ticks::ZERO };
@@ -136,7 +137,7 @@ fn expiry(trial: &Trial) -> Vec<Step> {
 }
 
 fn schedule(trial: &Trial) -> Vec<Step> {
-    let schedule = Schedule::<u8>::named(trial.name.clone()).expect(SHORT);
+    let schedule = Schedule::<u8, Cbor>::named(trial.name.clone()).expect(SHORT);
     let map = Map::<u8, u8>::named(format!("map of {}", trial.name)).expect(SHORT);
     let mut later = Transaction::new();
     later.add(map.set(1, 1));
@@ -146,7 +147,7 @@ fn schedule(trial: &Trial) -> Vec<Step> {
 
 /// The partner waits for the lock, and gets it when the caller releases it.
 fn lock(trial: &Trial) -> Vec<Step> {
-    let lock = Lock::<u8>::named(trial.name.clone()).expect(SHORT);
+    let lock = Lock::<u8, Cbor>::named(trial.name.clone()).expect(SHORT);
     let trial = trial.clone();
 
     vec![call_then(trial.caller, lock.acquire(1), move |first, _| {
@@ -180,7 +181,7 @@ fn jobs(trial: &Trial) -> Vec<Step> {
 }
 
 fn lease(trial: &Trial) -> Vec<Step> {
-    let leases = Leases::<u8>::named(trial.name.clone()).expect(SHORT);
+    let leases = Leases::<u8, Cbor>::named(trial.name.clone()).expect(SHORT);
     let trial = trial.clone();
 
     vec![call_then(trial.caller, leases.open(1, LONG), move |lease, _| {

@@ -100,7 +100,7 @@ struct Wide {
 }
 
 fn record(s: &mut Script) {
-    let record = Record::<Wide>::named(s.name.clone()).expect(SHORT);
+    let record = Record::<Wide, Cbor>::named(s.name.clone()).expect(SHORT);
     let record = counted!(s.uses, record.with_timeout(s.timeout));
     let (handle, field) = (record.clone(), counted!(s.uses, record.field("f")));
     returns!(s, record.create(&Wide { f: 6, ..Wide::default() }), true);
@@ -115,8 +115,8 @@ fn record(s: &mut Script) {
 }
 
 fn unchecked_record(s: &mut Script) {
-    let checked = Record::<Wide>::named(s.name.clone()).expect(SHORT);
-    let (record, field): (&UncheckedRecord, _) = (&checked, checked.field("f"));
+    let checked = Record::<Wide, Cbor>::named(s.name.clone()).expect(SHORT);
+    let (record, field): (&UncheckedRecord<Cbor>, _) = (&checked, checked.field("f"));
     let with = |f| Wide { f, ..Wide::default() };
     returns!(s, record.insert_instance(&with(1)), Fields::default());
     returns!(s, record.create(&with(2)), false);
@@ -169,7 +169,7 @@ fn ranges(s: &mut Script) {
 }
 
 pub(super) fn remote_writes(s: &mut Script) {
-    let map = RemoteMap::<u64, u64>::named(s.name.clone()).expect(SHORT);
+    let map = RemoteMap::<u64, u64, Cbor>::named(s.name.clone()).expect(SHORT);
     let (map, n) = (counted!(s.uses, map.with_timeout(s.timeout)), s.count);
     let map = counted!(s.uses, map.without_events());
     returns!(s, map.adopt(), ());
@@ -188,7 +188,7 @@ pub(super) fn remote_writes(s: &mut Script) {
 }
 
 fn remote_reads(s: &mut Script) {
-    let map = RemoteMap::<u64, u64>::named(s.name.clone()).expect(SHORT);
+    let map = RemoteMap::<u64, u64, Cbor>::named(s.name.clone()).expect(SHORT);
     let (first, second) = (map.clone(), map.clone());
     returns!(s, map.set_all(entries(0..2, 1)), Vec::new());
     returns!(s, map.sync(), ());
@@ -216,7 +216,7 @@ fn remote_reads(s: &mut Script) {
 }
 
 fn node_calls(s: &mut Script) {
-    let emitter = Emitter::<(), ()>::named(s.name.clone()).expect(SHORT);
+    let emitter = Emitter::<(), (), Cbor>::named(s.name.clone()).expect(SHORT);
     let emitter = counted!(s.uses, emitter.with_timeout(s.timeout));
     returns!(s, ready(), ());
     returns!(s, sync(), ());

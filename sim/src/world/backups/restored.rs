@@ -25,7 +25,8 @@ use crate::world::external_store::ExternalStore;
 const NOTES: Map<u64, String> = Map::new("kept notes");
 const JOBS: Jobs<u64> = Jobs::new("kept jobs").with_max_attempts(1);
 const PLANS: Schedule<u64> = Schedule::new("kept plans");
-const FAR: RemoteMap<u64, String> = RemoteMap::new("kept far");
+const FAR_NAME: &str = "kept far";
+const FAR: RemoteMap<u64, String> = RemoteMap::new(FAR_NAME);
 const LOCK: Lock<u64> = Lock::new("restored lock");
 const EVENTS: Emitter<(), ()> = Emitter::new("restored events");
 /// What the scheduled transactions write.
@@ -210,8 +211,10 @@ impl Group {
         )?;
         group.send(FAR.set(4, ""));
         equal("a write above the limit of operations", group.call(FAR.set(5, "")), full(2))?;
-        group.send(FAR.adopt());
-        equal("a second adoption", group.call(FAR.adopt()).err(), full(3).err())
+        // This group has not changed the map yet.
+        let named = RemoteMap::<u64, String, hamok::Cbor>::new(FAR_NAME);
+        group.send(named.adopt());
+        equal("a second adoption", group.call(named.adopt()).err(), full(3).err())
     }
 
     /// Pushes a job. Its id must be far from those that the former group has used after `former`.

@@ -81,7 +81,8 @@ fn a_dropped_remote_map_is_written_with_and_without_adoption() {
             node.retry(REMOTE.drop_collection()).await.unwrap();
 
             if adopts {
-                node.retry(REMOTE.adopt()).await.unwrap();
+                let named = hamok::RemoteMap::<u64, String, hamok::Cbor>::new("remote");
+                node.retry(named.adopt()).await.unwrap();
             }
             _ = node.retry(REMOTE.set(0, "new")).await;
         });

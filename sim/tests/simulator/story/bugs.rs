@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::clients::Rights;
+use hamok::codecs::Postcard;
 use hamok::events::MapEvent;
 use hamok::{
     Cbor, Collection, Emitter, Failure, Jobs, Lock, Map, Queue, RemoteMap, Service, Transaction,
@@ -14,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 const POINTS: Map<u64, i64> = Map::new("points");
 const VISITS: Map<u64, i64> = Map::new("visits");
-const ORDERS: Map<u64, Order> = Map::new("orders");
+const ORDERS: Map<u64, Order, Postcard> = Map::new("orders");
 const INVOICES: Map<u64, u32> = Map::new("invoices");
 const BONUSES: Jobs<u64> = Jobs::new("bonuses");
 const LOCKS: [Lock<()>; 2] = [Lock::new("stock"), Lock::new("till")];
@@ -230,7 +231,7 @@ pub(super) fn missing_right() -> Application {
 }
 
 pub(super) fn incompatible_upgrade() -> Application {
-    const PRICES: Map<u64, u32> = Map::new("orders");
+    const PRICES: Map<u64, u32, Postcard> = Map::new("orders");
     service(order).upgrade(async |node| _ = node.retry(PRICES.set(0, 3)).await).finally(
         async |node| {
             ensure!(node.call(ORDERS.read(0)).await?.is_some(), "nothing was sold");

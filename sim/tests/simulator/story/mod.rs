@@ -287,7 +287,7 @@ fn an_unreadable_value_shows_which_release_has_written_it() {
 
 #[test]
 fn a_job_that_the_second_release_cannot_decode_shows_the_upgrade() {
-    let others = ["has no attempt left", "starts with the second release"];
+    let others = ["wait for a worker that can decode them", "starts with the second release"];
     assert_explains(bugs::job_in_old_form, "cannot decode job", &others);
 }
 

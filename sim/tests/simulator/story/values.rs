@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use hamok::codecs::Postcard;
 use hamok::{
     Cbor, Emitter, Failure, Field, Jobs, Leases, Map, Queue, Record, RemoteMap, Schedule, Service,
     Ticks, Transaction,
@@ -16,7 +17,7 @@ use tracing::{Event, Level, Metadata, Subscriber};
 
 use super::transcript;
 
-const SEATS: Map<(u8, String), Seat> = Map::new("seats");
+const SEATS: Map<(u8, String), Seat, Postcard> = Map::new("seats");
 const HALLS: Map<i8, Hall, Cbor> = Map::new("halls");
 const HALL: Record<Hall> = Record::new("hall");
 const ROWS: Field<i32> = Field::new("rows");
@@ -123,7 +124,7 @@ fn the_other_collections_have_the_values_of_the_program() {
 
 #[test]
 fn results_conditions_spans_and_dates_are_readable() {
-    const DESK: Service<u8, Seat> = Service::new(Jobs::new("desk"));
+    const DESK: Service<u8, Seat, Postcard> = Service::new(Jobs::new("desk"));
     let task = async |node: Process| {
         node.spawn("desk", async |node| {
             node.serve(&DESK, async |_| Ok::<_, Failure>(Seat::Free)).await

@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::{Calls, Sending, Session, done_at, window_of};
 use crate::clients::client::outbox::Outbox;
 use crate::clients::ids::CallId;
-use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
+use crate::interface::{CommandId, Outcome, Unknown};
 use crate::protocol::{Method, Moment, Terms};
 use crate::types::{RecentMap, Sequence, SortedSet};
 
@@ -44,7 +44,7 @@ impl Calls {
         outbox: &mut Outbox,
     ) -> Sending {
         let Some(id) = self.first_unnumbered() else { return Sending::Stops };
-        if let Some(reason) = self.too_large(id, terms.max_entry_bytes) {
+        if let Some(reason) = self.obstacle(id, terms.max_entry_bytes) {
             self.finish(id, Outcome::NotExecuted(reason), outbox);
             return Sending::Continues;
         }
@@ -106,12 +106,6 @@ impl Calls {
         pending.call.session = Some(CommandId { session: session.id, sequence, answered_below });
         pending.is_sent = true;
         outbox.call(&pending.call);
-    }
-
-    /// Returns the failure of a call above the limit. A frame that no gateway accepts would end each connection.
-    pub(super) fn too_large(&self, id: CallId, limit: u64) -> Option<NotExecuted> {
-        let bytes = self.pending.get(&id)?.bytes;
-        (bytes > limit).then_some(NotExecuted::TooLarge { bytes, limit })
     }
 
     /// Returns the first pending command without a number, and forgets the ended ones before it.

@@ -48,7 +48,7 @@ impl Calls {
         terms: &Terms,
         outbox: &mut Outbox,
     ) {
-        if let Some(reason) = self.too_large(id, terms.max_read_bytes) {
+        if let Some(reason) = self.obstacle(id, terms.max_read_bytes) {
             self.finish(id, Outcome::NotExecuted(reason), outbox);
             return;
         }

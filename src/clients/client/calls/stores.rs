@@ -327,7 +327,8 @@ mod tests {
                 max_entry_bytes: 1_000,
                 max_read_bytes: 1_000,
             };
-            self.calls.send(self.now, &terms, &Moment::default(), &mut self.outbox);
+            let moment = Moment { version: crate::Config::LATEST_VERSION, ..Moment::default() };
+            self.calls.send(self.now, &terms, &moment, &mut self.outbox);
         }
 
         /// Returns the session, the number and `answered_below` of the last copy.

@@ -10,6 +10,7 @@ use crate::collections::jobs::details as jobs;
 use crate::collections::lease::state as lease;
 use crate::commands::{CollectionKind, EmitterChange, Expiry, SubscriptionChange};
 use crate::protocol::{Detail, Moment};
+use crate::types::Shape;
 use crate::types::{Configuration, Identity, Index, KeyValue, Lease, Name, Owner};
 
 impl Mirror {
@@ -62,7 +63,9 @@ impl Mirror {
                 });
             }
             Detail::Request(request, owner) => self.change_requests(name, request, owner),
-            Detail::Scheduled(key, exists) => self.change_schedule(name, &key, exists),
+            Detail::Scheduled { key, exists, shape } => {
+                self.change_schedule(name, &key, exists, shape.as_ref())
+            }
             Detail::LeaseEnded(ended) => {
                 self.edit(target(CollectionKind::Leases), Index::ZERO, |leases| {
                     lease::remove(leases, ended)
@@ -156,8 +159,8 @@ impl Mirror {
         self.touch(name, request);
     }
 
-    fn change_schedule(&mut self, name: &Name, key: &[u8], exists: bool) {
-        let target = Target { name, kind: CollectionKind::Schedule, shape: None };
+    fn change_schedule(&mut self, name: &Name, key: &[u8], exists: bool, shape: Option<&Shape>) {
+        let target = Target { name, kind: CollectionKind::Schedule, shape };
         self.edit(target, Index::ZERO, |schedule| {
             if exists {
                 schedule.write(KeyValue::new(key, &[]), Expiry::Never);

@@ -48,7 +48,13 @@ impl Mirror {
             // An entry that the client follows with the whole map keeps its position and its lifetime.
             outdated.remove(entry.key());
             let target = Target { shape: shape.as_ref(), ..Target::map(&follow.name) };
-            self.edit(target, version, |map| drop(map.write(entry, Expiry::Unchanged)));
+            self.edit(target, version, |map| {
+                // The group may have forgotten it, while other follows keep the map.
+                if shape.is_none() {
+                    map.set_shape(None);
+                }
+                map.write(entry, Expiry::Unchanged);
+            });
         } else {
             self.change(&Change {
                 index: version,
@@ -96,6 +102,7 @@ impl Mirror {
         }
 
         if others.is_empty() {
+            self.shapes.remove(name);
             self.remove_collection(name);
         } else {
             followed.follows.insert(name.clone(), others.clone());

@@ -144,7 +144,7 @@ fn a_concurrent_postgres_insert_is_not_overwritten() {
     let mut group = Group::new(move || server.connect());
     let key = "a".to_owned();
     assert_eq!(group.call(MAP.set("b", 1)), None);
-    outsider.execute(r"BEGIN; INSERT INTO hamok_entries VALUES ('shared', '\x0161', '\x09')");
+    outsider.execute(r"BEGIN; INSERT INTO hamok_entries VALUES ('shared', '\x6161', '\x09')");
     let (id, ticket) = group.request(0, MAP.insert(&key, 1));
     while group.executing().is_none() {
         group.run();

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use hamok::codecs::Postcard;
 use hamok_tokio::hamok::RemoteMap;
 use hamok_tokio::hamok::stores::RemoteResult;
 use hamok_tokio::{PostgresStore, RemoteStore};
@@ -67,7 +68,7 @@ fn no_call_scans_a_map_that_the_statistics_lack() {
         server.sql(&format!(
             "INSERT INTO hamok_entries SELECT '{name}', int2send(i::int2), 'v' FROM generate_series(1, 9000) AS i"
         ));
-        let (map, before) = (RemoteMap::<[u8; 2], u8>::new(name), rows_read());
+        let (map, before) = (RemoteMap::<[u8; 2], u8, Postcard>::new(name), rows_read());
         assert_eq!(group.call_once(map.remove([0, 5])), Some(b'v'));
         assert_eq!(group.call_once(map.remove_all((0..20).map(|it| [1, it]))).len(), 20);
         assert_eq!(group.call_once(map.set_all((0..20).map(|it| ([it, 7], 1)))).len(), 19);

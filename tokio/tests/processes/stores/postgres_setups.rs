@@ -115,7 +115,9 @@ fn the_tables_and_rights_of_the_manual_suffice() {
 
     // A schema with the name of the role comes first in the search path.
     server.sql("CREATE SCHEMA game; GRANT USAGE ON SCHEMA game TO game");
-    assert_eq!(group_at(url.clone()).call_once(MAP.get("a")), Some(2));
+    // Another group must name the codec of the entries.
+    let named = RemoteMap::<String, u64, hamok::Cbor>::new("shared");
+    assert_eq!(group_at(url.clone()).call_once(named.get("a")), Some(2));
     server.sql("GRANT CREATE ON SCHEMA game TO game");
     assert_eq!(group_at(url).call_once(MAP.get("a")), None, "the role has its own tables");
 }

@@ -52,6 +52,8 @@ fn no_power_cut_during_a_start_loses_the_bytes_after_a_gap() {
     for is_read_only in [false, true] {
         let mut machine = machine_with_long_log();
         let cut = machine.leave_gap();
+        // An earlier attempt may have left a copy.
+        machine.folder.replace(File::DamagedLog, None);
 
         for operations in 0..OPERATIONS {
             let mut fork = machine.fork();

@@ -24,7 +24,7 @@ tests! {
 
 const PLAYERS: Map<u8, Player, Cbor> = Map::new("players");
 const FORMER_PLAYERS: Map<u8, FormerPlayer, Cbor> = Map::new("players");
-const TEAM: Record<Team> = Record::new("team").with_cbor();
+const TEAM: Record<Team> = Record::new("team");
 const CAPTAIN: Field<Player, Cbor> = Field::new("captain");
 const FORMER_CAPTAIN: Field<FormerPlayer, Cbor> = Field::new("captain");
 

@@ -127,7 +127,10 @@ async fn check_other_collections(node: &AppNode) -> Checked {
     node.retry(ARCHIVE.set(1, 2)).await?;
     node.sleep(DELIVERY).await;
 
-    let inserted = RecordEvent::Insert { field: "is_open".to_owned(), value: vec![1].into() };
+    let inserted = RecordEvent::Insert {
+        field: "is_open".to_owned(),
+        value: hamok::codecs::Bytes::from(vec![0xf5]).into(),
+    };
     same("the changes of a record", take_all(&mut of_record), vec![Ok(inserted)])?;
     let inserted = RemoteMapEvent::Insert { key: 1, value: 2 };
     same("the changes of a remote map", take_all(&mut of_store), vec![Ok(inserted)])

@@ -22,7 +22,7 @@ use crate::setup::SimTime;
 use crate::simulation::Simulation;
 
 const ACCOUNTS: Map<String, Account> = Map::new("accounts");
-const SAFE: Record<Account> = Record::new("safe").with_cbor();
+const SAFE: Record<Account> = Record::new("safe");
 const VOUCHERS: Map<u64, usize> = Map::new("vouchers");
 /// The updates of the mortal entry, each with whether it has found no value.
 const JOURNAL: Queue<(usize, bool)> = Queue::new("journal");

@@ -41,7 +41,7 @@ struct Profile {
 
 type Key = (u64, Ascending<u64>);
 
-const MAP: Map<Key, Value> = Map::new("map");
+const MAP: Map<Key, Value, Postcard> = Map::new("map");
 const EMITTER: Emitter<Value, Value> = Emitter::new("emitter");
 
 fn map(rng: &mut Rng) {
@@ -97,7 +97,7 @@ fn change_map(writer: &mut Writer<'_>, values: &[Value], is_read: fn(u64) -> boo
 }
 
 fn remote_map(rng: &mut Rng) {
-    const MAP: RemoteMap<u64, Value> = RemoteMap::new("remote");
+    const MAP: RemoteMap<u64, Value, Postcard> = RemoteMap::new("remote");
     let open = |node: &AppNode| {
         items(node.changes(&MAP), |event| {
             let (RemoteMapEvent::Insert { key, .. } | RemoteMapEvent::Remove { key, .. }) = event
@@ -121,7 +121,7 @@ fn remote_map(rng: &mut Rng) {
 }
 
 fn queue(rng: &mut Rng) {
-    const QUEUE: Queue<Value> = Queue::new("queue");
+    const QUEUE: Queue<Value, Postcard> = Queue::new("queue");
     let open = |node: &AppNode| {
         items(node.changes(&QUEUE), |event| {
             let (QueueEvent::Add { value } | QueueEvent::Remove { value }) = event else {
@@ -141,7 +141,7 @@ fn queue(rng: &mut Rng) {
 }
 
 fn record(rng: &mut Rng) {
-    const RECORD: Record<Profile> = Record::new("record");
+    const RECORD: Record<Profile, Postcard> = Record::new("record");
     let open = |node: &AppNode| {
         items(node.changes(&RECORD), |event| {
             let (RecordEvent::Insert { value, .. } | RecordEvent::Update { new: value, .. }) =

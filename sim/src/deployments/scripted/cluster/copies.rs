@@ -1,5 +1,6 @@
 //! An export is imported whole, or not at all. A backup lists what the group has. An operator empties collections without their types.
 
+use hamok::codecs::Postcard;
 use hamok::operating::{CollectionKind, Export, ImportError, clear_collection};
 use hamok::{Map, Queue, Record};
 
@@ -31,7 +32,7 @@ fn copies_are_whole(rng: &mut Rng) -> Checked {
     let export = Export::decode(&bytes)?;
     let wrong_kind = ImportError::WrongKind { actual: CollectionKind::Map };
     same("an import into a queue", LINE.import(&export, true).err(), Some(wrong_kind))?;
-    let other_types = Map::<u8, String>::new("copy").import(&export, true);
+    let other_types = Map::<u8, String, Postcard>::new("copy").import(&export, true);
     same("an import with other types", other_types.err(), Some(ImportError::OtherShape))?;
 
     stage.call(COPY.import(&export, true)?)?;

@@ -2,9 +2,10 @@
 
 use std::convert::Infallible;
 
+use hamok::codecs::{Codec, DefaultCodec, Postcard, RecordCodec};
 use hamok::internal::UncheckedRecord;
 use hamok::results::InstanceError;
-use hamok::{Cbor, Collection, EncodeError, Failure, Field, Record, ViewError};
+use hamok::{Collection, EncodeError, Failure, Field, Record, ViewError};
 use serde::{Deserialize, Serialize};
 
 use super::stage::Stage;
@@ -67,32 +68,43 @@ impl TryFrom<Bounds> for Period {
 
 fn records_keep_their_structs(rng: &mut Rng) -> Checked {
     let mut stage = Stage::new(rng.fork())?;
-    let has_cbor = stage.rng.chance(500_000);
-    check_struct(&mut stage, has_cbor)?;
     check_foreign_fields(&mut stage)?;
+    check_other_forms(&mut stage)?;
+    match stage.rng.chance(500_000) {
+        true => check_codec::<DefaultCodec>(&mut stage),
+        false => check_codec::<Postcard>(&mut stage),
+    }
+}
+
+fn check_codec<C: Structs>(stage: &mut Stage) -> Checked {
+    check_struct::<C>(stage)?;
     stage.disturb()?;
 
-    check_renamed_field(&mut stage, has_cbor)?;
-    check_unreadable_fields(&mut stage, has_cbor)?;
-    check_rejecting_struct(&mut stage, has_cbor)?;
-    check_other_forms(&mut stage)
+    check_renamed_field::<C>(stage)?;
+    check_unreadable_fields::<C>(stage)?;
+    check_rejecting_struct::<C>(stage)
 }
 
-fn record<T>(name: &'static str, has_cbor: bool) -> Record<T> {
-    if has_cbor { Record::new(name).with_cbor() } else { Record::new(name) }
+/// A codec of records, for the types of their fields.
+trait Structs: RecordCodec + Codec<Number> + Codec<u8> {
+    const STORES_NAMES: bool;
 }
 
-fn check_struct(stage: &mut Stage, has_cbor: bool) -> Checked {
-    let last = record::<Wrapped>("last", has_cbor);
+impl Structs for DefaultCodec {
+    const STORES_NAMES: bool = true;
+}
+
+impl Structs for Postcard {
+    const STORES_NAMES: bool = false;
+}
+
+fn check_struct<C: Structs>(stage: &mut Stage) -> Checked {
+    let last = Record::<Wrapped, C>::new("last");
     let mut expected = Wrapped(Shipment::draw(&mut stage.rng));
     stage.call(last.create(&expected))?;
 
     expected.0.number = Number(stage.rng.between(0, 1_000));
-    if has_cbor {
-        stage.call(last.set(&Field::<Number, Cbor>::new("number"), expected.0.number))?;
-    } else {
-        stage.call(last.set(&Field::<Number>::new("number"), expected.0.number))?;
-    }
+    stage.call(last.set(&Field::<Number, C>::new("number"), expected.0.number))?;
 
     // The struct could not read the bytes of another codec.
     let other_codec = stage.call(last.set(&Field::<String, Json>::new("label"), "tea".to_owned()));
@@ -109,7 +121,7 @@ fn check_struct(stage: &mut Stage, has_cbor: bool) -> Checked {
 }
 
 fn check_foreign_fields(stage: &mut Stage) -> Checked {
-    let sent = record::<Shipment>("sent", true);
+    let sent = Record::<Shipment>::new("sent");
     let unchecked: &UncheckedRecord = &sent;
     let mut expected = Shipment::draw(&mut stage.rng);
     for (name, item) in expected.foreign_fields(&mut stage.rng) {
@@ -128,9 +140,9 @@ fn check_foreign_fields(stage: &mut Stage) -> Checked {
 }
 
 /// Whatever an update does with a renamed field, the next one sees exactly that.
-fn check_renamed_field(stage: &mut Stage, has_cbor: bool) -> Checked {
-    let former = record::<FormerProfile>("profile", has_cbor);
-    let current = record::<Profile>("profile", has_cbor);
+fn check_renamed_field<C: Structs>(stage: &mut Stage) -> Checked {
+    let former = Record::<FormerProfile, C>::new("profile");
+    let current = Record::<Profile, C>::new("profile");
     for _ in 0..3 {
         let mut expected = Profile { name: Some(stage.small(2)), level: 0 };
         stage.call(former.drop_collection())?;
@@ -155,11 +167,11 @@ fn check_renamed_field(stage: &mut Stage, has_cbor: bool) -> Checked {
     Ok(())
 }
 
-fn check_unreadable_fields(stage: &mut Stage, has_cbor: bool) -> Checked {
-    let pair = record::<Pair>("pair", has_cbor);
+fn check_unreadable_fields<C: Structs>(stage: &mut Stage) -> Checked {
+    let pair = Record::<Pair, C>::new("pair");
     let note = stage.rng.chance(500_000).then_some(1);
     let value = Pair { even: Even(stage.small(4)), terse: Terse { note, count: 0 } };
-    let is_readable = Even::try_from(value.even.0).is_ok() && (has_cbor || note.is_some());
+    let is_readable = Even::try_from(value.even.0).is_ok() && (C::STORES_NAMES || note.is_some());
 
     let created = stage.call(pair.create(&value));
     same(format_args!("whether {value:?} is stored: {created:?}"), created.is_ok(), is_readable)?;
@@ -167,16 +179,16 @@ fn check_unreadable_fields(stage: &mut Stage, has_cbor: bool) -> Checked {
     same("the stored struct", stored, is_readable.then_some(value))?;
 
     // A program without the struct can store anything.
-    let unchecked: &UncheckedRecord = &pair;
-    stage.call(unchecked.set(&Field::<u8>::new("even"), 1))?;
+    let unchecked: &UncheckedRecord<C> = &pair;
+    stage.call(unchecked.set(&Field::<u8, C>::new("even"), 1))?;
     let read = stage.any_node().record(&pair).instance();
     let names_field = matches!(&read, Err(ViewError::Instance(InstanceError::Value { field, .. })) if field == "even");
     require(names_field, format_args!("an unreadable field gives {read:?}"))
 }
 
 /// An update never stores a struct that its own type rejects.
-fn check_rejecting_struct(stage: &mut Stage, has_cbor: bool) -> Checked {
-    let period = record::<Period>("period", has_cbor);
+fn check_rejecting_struct<C: Structs>(stage: &mut Stage) -> Checked {
+    let period = Record::<Period, C>::new("period");
     stage.call(period.create(&Period { start: 1, end: 1 }))?;
 
     let start = stage.small(4);
@@ -188,7 +200,7 @@ fn check_rejecting_struct(stage: &mut Stage, has_cbor: bool) -> Checked {
     let expected = Period { start: start.min(1), end: 1 };
     same("the period", stage.any_node().record(&period).instance()?, expected)?;
 
-    stage.call(record::<Bounds>("period", has_cbor).update_instance_if(
+    stage.call(Record::<Bounds, C>::new("period").update_instance_if(
         &Bounds { start: 2, end: 1 },
         &Bounds { start: start.min(1), end: 1 },
     ))?;

@@ -155,11 +155,11 @@ fn check_foreign(stage: &mut Stage) -> Checked {
 
 /// A program with other types gets an error, and removes nothing.
 fn check_other_types(stage: &mut Stage) -> Checked {
-    let shipments = Queue::<Shipment>::new("shipments");
+    let shipments = Queue::<Shipment, Postcard>::new("shipments");
     let shipment = Shipment::draw(&mut stage.rng);
     stage.call(shipments.push(&shipment))?;
 
-    let popped = stage.call(Queue::<Terse>::new("shipments").pop());
+    let popped = stage.call(Queue::<Terse, Postcard>::new("shipments").pop());
     require(popped.is_err(), format_args!("a pop with another type returns {popped:?}"))?;
     same("the value after that pop", stage.call(shipments.pop())?, Some(shipment))
 }

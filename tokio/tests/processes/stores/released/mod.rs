@@ -16,15 +16,15 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hamok_tokio::hamok::codecs::Bytes;
+use hamok_tokio::hamok::codecs::{Bytes, Postcard};
 use hamok_tokio::hamok::embedding::{Bootstrap, Incarnation, Input, Output, RequestId, Stored};
 use hamok_tokio::hamok::stores::{RemoteAnswer, RemoteOutcome, RemoteResult};
 use hamok_tokio::hamok::{Call, Config, Node, NodeId, RemoteMap, Ticks};
 
-use super::clients::MAP;
 use super::servers::{Perform, Server};
 
-const OTHER: RemoteMap<String, u64> = RemoteMap::new("other");
+const MAP: RemoteMap<String, u64, Postcard> = RemoteMap::new("shared");
+const OTHER: RemoteMap<String, u64, Postcard> = RemoteMap::new("other");
 
 #[test]
 fn released_redis_keys_are_continued() {

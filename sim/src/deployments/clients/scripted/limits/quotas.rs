@@ -1,6 +1,7 @@
 //! What the handle in a right determines: quotas, options, expiry and types.
 
 use hamok::clients::{AtMost, Rights};
+use hamok::codecs::Postcard;
 use hamok::results::Denial::{Full, NoIndex, NoRight, WrongType};
 use hamok::{
     Cbor, Collection, Emitter, Failure, Jobs, Leases, Lock, Map, Queue, Refusal, Ticks, Transaction,
@@ -22,8 +23,8 @@ tests! {
     shapes,
 }
 
-const MAP: Map<(u8, u64), i64> = Map::new("map");
-const QUEUE: Queue<u64> = Queue::new("queue");
+const MAP: Map<(u8, u64), i64, Postcard> = Map::new("map");
+const QUEUE: Queue<u64, Postcard> = Queue::new("queue");
 const JOBS: Jobs<u64> = Jobs::new("jobs");
 const LOCK: Lock<u64> = Lock::new("lock");
 const TIME: Ticks = Ticks::new(5_000);
@@ -210,8 +211,8 @@ fn shapes(_: &mut Rng) {
     let mut bench = GatewayBench::new();
     let mut client = BenchClient::new(Rights::user("ada").write(&MAP, MANY).push(&QUEUE, MANY));
     let mut program = BenchClient::new(trusted());
-    let other_map = Map::<(u8, u64), bool>::new("map");
-    let other_queue = Queue::<bool>::new("queue");
+    let other_map = Map::<(u8, u64), bool, Postcard>::new("map");
+    let other_queue = Queue::<bool, Postcard>::new("queue");
 
     client.expect(&mut bench, other_queue.push(true), Some(WrongType));
     client.expect(&mut bench, Queue::<Vec<u8>, Raw>::new("queue").push(vec![1]), None);

@@ -1,4 +1,4 @@
-//! The check that the default codec reads a value as it was written.
+//! The check that postcard reads a value as it was written.
 //!
 //! Postcard stores neither names nor types. So a value is only read as it was written if its `Serialize`
 //! and `Deserialize` implementations agree on all parts, which attributes of serde can prevent. Since this
