@@ -1,7 +1,7 @@
 //! Describes the type of a key by what CBOR stores of it.
 //!
-//! Two types with the same description find each other's keys. So all integers are `int`, and an enum may get further
-//! variants: the content of each variant is a part of its own, which is only compared if both types have it.
+//! Two types with the same description find each other's keys. So all integers are `int`. Each variant of an enum is
+//! described separately, and only compared if both types have it. So an enum can get further variants.
 
 use alloc::format;
 use alloc::string::{String, ToString};

@@ -1,7 +1,7 @@
 //! The shapes of the fields of a record.
 //!
-//! A field has the shape of its own part. Without one, it has the main shape of the record, which is CBOR or empty. So a
-//! record in CBOR has a short shape, however many fields it has.
+//! The shape of a record may list a field in a separate part. All other fields have the main shape, which is CBOR or
+//! empty. So a record in CBOR has a short shape, however many fields it has.
 //!
 //! A record may have had fields before it got its main shape. The part `since` then tells them from the later ones by
 //! their versions, and they count as fields without a recorded codec.
