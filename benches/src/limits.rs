@@ -11,16 +11,16 @@ use crate::writes::Workload;
 ///
 /// Each is up to 5 % above the measured value, since compilers differ. Lower them after an improvement.
 const LIMITS: [(Transport, u64, u64); 5] = [
-    (Transport::Structs, 1, 26_500),
-    (Transport::Structs, 16, 13_900),
-    (Transport::Structs, 256, 13_400),
+    (Transport::Structs, 1, 26_100),
+    (Transport::Structs, 16, 13_400),
+    (Transport::Structs, 256, 12_950),
     (Transport::Wire, 1, 35_600),
-    (Transport::Wire, 256, 15_100),
+    (Transport::Wire, 256, 14_600),
 ];
 
 /// The same for a single call on other kinds of collections.
 const OF_KINDS: [(Kind, u64); 4] =
-    [(Kind::Queue, 27_500), (Kind::Record, 32_600), (Kind::Jobs, 52_500), (Kind::Lock, 57_700)];
+    [(Kind::Queue, 27_000), (Kind::Record, 32_600), (Kind::Jobs, 52_500), (Kind::Lock, 50_000)];
 
 /// Measures hamok, and returns an error if it exceeds a limit.
 pub(crate) fn check() -> Result<(), Box<dyn Error>> {

@@ -1,6 +1,7 @@
 //! Measures hamok: compared with other consensus libraries, and with a growing state.
 
 mod beside;
+mod codecs;
 mod compare;
 mod growth;
 mod kinds;
@@ -42,6 +43,8 @@ enum Command {
     Check,
     /// Count the instructions of a call on each kind of collection.
     Kinds,
+    /// Measure the bytes and the time of a struct with each codec.
+    Codecs,
     /// Fail if a call on one thing costs much more beside ten times as many of them.
     Beside {
         #[command(flatten)]
@@ -98,6 +101,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     match Arguments::parse().command {
         Command::Compare { comparison } => comparison.run()?,
         Command::Kinds => kinds::compare()?,
+        Command::Codecs => codecs::run(),
         Command::Calls { kind, calls, members } => kind.run(calls, members),
         Command::Check => limits::check()?,
         Command::Beside { selection } => selection.run()?,

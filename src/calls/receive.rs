@@ -6,7 +6,7 @@ use super::pending::{
     Pending, PendingAdmin, PendingCommand, PendingKind, PendingPublish, PendingRead,
     PendingRemoteRead, Proposals, RequestKey,
 };
-use super::table::PendingCalls;
+use super::table::{PendingCalls, run_guarded};
 use crate::commands::{CollectionCommand, Operation, PopBound, Statement};
 use crate::interface::{
     CommandId, Diagnostic, Event, NotExecuted, Outcome, Output, Patience, Request, RequestKind,
@@ -84,10 +84,7 @@ impl PendingCalls {
     /// Runs a function that describes the types of a request. Returns `None` if a codec of the program panics.
     #[inline]
     fn described<R>(&mut self, describe: impl FnOnce(&mut KnownShapes) -> R) -> Option<R> {
-        let mut known = core::mem::take(&mut self.known_shapes);
-        let result = self.guarded(|| describe(&mut known));
-        self.known_shapes = known;
-        result
+        run_guarded(self.codec_guard, || describe(&mut self.known_shapes))
     }
 
     /// Returns why this node does not execute a request, if it does not.

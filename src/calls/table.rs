@@ -260,10 +260,7 @@ impl PendingCalls {
     /// Runs a function that calls a codec and changes no state. Returns `None` if it has panicked.
     #[inline]
     pub(crate) fn guarded<R>(&self, run: impl FnOnce() -> R) -> Option<R> {
-        let Some(guard) = self.codec_guard else { return Some(run()) };
-        let (mut run, mut result) = (Some(run), None);
-        guard(&mut || result = run.take().map(|run| run()));
-        result
+        run_guarded(self.codec_guard, run)
     }
 
     pub(crate) fn event_counters(&self) -> EventCounters {
@@ -351,4 +348,13 @@ impl Limits {
             newest_version: config.newest_version,
         }
     }
+}
+
+/// See [`PendingCalls::guarded`].
+#[inline]
+pub(super) fn run_guarded<R>(guard: Option<CodecGuard>, run: impl FnOnce() -> R) -> Option<R> {
+    let Some(guard) = guard else { return Some(run()) };
+    let (mut run, mut result) = (Some(run), None);
+    guard(&mut || result = run.take().map(|run| run()));
+    result
 }

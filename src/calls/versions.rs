@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 use super::pending::{PendingCommand, RequestKey};
 use super::table::PendingCalls;
 use crate::commands::{ALL_SHAPES_FROM_VERSION, Statement, shapes_for_version_8};
+use crate::config::Config;
 use crate::interface::{NotExecuted, Outcome, Problem};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
@@ -21,6 +22,10 @@ impl PendingCommand {
     #[inline]
     pub(super) fn lacked_version(&self, raft: &Raft, state: &ReplicatedState) -> Option<u8> {
         let version = raft.version();
+        if version == Config::LATEST_VERSION {
+            return None;
+        }
+
         let mut needed = self.operation.first_version();
         if version < ALL_SHAPES_FROM_VERSION && self.needs_all_shapes(raft, state) {
             needed = needed.max(ALL_SHAPES_FROM_VERSION);

@@ -241,9 +241,9 @@ pub enum DefaultCodec {}
 ///
 /// - another type of integer, or a wider type in [`Ascending`](crate::Ascending) or [`Descending`](crate::Descending)
 /// - another name of a type, or a newtype around it
-/// - a further variant of an enum
+/// - further variants of an enum, or fewer ones. A type that does both is refused, since it may have renamed a variant.
 ///
-/// Other languages neither record nor compare the type of their keys.
+/// serde does not describe an enum with `tag` or `untagged`, so changes within it are not detected. Other languages neither record nor compare the type of their keys.
 ///
 /// # Unknown fields
 ///

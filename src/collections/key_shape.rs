@@ -1,7 +1,7 @@
 //! Describes the type of a key by what CBOR stores of it.
 //!
 //! Two types with the same description find each other's keys. So all integers are `int`. Each variant of an enum is
-//! described separately, and only compared if both types have it. So an enum can get further variants.
+//! described separately, so an enum can get further variants. See [`Shape::fit`].
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -27,9 +27,9 @@ fn describe(key: Part) -> Vec<(String, String)> {
 fn add(mut part: Part, name: String, parts: &mut Vec<(String, String)>) {
     simplify(&mut part, &name, parts);
 
-    // A type that accepts any value has no description, and a variant without content needs none.
+    // A type that accepts any value has no description.
     let text = shortened(part.to_string());
-    if !text.is_empty() && text != Shape::UNTRACED {
+    if text != Shape::UNTRACED {
         parts.push((name, text));
     }
 }
@@ -57,6 +57,8 @@ fn stored_as(simple: &str) -> &str {
     match simple {
         "u8" | "u16" | "u32" | "u64" | "u128" | "i8" | "i16" | "i32" | "i64" | "i128" => "int",
         "char" => "String",
+        // A variant without content.
+        "" => "unit",
         // The list of numbers is `[int]`.
         "[u8]" => "bytes",
         // The sorted numbers of one class have the same codes.

@@ -173,14 +173,12 @@ impl<'a> Executor<'a> {
     }
 
     /// Executes a session command and stores the reply.
+    #[inline(always)]
     fn execute(&mut self, id: CommandId, operation: &Operation, recorded: Option<Recorded>) {
         let index = self.index;
-        let outdated =
-            recorded.filter(|it| self.state.digest_of_shapes(operation) != Some(it.digest()));
-        let mut result = match outdated {
-            Some(recorded) => self.run_with_outdated_shapes(id, operation, recorded),
-            None if self.state.is_full() => self.run_while_full(id, operation),
-            None => self.run(id, operation),
+        let mut result = match recorded.and_then(|it| self.run_recorded(operation, it)) {
+            Some(answer) => StoredResult::Answer(answer),
+            None => self.check_and_run(id, operation, recorded),
         };
         if let StoredResult::Answer(answer) = &mut result {
             answer.detach();
@@ -226,34 +224,9 @@ impl<'a> Executor<'a> {
         Effect::Completed { operation, outcome: Outcome::Done { index: operation, answer } }
     }
 
-    /// Runs an operation although a collection was dropped or replaced since its node compared the types.
-    #[cold]
-    fn run_with_outdated_shapes(
-        &mut self,
-        id: CommandId,
-        operation: &Operation,
-        recorded: Recorded,
-    ) -> StoredResult {
-        let shapes = if recorded.digest() == 0 {
-            Self::shapes_in_cbor(operation, recorded.is_default())
-        } else if self.state.has_other_shapes(operation) {
-            return StoredResult::Refused(Refusal::OtherShape);
-        } else {
-            // The next command records the shapes of the new collections.
-            Vec::new()
-        };
-
-        let mut executor = Executor::new(self.state, self.index, self.applied, &shapes);
-        executor.session = self.session;
-        match executor.state.is_full() {
-            true => executor.run_while_full(id, operation),
-            false => executor.run(id, operation),
-        }
-    }
-
     /// Refuses an operation that adds data. Any other one leaves no new, empty collection.
     #[cold]
-    fn run_while_full(&mut self, id: CommandId, operation: &Operation) -> StoredResult {
+    pub(super) fn run_while_full(&mut self, id: CommandId, operation: &Operation) -> StoredResult {
         if let Err(reason) = self.state.admit(self.index, operation) {
             return StoredResult::Refused(reason);
         }
@@ -267,8 +240,7 @@ impl<'a> Executor<'a> {
         result
     }
 
-    #[inline(always)]
-    fn run(&mut self, id: CommandId, operation: &Operation) -> StoredResult {
+    pub(super) fn run(&mut self, id: CommandId, operation: &Operation) -> StoredResult {
         let result = match operation {
             Operation::OpenSession => {
                 let expired = &mut self.applied.expired;
@@ -280,11 +252,6 @@ impl<'a> Executor<'a> {
             }
             Operation::Collection { name, command: CollectionCommand::RemoteMap(command) } => {
                 return self.run_remote(name, id, command).unwrap_or_else(StoredResult::Refused);
-            }
-            Operation::Collection { name, command: CollectionCommand::Map(command) }
-                if !matches!(command, MapCommand::Renew(_)) =>
-            {
-                self.edit_map(name, command)
             }
             Operation::Collection { name, command } => self.run_command(name, command),
             Operation::Transaction(transaction) => self.run_transaction(transaction).map(Answer),
@@ -337,7 +304,9 @@ impl<'a> Executor<'a> {
             CollectionCommand::ExpiringMap { expiry, command: MapCommand::Renew(key) } => {
                 self.renew(name, key, Some(*expiry))
             }
-            CollectionCommand::Map(command) => self.edit_map(name, command),
+            CollectionCommand::Map(command) => {
+                self.edit(name, CollectionKind::Map, |map| map::apply(map, command, None))
+            }
             CollectionCommand::ExpiringMap { expiry, command } => {
                 let expiry = Some(*expiry);
                 self.edit(name, CollectionKind::Map, |map| map::apply(map, command, expiry))
@@ -380,11 +349,6 @@ impl<'a> Executor<'a> {
             CollectionCommand::Prefix(command) => self.edit_prefix(name, command),
             CollectionCommand::RemoteMap(_) => unreachable!("operations on remote maps are queued"),
         }
-    }
-
-    #[inline(always)]
-    fn edit_map(&mut self, name: &Name, command: &MapCommand) -> Result<Answer, Refusal> {
-        self.edit(name, CollectionKind::Map, |map| map::apply(map, command, None))
     }
 
     fn edit_record(&mut self, name: &Name, command: &RecordCommand) -> Result<Answer, Refusal> {

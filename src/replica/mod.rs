@@ -32,6 +32,7 @@ mod older_forms;
 mod owners;
 mod pops;
 mod prefetch;
+mod recorded;
 mod removal;
 mod renewal;
 mod rules;

@@ -43,8 +43,12 @@ impl ReplicatedState {
                 if may_be_short && let Some(recorded) = self.recorded_for(name, command, types) {
                     return Statement::Recorded(recorded);
                 }
-                let shape = known.of(types).map(|shape| (name.clone(), shape));
-                return Statement::Shapes(shape.into_iter().collect());
+                let Some(shape) = known.of(types) else { return Statement::NOTHING };
+                // A free lock is removed with its shape. That of CBOR follows from its digest.
+                if may_be_short && command.kind() == CollectionKind::Lock && shape.is_cbor() {
+                    return Statement::Recorded(Recorded::new(0, types.codec.is_default));
+                }
+                return Statement::Shapes([(name.clone(), shape)].into());
             }
             ExpectedTypes::Stated(shapes) => (shapes.to_vec(), false),
             ExpectedTypes::OfCollections(types) => {
@@ -258,11 +262,11 @@ impl<'a> Executor<'a> {
 
 /// Returns the digest of a collection's shape, unless a command must always state that shape.
 #[inline]
-fn digest_of(found: CollectionRef<'_>) -> Option<u32> {
+pub(super) fn digest_of(found: CollectionRef<'_>) -> Option<u32> {
     let shape = found.shape()?;
     let is_needed = match found.kind() {
         CollectionKind::Record => shape.has_parts(),
-        // A free lock is removed with its shape, and only the shape of CBOR follows from its digest.
+        // It may be free when the command runs.
         CollectionKind::Lock => !shape.is_cbor(),
         CollectionKind::Map
         | CollectionKind::Queue

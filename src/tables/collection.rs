@@ -188,6 +188,13 @@ impl<'a> CollectionRef<'a> {
         slots.get(slots.find(key)?).map(|slot| &slot.entry)
     }
 
+    /// Returns the entry of a key, and a value that sorts it by its last write. The new keys of one command keep their order.
+    pub(crate) fn entry_with_age(self, key: &[u8]) -> Option<((Index, u64), &'a KeyValue)> {
+        let slots = self.0.keyed()?;
+        let slot = slots.get(slots.find(key)?)?;
+        Some(((slot.version, slot.position), &slot.entry))
+    }
+
     /// Returns whether an entry belongs to this owner. O(log n).
     pub(crate) fn has_owner(self, owner: Owner) -> bool {
         self.0.keyed().is_some_and(|slots| slots.first_of(owner).is_some())

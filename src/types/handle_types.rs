@@ -43,6 +43,8 @@ impl PartialEq for HandleTypes {
     }
 }
 
+impl Eq for HandleTypes {}
+
 impl fmt::Debug for HandleTypes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(&(self.shape)(), f)

@@ -58,7 +58,9 @@ impl Shape {
     #[must_use]
     pub fn new(text: impl Into<String>) -> Self {
         let text = text.into();
-        let main_len = text.find(PART).unwrap_or(text.len());
+        // To prepare a search for a text takes longer than to read a short shape.
+        let mut lines = text.match_indices('\n').map(|(position, _)| position);
+        let main_len = lines.find(|at| text[*at..].starts_with(PART)).unwrap_or(text.len());
         let digest = match &text[..main_len] {
             Self::CBOR | Self::CBOR_MAP => 0,
             main => (xxh3_64(main.as_bytes()) >> 34) as u32 * 4 + 2,
@@ -106,12 +108,13 @@ impl Shape {
 
     /// Marks it as stated by a handle without a codec. No part may follow.
     pub(crate) fn as_default(&self) -> Self {
-        Self::new(format!("{}{DEFAULT}", self.as_str()))
+        Self::new([self.as_str(), DEFAULT].concat())
     }
 
     /// Returns the names and the texts of its parts.
     pub(crate) fn parts(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.rest().split(PART).filter_map(|part| part.split_once('\t'))
+        let rest = Some(self.rest()).filter(|rest| !rest.is_empty() && *rest != DEFAULT);
+        rest.into_iter().flat_map(|rest| rest.split(PART)).filter_map(|part| part.split_once('\t'))
     }
 
     pub(crate) fn part(&self, name: &str) -> Option<&str> {
@@ -153,6 +156,8 @@ impl Shape {
     }
 
     /// Compares a stated shape with this recorded one.
+    ///
+    /// Keys may have more or fewer variants than the recorded ones, but not both. A variant was probably renamed then.
     pub(crate) fn fit(&self, stated: &Self) -> Fit {
         let mut fit = Fit::Same;
         if self.main() != stated.main() {
@@ -175,7 +180,15 @@ impl Shape {
                 None => fit = Fit::Adds,
             }
         }
+        if fit == Fit::Adds && self.has_key_beyond(stated) && stated.has_key_beyond(self) {
+            return Fit::OtherKeys;
+        }
         fit
+    }
+
+    /// Returns whether it describes a part of its keys that the other shape lacks.
+    fn has_key_beyond(&self, other: &Self) -> bool {
+        self.parts().any(|(name, _)| name.starts_with(Self::KEY) && other.part(name).is_none())
     }
 
     /// Like [`fit`](Self::fit), for the shape that a function returns.

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use hamok::codecs::{Codec, DefaultCodec, Postcard, RecordCodec};
+use hamok::codecs::{Bytes, Codec, DefaultCodec, Postcard, RecordCodec};
 use hamok::events::Event;
 use hamok::results::JobResult;
 use hamok::stores::MemoryStore;
@@ -196,4 +196,38 @@ fn another_type_of_keys_is_an_error_and_not_a_missing_entry() {
         [false; 6],
         "the bytes are equal"
     );
+}
+
+#[test]
+fn the_enum_of_a_key_can_get_a_variant_but_cannot_rename_one() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    enum Room {
+        Lobby,
+        Table(u8),
+    }
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    enum Extended {
+        Bar,
+        Table(u64),
+        Lobby,
+    }
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    enum Renamed {
+        Hall,
+        Table(u8),
+    }
+
+    assert_eq!(refuses_keys::<_, _, DefaultCodec>(&Room::Lobby, &Extended::Bar), [false; 6]);
+    assert_eq!(refuses_keys::<_, _, DefaultCodec>(&Extended::Bar, &Room::Lobby), [false; 6]);
+    assert_eq!(refuses_keys::<_, _, DefaultCodec>(&Room::Lobby, &Renamed::Hall), [true; 6]);
+}
+
+#[test]
+fn bytes_keep_their_size_and_read_a_former_list_of_numbers() {
+    let list = DefaultCodec::encode(&vec![200_u8; 100]).unwrap();
+    let bytes = Bytes::copy_from(&[200; 100]);
+    assert_eq!((list.len(), DefaultCodec::encode(&bytes).unwrap().len()), (202, 102));
+    assert_eq!(DefaultCodec::decode(&list), Ok(bytes));
 }

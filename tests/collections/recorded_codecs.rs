@@ -112,6 +112,72 @@ fn entries_of_a_dropped_remote_map_need_a_named_codec() -> Result {
 }
 
 #[test]
+fn a_read_of_a_store_learns_the_codec_before_it_decodes_an_entry() -> Result {
+    let mut group = Group::settled(3, |_| ());
+    let (leader, follower) = (group.leader(), group.follower());
+    group.isolate(follower);
+    group.call(leader, REMOTE.set(1, 7))?;
+
+    // The store has the entry, but this node has not applied the command that records its codec.
+    let read = group.request(follower, OLD_REMOTE.get(1));
+    group.settle();
+    assert_eq!(group.node(follower).collections().count(), 0);
+    group.heal();
+    assert_eq!(group.result(read), Err(Failure::Refused(Refusal::OtherShape)));
+    Ok(())
+}
+
+#[test]
+fn a_waiting_change_does_not_make_the_entries_of_a_dropped_remote_map_readable() -> Result {
+    let mut group = Group::settled(1, |_| ());
+    group.call(1, OLD_REMOTE.set(1, 32))?;
+    group.call(1, OLD_REMOTE.drop_collection())?;
+
+    // It records CBOR, and waits until somebody adopts the entries.
+    group.request(1, REMOTE.set(2, 1));
+    group.run(5);
+    needs_codec(group.call(1, REMOTE.get(1)), "remote");
+    Ok(())
+}
+
+#[test]
+fn a_claim_with_another_codec_uses_no_attempt() -> Result {
+    let (jobs, old) = (Jobs::<u32>::new("jobs"), Jobs::<u32, Postcard>::new("jobs"));
+    let mut cluster = Cluster::new(1)?;
+    cluster.call(old.push(32))?;
+    needs_codec(cluster.call(jobs.claim(1, LONG)), "jobs");
+    needs_codec(cluster.call(jobs.try_claim(1, LONG)), "jobs");
+
+    let claim = cluster.call(old.claim(1, LONG))?;
+    let job = cluster.node(1).jobs(&old).claimed(claim).next().expect("it was ready");
+    assert_eq!((job.value?, job.attempt), (32, 1));
+    Ok(())
+}
+
+#[test]
+fn read_fields_of_postcard_are_not_decoded_as_another_type() -> Result {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Stats<T> {
+        visits: T,
+    }
+
+    let (mut cluster, record) = (Cluster::new(1)?, Record::<Stats<u32>, Postcard>::new("record"));
+    cluster.call(record.create(&Stats { visits: 7_u32 }))?;
+    let read = cluster.call(record.read_instance())?;
+    let existing = cluster.call(record.insert_instance(&Stats { visits: 8_u32 }))?;
+
+    // postcard would read 7 as the signed -4.
+    for fields in [read, existing] {
+        assert_eq!(fields.get(&OLD_VISITS)?, Some(7));
+        assert_eq!(fields.instance(), Ok(Stats { visits: 7_u32 }));
+        assert!(fields.get(&Field::<i32, Postcard>::new("visits")).is_err());
+        assert!(fields.get(&VISITS).is_err());
+        assert!(fields.instance::<Stats<i32>>().is_err());
+    }
+    Ok(())
+}
+
+#[test]
 fn a_call_keeps_its_types_if_its_collection_is_replaced_meanwhile() -> Result {
     let (map, other) = (Map::<u8, u32>::new("map"), Map::<u8, u32, Postcard>::new("map"));
     for is_replaced in [false, true] {
@@ -150,11 +216,21 @@ fn of_a_field_and_its_alias_the_later_write_counts() -> Result {
     }
 
     let (mut cluster, renamed) = (Cluster::new(1)?, Record::<Renamed>::new("record"));
+    let imported = |cluster: &mut Cluster| -> Result<Renamed> {
+        let copy = Record::<Renamed>::new("copy");
+        let export = cluster.node(1).record(&renamed).export()?;
+        cluster.call(copy.import(&export, false)?)?;
+        Ok(cluster.node(1).record(&copy).instance()?)
+    };
+
     for round in 0..2 {
         cluster.call(renamed.set(&Field::<u32>::new("guests"), round))?;
         assert_eq!(cluster.node(1).record(&renamed).instance()?, Renamed { guests: round });
+        assert_eq!(imported(&mut cluster)?, Renamed { guests: round });
+
         cluster.call(RECORD.set(&VISITS, 10))?;
         assert_eq!(cluster.call(renamed.read_instance())?.instance(), Ok(Renamed { guests: 10 }));
+        assert_eq!(imported(&mut cluster)?, Renamed { guests: 10 });
     }
 
     let add = |value: &mut Option<Renamed>| value.as_mut().map(|it| it.guests += 1).ok_or(());

@@ -1,7 +1,8 @@
 // Rust and TypeScript share each kind of collection, while their types differ.
 
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { promisify } from 'node:util';
 import type { Hamok } from 'hamok';
 import { type HamokClient, type HamokError, cbor, connect } from 'hamok/client';
@@ -35,11 +36,17 @@ async function start(world: World) {
     world.defer(() => page.close());
     return page;
   };
-  const rust = async (...args: string[]): Promise<string[]> => {
-    const { stdout } = await promisify(execFile)(program('changed_types'), [listen!, ...args]);
+  const read = async (codec: string, prefix: string): Promise<string[]> => {
+    const args = [listen!, 'read', codec, prefix];
+    const { stdout } = await promisify(execFile)(program('changed_types'), args);
     return stdout.trim().split('\n');
   };
-  return { member, open, rust };
+  const write = async (codec: string): Promise<void> => {
+    const writer = spawn(program('changed_types'), [listen!, 'write', codec, codec]);
+    world.defer(() => void writer.kill());
+    await once(writer.stdout, 'data');
+  };
+  return { member, open, rust: { read, write } };
 }
 
 function collectionsOf(node: Hamok | HamokClient, prefix: string, fields: Fields) {
@@ -50,7 +57,42 @@ function collectionsOf(node: Hamok | HamokClient, prefix: string, fields: Fields
     record: node.createRecord<Value>({ recordId: `${prefix} record`, payloadsCodec: fields }),
     leases: node.createLeases({ leasesId: `${prefix} leases`, codec }),
     jobs: node.createJobs({ jobsId: `${prefix} jobs`, codec }),
+    lock: node.createLock({ lockId: `${prefix} lock`, codec }),
+    emitter: node.createEmitter<{ news: [unknown] }>({
+      emitterId: `${prefix} emitter`,
+      payloadsCodec: { news: cbor.tuple(codec) },
+    }),
   };
+}
+
+function nextEvent({ emitter }: ReturnType<typeof collectionsOf>): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    emitter.on('error', reject);
+    emitter.subscribe('news', resolve).catch(reject);
+  });
+}
+
+/** Only members have remote maps. */
+function remoteMapOf(member: Hamok, prefix: string, fields: Fields) {
+  const entries = new Map<number, unknown>();
+  let token: string | undefined;
+  return member.createRemoteMap<number, unknown>({
+    mapId: `${prefix} remote`,
+    keyCodec: cbor.u8,
+    valueCodec: cbor.struct(fields) as typeof cbor.any,
+    remoteMap: {
+      getAll: async (keys) => [...entries].filter(([key]) => keys.includes(key)),
+      size: async () => entries.size,
+      iterator: () => entries,
+      token: async () => token,
+      async commit(change) {
+        if (change.expectedToken !== token) return false;
+        for (const [key, value] of change.set) entries.set(key, value);
+        token = change.token;
+        return true;
+      },
+    },
+  });
 }
 
 /** Returns the phone that each kind has, or the code of its error. */
@@ -64,6 +106,8 @@ async function phones(node: Hamok | HamokClient, prefix: string, fields: Fields)
     [all.record, () => all.record.instance],
     [all.leases, () => [...all.leases][0]![1]],
     [all.jobs, () => [...all.jobs][0]!.value],
+    [all.lock, () => all.lock.holders[0]!.value],
+    [all.emitter, () => nextEvent(all)],
   ];
 
   const found = [];
@@ -81,18 +125,19 @@ async function phones(node: Hamok | HamokClient, prefix: string, fields: Fields)
 
 scenario('TypeScript reads the right value of Rust, or fails', ['changed_types'], async (world) => {
   const { member, open, rust } = await start(world);
-  await rust('write', 'default', 'default');
-  await rust('write', 'postcard', 'postcard');
+  await rust.write('default');
+  await rust.write('postcard');
 
   for (const node of [member, await open()]) {
     for (const [change, [fields]] of Object.entries(CHANGES)) {
       const expected = change === 'retyped' ? 'Undecodable' : 1;
-      assert.deepEqual(await phones(node, 'default', fields), Array(7).fill(expected), change);
+      assert.deepEqual(await phones(node, 'default', fields), Array(9).fill(expected), change);
 
       // A client keeps no bytes of a job with another codec.
       const refusals = [
         ...Array(6).fill('OtherShape'),
         node === member ? 'OtherShape' : 'Undecodable',
+        ...Array(2).fill('OtherShape'),
       ];
       assert.deepEqual(await phones(node, 'postcard', fields), refusals, change);
     }
@@ -105,15 +150,23 @@ scenario('Rust reads the right value of TypeScript, or fails', ['changed_types']
   for (const [writer, node] of Object.entries({ member, page: await open() })) {
     for (const [change, [fields, value, expected]] of Object.entries(CHANGES)) {
       const prefix = `${writer} ${change}`;
-      const { map, queue, record, leases, jobs } = collectionsOf(node, prefix, fields);
+      const { map, queue, record, leases, jobs, lock, emitter } = collectionsOf(node, prefix, fields);
       await map.set(1, value);
       await queue.push(value);
       await record.insertInstance(value);
       await leases.open(value, 600_000);
       await jobs.push(value);
+      await lock.acquire(value);
+      await remoteMapOf(member, prefix, fields).set(1, value);
+      // Rust expects numbers as its keys.
+      await node.createMap({ mapId: `${prefix} texts` }).set('1', value);
+      const publisher = setInterval(() => emitter.notify('news', value), 20);
+      world.defer(() => clearInterval(publisher));
 
-      assert.deepEqual(await rust('read', 'default', prefix), Array(5).fill(expected), prefix);
-      assert.deepEqual(await rust('read', 'postcard', prefix), Array(5).fill('error'), prefix);
+      const read = await rust.read('default', prefix);
+      assert.deepEqual(read, [...Array(8).fill(expected), 'error'], prefix);
+      assert.deepEqual(await rust.read('postcard', prefix), Array(9).fill('error'), prefix);
+      clearInterval(publisher);
     }
   }
 });

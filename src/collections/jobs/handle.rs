@@ -169,32 +169,12 @@ impl<T, C> Jobs<T, C> {
         Ok(self)
     }
 
-    /// Requests up to `limit` jobs, at least one and at most 256, for a worker in the process that executes this call.
-    /// The worker has `time` to complete each of them.
-    ///
-    /// If there are none, the claim waits until it gets at least one. Earlier claims come first.
-    ///
-    /// Emits [`JobsEvent::Claimed`] when it has jobs. O(n log m) for *n* jobs in a queue of *m*.
-    pub fn claim(&self, limit: usize, time: Ticks) -> Call<JobClaim> {
-        let command = request(limit, time, true);
-        self.command(Ok(command), |answer| index(answer).map(JobClaim))
-    }
-
     /// Requests one job like [`claim`](Jobs::claim), but none of a user whose results wait for room. Only for `hamok-app`.
     #[doc(hidden)]
     pub fn claim_for_worker(&self, time: Ticks) -> Call<JobClaim> {
         let command =
             JobsCommand::Claim { owner: None, limit: WORKER_LIMIT, ticks: time.get(), waits: true };
         self.command(Ok(command), |answer| index(answer).map(JobClaim))
-    }
-
-    /// Requests jobs like [`claim`](Jobs::claim), but returns `None` if there are none.
-    pub fn try_claim(&self, limit: usize, time: Ticks) -> Call<Option<JobClaim>> {
-        let command = request(limit, time, false);
-        self.command(Ok(command), |answer| {
-            let is_none = answer.0 == AnswerData::Nothing;
-            if is_none { Ok(None) } else { index(answer).map(|claim| Some(JobClaim(claim))) }
-        })
     }
 
     /// Gives all jobs of a claim back, as if the claim had never been made: their attempts do not
@@ -279,6 +259,29 @@ impl<T, C: Codec<T>> Jobs<T, C> {
         call.with_types(types_of_value::<T, C>())
     }
 
+    /// Requests up to `limit` jobs, at least one and at most 256, for a worker in the process that executes this call.
+    /// The worker has `time` to complete each of them.
+    ///
+    /// If there are none, the claim waits until it gets at least one. Earlier claims come first. A handle with another codec than
+    /// the queue fails, so it uses up no attempt.
+    ///
+    /// Emits [`JobsEvent::Claimed`] when it has jobs. O(n log m) for *n* jobs in a queue of *m*.
+    pub fn claim(&self, limit: usize, time: Ticks) -> Call<JobClaim> {
+        let command = request(limit, time, true);
+        let call = self.command(Ok(command), |answer| index(answer).map(JobClaim));
+        call.with_types(types_of_value::<T, C>())
+    }
+
+    /// Requests jobs like [`claim`](Jobs::claim), but returns `None` if there are none.
+    pub fn try_claim(&self, limit: usize, time: Ticks) -> Call<Option<JobClaim>> {
+        let command = request(limit, time, false);
+        let call = self.command(Ok(command), |answer| {
+            let is_none = answer.0 == AnswerData::Nothing;
+            if is_none { Ok(None) } else { index(answer).map(|claim| Some(JobClaim(claim))) }
+        });
+        call.with_types(types_of_value::<T, C>())
+    }
+
     /// Decodes a change. Returns `None` if it belongs to another collection.
     ///
     /// # Errors
@@ -286,7 +289,7 @@ impl<T, C: Codec<T>> Jobs<T, C> {
     pub fn event(&self, change: &Change) -> Option<Result<JobsEvent<T>, ValueError>> {
         let kind = change.kind_in(self.name())?;
         if let ChangeKind::Jobs(what) = kind {
-            // A queue that only has claims has recorded no codec yet.
+            // A queue that only has claims of workers has recorded no codec yet.
             let has_value = matches!(what, JobsChange::Pushed { .. } | JobsChange::Failed { .. });
             let checked = match has_value {
                 true => check_data(self.name(), change.shape.as_ref(), types_of_value::<T, C>()),

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::commands::{Answer, AnswerData, ChangeKind, Expiry, LockChange, LockCommand};
 use crate::tables::{CollectionMut, CollectionRef, Slot};
-use crate::types::{Bytes, Identity, Index, KeyValue, Lifetime};
+use crate::types::{Bytes, Identity, Index, KeyValue, Lifetime, Writer};
 
 /// A request that holds a lock.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,8 +42,8 @@ pub(crate) fn holders(lock: CollectionRef<'_>) -> impl Iterator<Item = Holder> {
 
 /// Returns how many requests can hold a lock, or `None` if there are no requests.
 pub(crate) fn permits(lock: CollectionRef<'_>) -> Option<u32> {
-    let request: Request = postcard::from_bytes(&lock.first()?.value).ok()?;
-    Some(request.permits)
+    // The first field of its `Request`, without a copy of the value.
+    postcard::take_from_bytes(&lock.first()?.value).ok().map(|(permits, _)| permits)
 }
 
 /// Returns the log entry that has added the request with this key, or `None` if it is none.
@@ -138,8 +138,10 @@ pub(crate) fn append(
     value: &Bytes,
     permits: u32,
 ) {
-    let value = postcard::to_vec(&Request { permits, value: value.clone() });
-    let entry = KeyValue::new(&key(request), &value.expect("it serialises into memory"));
+    // Room for both numbers, so that the buffer does not grow.
+    let mut bytes = Vec::with_capacity(value.len() + 16);
+    Writer(&mut bytes).data(&Request { permits, value: value.clone() });
+    let entry = KeyValue::new(&key(request), &bytes);
     lock.write(entry, Expiry::WithOwner(Some(owner.into())));
 }
 

@@ -7,18 +7,20 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 use core::ops::Deref;
+use core::ptr::fn_addr_eq;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::field_codec::{FieldCodec, RecordCodec};
 use super::instance::{self, InstanceError};
-use super::shapes::{StatedField, recorded_field};
+use super::shapes::{StatedField, recorded_field, types_of_struct};
 use crate::collections::call::{Decode, Types};
-use crate::collections::codec::{Codec, DefaultCodec, EncodeError, ValueError};
+use crate::collections::codec::{Codec, DefaultCodec, EncodeError, Postcard, ValueError};
 use crate::collections::encode_as::{EncodeAs, to_find};
 use crate::collections::results::{decode_named, entries};
-use crate::types::{Bytes, Index, KeyValue, Name, Shape};
+use crate::collections::trace::trace_fields;
+use crate::types::{Bytes, HandleTypes, Index, KeyValue, Name, Shape};
 
 /// A field of a [`Record`](crate::Record): its name, and the type and codec of its value.
 ///
@@ -26,7 +28,7 @@ use crate::types::{Bytes, Index, KeyValue, Name, Shape};
 /// [`EncodeError::UnknownField`], unless the handle [declares](crate::Record::with_extra_fields) that name.
 ///
 /// A field of the struct must have the struct's type and the codec of the record, since the struct reads it with that codec. Other
-/// writes are refused with [`EncodeError::UnreadableField`]. In place of [`Postcard`](crate::codecs::Postcard), your own codec is accepted if
+/// writes are refused with [`EncodeError::UnreadableField`]. In place of [`Postcard`], your own codec is accepted if
 /// it passes its bytes to that codec, and leaves the value unchanged. A field that is not part of the struct can have any codec.
 ///
 /// These checks need a struct that implements `Deserialize`. In generic code, require `T: DeserializeOwned`.
@@ -41,9 +43,10 @@ pub struct Field<V, C = DefaultCodec> {
 /// Some fields of a record, as the result of a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fields {
-    /// Names and values, beginning with the one that was written last.
+    /// Names and values. Of a field and its alias, the last one counts.
     held: Vec<KeyValue>,
-    codec: FieldCodec,
+    /// With `Postcard`, the types of the struct that the group has compared. `None` for CBOR.
+    postcard_types: Option<HandleTypes>,
 }
 
 /// The encoded value of a field, which [`Field::decode`] decodes. It is compared and serialized as its bytes.
@@ -135,8 +138,11 @@ impl<V, C: Codec<V>> Field<V, C> {
 }
 
 impl Fields {
-    pub(super) fn decoder<C: RecordCodec>() -> Decode<Self> {
-        |answer| Ok(Self { held: entries(answer)?, codec: C::FIELDS })
+    pub(super) fn decoder<T: DeserializeOwned, C: RecordCodec>() -> Decode<Self> {
+        |answer| {
+            let postcard_types = (C::FIELDS == FieldCodec::Postcard).then(types_of_struct::<T, C>);
+            Ok(Self { held: entries(answer)?, postcard_types })
+        }
     }
 
     /// Returns the number of fields that have a value.
@@ -165,15 +171,15 @@ impl Fields {
     /// Returns the value of a field, if it has one.
     ///
     /// # Errors
-    /// If the field has another codec than the record, or the value cannot be decoded.
+    /// If the field has another codec than the record, or the value cannot be decoded. With `Postcard`, also if it has another
+    /// type than in the struct of the record.
     pub fn get<V, C: Codec<V>>(&self, field: &Field<V, C>) -> Result<Option<V>, ValueError> {
         let found = self.held.iter().find(|held| held.key() == field.name.as_bytes());
         let Some(found) = found else { return Ok(None) };
 
-        let is_cbor = self.codec == FieldCodec::Cbor;
-        if let Some(expected) = C::shape().filter(|own| own.is_cbor() != is_cbor) {
-            let stored = Shape::new(if is_cbor { Shape::CBOR } else { "postcard" });
-            return Err(ValueError::OtherShape { stored, expected });
+        if let Some(expected) = C::shape() {
+            let of_struct = self.postcard_types.and_then(|types| (types.shape)());
+            check_field(of_struct.as_ref(), found.key(), expected.as_str())?;
         }
         C::decode(found.value()).map(Some)
     }
@@ -181,10 +187,34 @@ impl Fields {
     /// Converts the fields into a struct.
     ///
     /// # Errors
-    /// If a required field is missing, or a value cannot be decoded.
+    /// If a required field is missing, or a value cannot be decoded. With `Postcard`, also if a field has another type than in
+    /// the struct of the record.
     pub fn instance<T: DeserializeOwned>(&self) -> Result<T, InstanceError> {
-        instance::from_fields(self.codec, &self.held).map(|(instance, _)| instance)
+        let Some(types) = self.postcard_types else {
+            return Ok(instance::from_fields(FieldCodec::Cbor, &self.held)?.0);
+        };
+
+        // To describe a struct takes long, and it is usually that of the record.
+        if !fn_addr_eq(types.shape, types_of_struct::<T, Postcard>().shape) {
+            let of_struct = (types.shape)();
+            for (name, text) in trace_fields::<T>() {
+                if self.names().any(|held| held == name) {
+                    check_field(of_struct.as_ref(), name.as_bytes(), &text)
+                        .map_err(|reason| InstanceError::Value { field: name.into(), reason })?;
+                }
+            }
+        }
+        Ok(instance::from_fields(FieldCodec::Postcard, &self.held)?.0)
     }
+}
+
+/// Returns an error if a field of [`Fields`] has another shape than `expected`. A struct in CBOR has no shape here.
+fn check_field(of_struct: Option<&Shape>, field: &[u8], expected: &str) -> Result<(), ValueError> {
+    let stored = of_struct.map_or(Shape::CBOR, |it| it.field(field).unwrap_or(Shape::UNTRACED));
+    if Shape::may_be_equal(stored, expected) {
+        return Ok(());
+    }
+    Err(ValueError::OtherShape { stored: Shape::new(stored), expected: Shape::new(expected) })
 }
 
 impl From<Bytes> for FieldValue {

@@ -34,10 +34,9 @@ impl RecordCodec for Postcard {
 }
 
 /// Only this crate can name it, and so implement [`RecordCodec`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldCodec {
     Postcard,
-    #[default]
     Cbor,
 }
 

@@ -146,7 +146,7 @@ impl<T, C: RecordCodec> Record<T, C> {
     /// Reads these fields, linearizably. Only for the engine of the npm package.
     #[doc(hidden)]
     pub fn read_fields(&self, names: Vec<Bytes>) -> Call<Fields> {
-        self.query(Ok(names), Fields::decoder::<C>()).with_types(types_of_value::<(), C>())
+        self.query(Ok(names), Fields::decoder::<(), C>()).with_types(types_of_value::<(), C>())
     }
 
     /// Like `create`, with the names and encoded values of fields. Only for the engine of the npm package.
@@ -211,7 +211,7 @@ impl<T, C: RecordCodec> Record<T, C> {
     {
         let names = instance::field_names::<T>().map_err(|_| EncodeError::NotAStruct);
         let keys = names.map(|names| names.iter().map(|name| name.as_bytes().into()).collect());
-        self.query(keys, Fields::decoder::<C>()).with_types(types_of_struct::<T, C>())
+        self.query(keys, Fields::decoder::<T, C>()).with_types(types_of_struct::<T, C>())
     }
 
     /// Converts a change. Returns `None` if it belongs to another collection.
@@ -293,7 +293,7 @@ impl<T: DeserializeOwned, C: RecordCodec> Record<T, C> {
     /// More fields than [`Config::max_keys`](crate::Config) or [`max_values`](crate::Config) are
     /// inserted by several commands, and other changes may come in between.
     pub fn insert_instance<P: Serialize>(&self, partial: &P) -> Call<Fields> {
-        self.writes().insert_instance(partial)
+        self.writes().insert_instance(partial, Fields::decoder::<T, C>())
     }
 
     /// Sets all fields of `new` if all fields of `expected` have the expected values. Returns

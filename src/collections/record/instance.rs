@@ -78,14 +78,14 @@ pub(super) struct Superseded {
     pub(super) field: &'static str,
 }
 
-/// Builds a struct from the fields of a record. Of a field and its aliases, the first one counts.
+/// Builds a struct from the fields of a record. Of a field and its aliases, the last one counts.
 pub(super) fn from_fields<T: DeserializeOwned>(
     codec: FieldCodec,
     stored: &[KeyValue],
 ) -> Result<(T, Vec<Superseded>), InstanceError> {
     let names = field_names::<T>()?;
     let mut fields = Vec::new();
-    for entry in stored {
+    for entry in stored.iter().rev() {
         let Some(name) = names.iter().find(|name| name.as_bytes() == entry.key()) else { continue };
         let plain = (codec == FieldCodec::Cbor).then(|| without_tags(entry.value())).flatten();
         fields.push((*name, plain.map_or_else(|| entry.value_bytes(), Bytes::from)));

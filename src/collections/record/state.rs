@@ -9,23 +9,20 @@ use crate::types::KeyValue;
 /// Reads a record. One that does not exist reads as a record without fields.
 pub(crate) fn query(record: Option<CollectionRef<'_>>, query: &RecordQuery) -> Answer {
     let RecordQuery::Get(fields) = query;
-    let found = record.map(|record| newest_first(record, fields)).unwrap_or_default();
+    let found = record.map(|record| in_written_order(record, fields)).unwrap_or_default();
     Answer(AnswerData::Entries(found.into_iter().collect()))
 }
 
-/// Returns those of these fields that have a value, beginning with the one that was written last.
+/// Returns those of these fields that have a value, in the order in which they were last written.
 ///
-/// If a struct finds a field under its name and under an alias, the first one counts.
-pub(crate) fn newest_first(
+/// If a struct finds a field under its name and under an alias, the last one counts.
+pub(crate) fn in_written_order(
     record: CollectionRef<'_>,
     fields: &[impl AsRef<[u8]>],
 ) -> Vec<KeyValue> {
-    let mut found = Vec::new();
-    for field in fields.iter().map(AsRef::as_ref) {
-        let Some((slot, entry)) = record.get(field).zip(record.entry(field)) else { continue };
-        let position = found.partition_point(|(version, _)| *version >= slot.version);
-        found.insert(position, (slot.version, entry));
-    }
+    let mut found: Vec<_> =
+        fields.iter().filter_map(|field| record.entry_with_age(field.as_ref())).collect();
+    found.sort_unstable_by_key(|(age, _)| *age);
     found.into_iter().map(|(_, entry)| entry.clone()).collect()
 }
 
@@ -99,19 +96,19 @@ mod tests {
             expected: fields(expected),
         };
         let delete = |field| Delete { field: bytes(field) };
-        // Command, answer, changes, and contents afterwards, with the latest write first.
+        // Command, answer, changes, and contents afterwards, with the latest write last.
         #[rustfmt::skip]
         let script = [
             (delete("age"), "false", "", "{}"),
             (set("age", "0"), "{}", r#"insert "age" = "0""#, r#"{"age" = "0"}"#),
             (set("age", "0"), r#"{"age" = "0"}"#, r#"update "age" = "0", was "0""#, r#"{"age" = "0"}"#),
-            (Insert(fields(&[("age", "1"), ("name", "")])), r#"{"age" = "0"}"#, r#"insert "name" = """#, r#"{"name" = "", "age" = "0"}"#),
-            (update_if(&[("age", "2")], &[("age", "1")]), "false", "", r#"{"name" = "", "age" = "0"}"#),
-            (update_if(&[("age", "2")], &[("age", "0")]), "true", r#"update "age" = "2", was "0""#, r#"{"age" = "2", "name" = ""}"#),
-            (update_if(&[("age", "3"), ("name", "a")], &[("age", "2"), ("name", "b")]), "false", "", r#"{"age" = "2", "name" = ""}"#),
-            (update_if(&[("age", "3"), ("town", "a")], &[("age", "2"), ("name", "")]), "true", r#"update "age" = "3", was "2"; insert "town" = "a""#, r#"{"age" = "3", "town" = "a", "name" = ""}"#),
-            (update_if(&[("age", "4")], &[("none", "")]), "false", "", r#"{"age" = "3", "town" = "a", "name" = ""}"#),
-            (update_if(&[], &[]), "true", "", r#"{"age" = "3", "town" = "a", "name" = ""}"#),
+            (Insert(fields(&[("age", "1"), ("name", "")])), r#"{"age" = "0"}"#, r#"insert "name" = """#, r#"{"age" = "0", "name" = ""}"#),
+            (update_if(&[("age", "2")], &[("age", "1")]), "false", "", r#"{"age" = "0", "name" = ""}"#),
+            (update_if(&[("age", "2")], &[("age", "0")]), "true", r#"update "age" = "2", was "0""#, r#"{"name" = "", "age" = "2"}"#),
+            (update_if(&[("age", "3"), ("name", "a")], &[("age", "2"), ("name", "b")]), "false", "", r#"{"name" = "", "age" = "2"}"#),
+            (update_if(&[("age", "3"), ("town", "a")], &[("age", "2"), ("name", "")]), "true", r#"update "age" = "3", was "2"; insert "town" = "a""#, r#"{"name" = "", "age" = "3", "town" = "a"}"#),
+            (update_if(&[("age", "4")], &[("none", "")]), "false", "", r#"{"name" = "", "age" = "3", "town" = "a"}"#),
+            (update_if(&[], &[]), "true", "", r#"{"name" = "", "age" = "3", "town" = "a"}"#),
             (delete("name"), "true", r#"remove "name", was """#, r#"{"age" = "3", "town" = "a"}"#),
             (Clear, "2", "clear", "{}"),
             (Clear, "0", "", "{}"),

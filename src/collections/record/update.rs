@@ -56,12 +56,12 @@ impl<T: Serialize + DeserializeOwned + 'static, C: RecordCodec> Updatable for Re
             return Ok(stored.clone());
         }
 
-        // Each changed field precedes the stored ones. For one that the struct now omits, its former value stands in.
+        // Each changed field follows the stored ones. For one that the struct now omits, its former value stands in.
         let is_changed = |key: &[u8]| before.get(key) != after.get(key);
-        let changed = subject.keys.iter().filter(|key| is_changed(key));
         let mut fields: Vec<KeyValue> =
-            changed.filter_map(|key| after.get(key).or(before.get(key))).cloned().collect();
-        fields.extend(stored.0.iter().filter(|field| !is_changed(field.key())).cloned());
+            stored.0.iter().filter(|field| !is_changed(field.key())).cloned().collect();
+        let changed = subject.keys.iter().filter(|key| is_changed(key));
+        fields.extend(changed.filter_map(|key| after.get(key).or(before.get(key))).cloned());
 
         // The aliases of a changed field get its value, too. Otherwise another version would read the old one.
         let superseded = from_fields::<T>(C::FIELDS, &fields).map(|(_, it)| it).unwrap_or_default();

@@ -11,7 +11,7 @@ use super::field::{Field, FieldValue};
 use super::field_codec::RecordCodec;
 use super::instance::{field_names, from_fields};
 use super::shapes::{check_fields, exported_shape, recorded_field};
-use super::state::newest_first;
+use super::state::in_written_order;
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, DefaultCodec};
 use crate::collections::export::Export;
@@ -88,7 +88,7 @@ impl<'a, T, C> RecordView<'a, T, C> {
         if let Some(record) = self.record()? {
             let names = field_names::<T>().map_err(ViewError::Instance)?;
             check_fields::<T, C>(record, names)?;
-            fields = newest_first(record, names);
+            fields = in_written_order(record, names);
         }
         let (instance, _) = from_fields(C::FIELDS, &fields).map_err(ViewError::Instance)?;
         Ok(instance)
@@ -107,7 +107,9 @@ impl<'a, T, C> RecordView<'a, T, C> {
         })
     }
 
-    /// Returns a copy of the record for [`import`](crate::Record::import). O(n).
+    /// Returns a copy of the record for [`import`](crate::Record::import). O(n log n).
+    ///
+    /// It lists the fields in the order in which they were last written. So of a field and its `alias`, the later write still counts.
     ///
     /// # Errors
     /// If the name belongs to a collection of another kind.
@@ -116,11 +118,13 @@ impl<'a, T, C> RecordView<'a, T, C> {
         if let Some(actual) = self.wrong_kind {
             return Err(ViewError::WrongKind { actual });
         }
-        let fields = self.record.into_iter().flat_map(CollectionRef::entries);
-        Ok(Export::new(
-            Contents::Record(fields.cloned().collect()),
-            self.record.and_then(exported_shape).as_ref(),
-        ))
+        let Some(record) = self.record else {
+            return Ok(Export::new(Contents::Record(Vec::new()), None));
+        };
+
+        let names: Vec<_> = record.entries().map(KeyValue::key).collect();
+        let contents = Contents::Record(in_written_order(record, &names));
+        Ok(Export::new(contents, exported_shape(record).as_ref()))
     }
 
     fn record(&self) -> Result<Option<CollectionRef<'a>>, ViewError> {

@@ -78,7 +78,7 @@ impl<C: RecordCodec> UncheckedRecord<C> {
 
     /// See [`Record::insert_instance`](crate::Record::insert_instance).
     pub fn insert_instance<P: Serialize>(&self, partial: &P) -> Call<Fields> {
-        self.writes().insert_instance(partial)
+        self.writes().insert_instance(partial, Fields::decoder::<(), C>())
     }
 
     /// See [`Record::update_instance_if`](crate::Record::update_instance_if).
@@ -156,11 +156,15 @@ impl<'a, C: RecordCodec> Writes<'a, C> {
         self.call(command, flag).expecting(types.into())
     }
 
-    pub(super) fn insert_instance<P: Serialize>(self, partial: &P) -> Call<Fields> {
+    pub(super) fn insert_instance<P: Serialize>(
+        self,
+        partial: &P,
+        decode: Decode<Fields>,
+    ) -> Call<Fields> {
         let fields = self.fields(partial);
         let types = self.types_of_fields(fields.iter().flatten());
         let command = fields.map(|fields| RecordCommand::Insert(fields.into()));
-        self.call(command, Fields::decoder::<C>()).expecting(types)
+        self.call(command, decode).expecting(types)
     }
 
     pub(super) fn update_instance_if<P: Serialize, Q: Serialize>(

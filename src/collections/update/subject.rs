@@ -9,7 +9,7 @@ use crate::collections::codec::{Cbor, EncodeError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::EncodeAs;
 use crate::collections::lock::handle::Lock;
-use crate::collections::record::state::newest_first;
+use crate::collections::record::state::in_written_order;
 use crate::collections::results::entries;
 use crate::collections::view_error::ViewError;
 use crate::commands::{Answer, CollectionKind, Expiry, MapQuery, Query, RecordQuery};
@@ -79,7 +79,7 @@ pub struct Subject {
     pub(crate) types: HandleTypes,
 }
 
-/// The entries of a [`Subject`] that have a value, beginning with the one that was written last.
+/// The entries of a [`Subject`] that have a value, in the order in which they were last written.
 #[derive(Clone, Debug, Default)]
 pub struct State(pub(crate) Vec<KeyValue>);
 
@@ -130,7 +130,7 @@ impl Subject {
         let Some(collection) = collection.filter(|found| found.kind() == self.kind) else {
             return State::default();
         };
-        State(newest_first(collection, &self.keys))
+        State(in_written_order(collection, &self.keys))
     }
 
     /// Returns the lock with which processes of release 0.1.5 take turns.
