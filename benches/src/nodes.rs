@@ -94,7 +94,9 @@ impl Nodes {
     /// Restarts a node from its disk.
     pub(crate) fn restart(&mut self, at: usize) {
         let Disk::Kept(stored) = &self.disks[at] else { panic!("the disk was not kept") };
-        let (config, stored) = (self.configs[at].clone(), Stored::clone(stored));
+        let stored = Stored::clone(stored);
+        let mut config = self.configs[at].clone();
+        config.incarnation = Incarnation::new(!config.incarnation.get());
         self.inputs[at].clear();
         self.nodes[at] = Node::restore(config, stored).expect("the disk is intact");
     }

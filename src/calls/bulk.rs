@@ -98,6 +98,7 @@ impl BulkCall {
 
 impl Items {
     /// Returns the items of an operation, or `None` if it cannot be split.
+    #[inline]
     fn of(operation: &Operation) -> Option<Self> {
         let Operation::Collection { command, .. } = operation else { return None };
         Some(match command {

@@ -156,8 +156,8 @@ impl PendingCalls {
         }
         let CommandId { session, sequence, answered_below } = command_id;
         let (id, proposals) = ((session, sequence, answered_below), command.proposals);
-        let older =
-            (raft.version() < ALL_SHAPES_FROM_VERSION).then(|| command.older_statement(state));
+        let version = raft.version();
+        let older = (version < ALL_SHAPES_FROM_VERSION).then(|| command.older_statement(state));
         let (operation, statement) =
             (&command.operation, older.as_ref().unwrap_or(&command.statement));
         let needs_time = command.operation.needs_time();
@@ -166,7 +166,7 @@ impl PendingCalls {
             operation,
             statement,
             command.bound,
-            raft.version(),
+            version,
             &mut self.buffer,
         );
         let (bytes, limit) = (command.len() as u64, self.limits.entry_bytes);

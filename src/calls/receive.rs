@@ -82,7 +82,7 @@ impl PendingCalls {
     }
 
     /// Runs a function that describes the types of a request. Returns `None` if a codec of the program panics.
-    #[inline]
+    #[inline(always)]
     fn described<R>(&mut self, describe: impl FnOnce(&mut KnownShapes) -> R) -> Option<R> {
         run_guarded(self.codec_guard, || describe(&mut self.known_shapes))
     }

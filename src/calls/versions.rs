@@ -19,7 +19,7 @@ use crate::types::{Name, OLDEST_RUNNING_VERSION, Shape};
 
 impl PendingCommand {
     /// Returns the format version that it needs, if this node has applied an earlier one.
-    #[inline]
+    #[inline(always)]
     pub(super) fn lacked_version(&self, raft: &Raft, state: &ReplicatedState) -> Option<u8> {
         let version = raft.version();
         if version == Config::LATEST_VERSION {

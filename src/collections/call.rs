@@ -184,7 +184,7 @@ impl<R> Call<R> {
     ///
     /// # Errors
     /// If a key or value could not be encoded.
-    #[inline]
+    #[inline(always)]
     pub fn into_parts(self) -> Result<(Request, Ticket<R>), EncodeError> {
         let (request, ticket) = self.into_request();
         Ok((request?, ticket))

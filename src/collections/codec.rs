@@ -241,7 +241,8 @@ pub enum DefaultCodec {}
 ///
 /// - another type of integer, or a wider type in [`Ascending`](crate::Ascending) or [`Descending`](crate::Descending)
 /// - another name of a type, or a newtype around it
-/// - further variants of an enum, or fewer ones. A type that does both is refused, since it may have renamed a variant.
+/// - further variants of an enum, or fewer ones. The collection records each variant that any writer has had. A type that lacks one of
+///   them and adds another is refused, since it may have renamed a variant. Keep the variant, or call [`forget_codec`](crate::Collection::forget_codec).
 ///
 /// serde does not describe an enum with `tag` or `untagged`, so changes within it are not detected. Other languages neither record nor compare the type of their keys.
 ///

@@ -188,7 +188,7 @@ impl Command {
         };
 
         buffer.clear();
-        buffer.extend([version, variant]);
+        buffer.extend_from_slice(&[version, variant]);
         let mut writer = Writer(buffer);
         for number in [session.opened_at().get(), sequence.get(), answered_below.get()] {
             writer.number(number);
@@ -406,15 +406,15 @@ impl Operation {
         writer.bytes(name.as_str().as_bytes());
         match command {
             CollectionCommand::Map(MapCommand::Set(entries)) => {
-                writer.0.extend([MAP, 0]);
+                writer.0.extend_from_slice(&[MAP, 0]);
                 writer.list(entries, |writer, entry| writer.0.extend_from_slice(entry.encoded()));
             }
             CollectionCommand::Map(MapCommand::Remove(keys)) => {
-                writer.0.extend([MAP, 4]);
+                writer.0.extend_from_slice(&[MAP, 4]);
                 writer.list(keys, |writer, key| writer.bytes(key));
             }
             CollectionCommand::Queue(QueueCommand::Push(values)) => {
-                writer.0.extend([QUEUE, 0]);
+                writer.0.extend_from_slice(&[QUEUE, 0]);
                 writer.list(values, |writer, value| writer.bytes(value));
             }
             CollectionCommand::Map(_)

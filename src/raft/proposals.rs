@@ -177,6 +177,7 @@ impl Leader {
 
 impl Role {
     /// Returns where to send a request that only the leader can handle.
+    #[inline]
     pub(super) fn locate_leader(&mut self, core: &Core) -> LeaderLocation<'_> {
         if core.is_muted() {
             return LeaderLocation::Unknown;

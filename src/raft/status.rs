@@ -68,6 +68,7 @@ impl Raft {
         self.core.configurations.index()
     }
 
+    #[inline]
     pub(crate) fn version(&self) -> u8 {
         self.core.version()
     }
@@ -195,6 +196,7 @@ impl Raft {
 
 impl Core {
     /// Returns the format version of the group's commands, according to the applied entries.
+    #[inline]
     pub(super) fn version(&self) -> u8 {
         self.configurations.at(self.last_applied).1.version()
     }

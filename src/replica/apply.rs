@@ -176,9 +176,12 @@ impl<'a> Executor<'a> {
     #[inline(always)]
     fn execute(&mut self, id: CommandId, operation: &Operation, recorded: Option<Recorded>) {
         let index = self.index;
-        let mut result = match recorded.and_then(|it| self.run_recorded(operation, it)) {
-            Some(answer) => StoredResult::Answer(answer),
-            None => self.check_and_run(id, operation, recorded),
+        let mut result = if let Some(recorded) = recorded
+            && let Some(answer) = self.run_recorded(operation, recorded)
+        {
+            StoredResult::Answer(answer)
+        } else {
+            self.check_and_run(id, operation, recorded)
         };
         if let StoredResult::Answer(answer) = &mut result {
             answer.detach();
@@ -444,12 +447,18 @@ impl<'a> Executor<'a> {
         let (index, time) = (self.index, self.state.time);
         let ended = &self.state.ended;
         let edit = Edit { index, time, ended, changes: &mut self.applied.changes };
-        let edited = self.state.collections.edit(name, kind, edit, |collection| {
-            if new_shape.is_some() {
-                collection.set_shape(new_shape);
-            }
-            execute(collection)
-        });
+        let edited = self.state.collections.edit(
+            name,
+            kind,
+            edit,
+            #[inline(always)]
+            |collection| {
+                if new_shape.is_some() {
+                    collection.set_shape(new_shape);
+                }
+                execute(collection)
+            },
+        );
         edited.map_err(|actual| Refusal::WrongKind { actual })
     }
 

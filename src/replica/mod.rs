@@ -9,7 +9,8 @@
 //! - At most once: `duplicates.rs` detects a repeated command, with `sessions.rs` and `session.rs`. Clients have
 //!   `client_sessions.rs`, whose results `kept_results.rs` limits.
 //! - Before a command runs: `shapes.rs` compares its types, `limit.rs` checks the size of the state, `owners.rs` its
-//!   owner, and `pops.rs` the size of its result. `older_forms.rs` lets an older form of a value match.
+//!   owner, and `pops.rs` the size of its result. `older_forms.rs` lets an older form of a value match. `recorded.rs`
+//!   runs a command that only has the digest of its types.
 //! - `removal.rs` removes what has expired, or has lost its owner. `renewal.rs` and `marks.rs` record changes without
 //!   an event.
 //! - `rules.rs` has what differs in the logs of older format versions.

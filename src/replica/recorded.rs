@@ -46,7 +46,7 @@ impl Executor<'_> {
         }
     }
 
-    /// With another shape, it leaves at most an empty collection, which the command would create anyway.
+    /// Returns `None` unless the collection has the recorded shape. It creates a missing one, as the command would do anyway.
     #[inline(always)]
     fn edit_recorded(
         &mut self,

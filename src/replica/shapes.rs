@@ -44,7 +44,7 @@ impl ReplicatedState {
                     return Statement::Recorded(recorded);
                 }
                 let Some(shape) = known.of(types) else { return Statement::NOTHING };
-                // A free lock is removed with its shape. That of CBOR follows from its digest.
+                // A free lock is removed with its shape. The digest 0 suffices to record CBOR again.
                 if may_be_short && command.kind() == CollectionKind::Lock && shape.is_cbor() {
                     return Statement::Recorded(Recorded::new(0, types.codec.is_default));
                 }

@@ -40,7 +40,9 @@ impl Writer<'_> {
     #[inline(always)]
     pub(crate) fn list<T>(&mut self, list: &List<T>, write: impl Fn(&mut Self, &T)) {
         self.number(list.len() as u64);
-        list.iter().for_each(|element| write(self, element));
+        for element in list.iter() {
+            write(self, element);
+        }
     }
 
     /// Encodes any data with postcard.

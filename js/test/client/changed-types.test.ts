@@ -107,8 +107,9 @@ async function phones(node: Hamok | HamokClient, prefix: string, fields: Fields)
     [all.leases, () => [...all.leases][0]![1]],
     [all.jobs, () => [...all.jobs][0]!.value],
     [all.lock, () => all.lock.holders[0]!.value],
-    [all.emitter, () => nextEvent(all)],
   ];
+  // The subscription of a member would record CBOR, so that the publisher gets the error.
+  if ('follow' in node || prefix !== 'postcard') reads.push([all.emitter, () => nextEvent(all)]);
 
   const found = [];
   for (const [collection, read] of reads) {
@@ -134,11 +135,11 @@ scenario('TypeScript reads the right value of Rust, or fails', ['changed_types']
       assert.deepEqual(await phones(node, 'default', fields), Array(9).fill(expected), change);
 
       // A client keeps no bytes of a job with another codec.
-      const refusals = [
-        ...Array(6).fill('OtherShape'),
-        node === member ? 'OtherShape' : 'Undecodable',
-        ...Array(2).fill('OtherShape'),
-      ];
+      const rest =
+        node === member
+          ? ['OtherShape', 'OtherShape']
+          : ['Undecodable', 'OtherShape', 'OtherShape'];
+      const refusals = [...Array(6).fill('OtherShape'), ...rest];
       assert.deepEqual(await phones(node, 'postcard', fields), refusals, change);
     }
   }
@@ -150,7 +151,11 @@ scenario('Rust reads the right value of TypeScript, or fails', ['changed_types']
   for (const [writer, node] of Object.entries({ member, page: await open() })) {
     for (const [change, [fields, value, expected]] of Object.entries(CHANGES)) {
       const prefix = `${writer} ${change}`;
-      const { map, queue, record, leases, jobs, lock, emitter } = collectionsOf(node, prefix, fields);
+      const { map, queue, record, leases, jobs, lock, emitter } = collectionsOf(
+        node,
+        prefix,
+        fields,
+      );
       await map.set(1, value);
       await queue.push(value);
       await record.insertInstance(value);

@@ -275,9 +275,7 @@ function recordedRequest(call: Item): TypedRequest {
   const decode = (): void => {};
   if (call[0] === 'method') {
     const [, needsLease, method] = call;
-    const isAcquire = (method as Value[]).flat(2).includes('Acquire');
-    const shapes = isAcquire ? ownShapes({ kind: 'lock', name: 'lock', method: 'acquire' }) : [];
-    return { method, needsLease, shapes, decode } as unknown as TypedRequest;
+    return { method, needsLease, shapes: shapesOf(method), decode } as unknown as TypedRequest;
   }
   if (call[0] === 'follow') {
     const [, isWanted, keys] = call as [string, boolean, Uint8Array | Value[]];
@@ -287,6 +285,14 @@ function recordedRequest(call: Item): TypedRequest {
     return { method: ['Follow', encodeFollow(follow), ['Map'], isWanted], decode };
   }
   return requestOf(collectionCall(call), (time) => time);
+}
+
+function shapesOf(method: Value): ReturnType<typeof ownShapes> {
+  const words = (method as Value[]).flat(2);
+  if (words.includes('Acquire'))
+    return ownShapes({ kind: 'lock', name: 'lock', method: 'acquire' });
+  // Only Rust has a claim without a worker. It states the same shape as a push.
+  return words.includes('Claim') ? ownShapes({ kind: 'jobs', name: 'j', method: 'push' }) : [];
 }
 
 /** Returns the length of a string in CBOR. To decode the long ones in each step is slow. */

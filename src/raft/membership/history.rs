@@ -50,6 +50,7 @@ impl ConfigurationHistory {
 
     /// Returns the last configuration up to `index`, and its own index. `index` must not be before
     /// the snapshot.
+    #[inline]
     pub(crate) fn at(&self, index: Index) -> (Index, &Arc<Configuration>) {
         if let Some((at, latest)) = self.history.last().filter(|(at, _)| *at <= index) {
             return (*at, latest);
