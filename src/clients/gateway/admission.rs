@@ -11,7 +11,8 @@ use alloc::vec::Vec;
 use super::access::Access;
 use super::connection::{Admission, Connection, Stage, Turn};
 use super::io::ReadLimit;
-use super::tokens::{CHECK_TIME, Check, Token};
+use super::recheck_time::Recheck;
+use super::tokens::{CHECK_TIME, Check, Purpose, Token};
 use super::users::DEBT_TO_RESUME;
 use super::{Gateway, GatewayOutput};
 use crate::clients::ids::ConnectionId;
@@ -62,7 +63,8 @@ impl Gateway {
         let connection = self.connections.get_mut(&id).expect("it has sent the token");
         connection.stage = Stage::Greeted;
         connection.link.sender.uses_pieces = is_extended;
-        self.tokens.waiting.push_back(Token { connection: id, text: token });
+        connection.presented = Some(Token(token));
+        self.tokens.waiting.push_back(id);
         Ok(())
     }
 
@@ -72,7 +74,7 @@ impl Gateway {
             return Err(Goodbye::TokenTooLong);
         }
         let connection = self.connections.get_mut(&id).expect("it has sent the token");
-        if connection.renews_token {
+        if connection.presented.is_some() {
             return Ok(());
         }
 
@@ -86,15 +88,29 @@ impl Gateway {
             }
         }
 
-        connection.renews_token = true;
-        self.tokens.waiting.push_back(Token { connection: id, text: token });
+        connection.presented = Some(Token(token));
+        // Otherwise the result of its recheck queues it.
+        if !self.tokens.in_progress.contains_key(&connection.number) {
+            self.tokens.waiting.push_back(id);
+        }
         Ok(())
     }
 
     /// Passes waiting tokens to the program.
+    ///
+    /// Rechecks come first, or a flood of wrong tokens would end the rights of all connected clients. They take at most half of
+    /// the places, so that new clients need not wait for them.
     pub(super) fn check_tokens(&mut self) {
+        while let Some(&(_, id)) = self.tokens.rechecks.front()
+            && self.tokens.in_progress.len() < MAX_CHECKS
+            && self.tokens.running_rechecks() < MAX_CHECKS / 2
+        {
+            self.tokens.rechecks.pop_front();
+            self.begin_recheck(id);
+        }
+
         while self.tokens.in_progress.len() < MAX_CHECKS
-            && let Some(Token { connection: id, text }) = self.tokens.waiting.pop_front()
+            && let Some(id) = self.tokens.waiting.pop_front()
         {
             let Some(connection) = self.connections.get_mut(&id) else { continue };
             let number = connection.number;
@@ -104,9 +120,11 @@ impl Gateway {
                 self.close(id, Goodbye::Unavailable);
             } else {
                 connection.stage = connection.stage.max(Stage::Authenticating);
-                let check = Check { connection: id, begun_at: self.now, is_cancelled: false };
-                self.tokens.in_progress.insert(number, check);
-                self.outputs.push(GatewayOutput::Authenticate(number, text));
+                let Token(token) = connection.presented.as_ref().expect("that is why it waits");
+                self.outputs.push(GatewayOutput::Authenticate(number, token.clone()));
+                self.tokens
+                    .in_progress
+                    .insert(number, Check::new(id, Purpose::Presented, self.now));
             }
         }
     }
@@ -127,50 +145,51 @@ impl Gateway {
                 None,
                 format_args!("the check of a token has taken over {CHECK_TIME:?}"),
             );
-            self.on_check_failed(id, Goodbye::Unavailable);
+            if self.connections.get(&id).is_some_and(|it| it.stage < Stage::Admitted) {
+                self.close(id, Goodbye::Unavailable);
+            }
         }
     }
 
-    pub(super) fn on_checked(&mut self, number: u64, result: Result<Rights, Goodbye>) {
+    pub(super) fn on_checked(&mut self, number: u64, mut result: Result<Rights, Goodbye>) {
         // The adapter may return a result that was not asked for.
         let check = self.tokens.in_progress.remove(&number);
         let asked = check.as_ref().map(|check| check.connection);
         let Some(id) = asked.or_else(|| self.ids.get(&number).copied()) else { return };
-        let Some(connection) = self.connections.get_mut(&id) else { return };
-
-        let is_first = matches!(connection.stage, Stage::Greeted | Stage::Authenticating);
-        let is_renewal = connection.renews_token && check.is_some();
-        if !is_first && !is_renewal {
-            return;
-        }
-        connection.renews_token = false;
-        match check {
-            Some(check) if check.is_cancelled => return,
-            Some(_) => {}
-            None => self.tokens.waiting.retain(|token| token.connection != id),
-        }
-
-        let accepted = match result {
-            Ok(rights) if is_first => self.admit(id, rights),
-            Ok(rights) => self.renew(id, rights),
-            Err(reason) => {
-                if reason == Goodbye::Unauthorized {
-                    self.status.unauthorized += 1;
-                    self.notice(id, None, format_args!("a token is refused"));
-                } else {
-                    self.notice(id, None, format_args!("the check of a token is unavailable"));
-                }
-                return self.on_check_failed(id, reason);
+        let Some(connection) = self.connections.get(&id) else { return };
+        if check.is_none() {
+            if connection.stage != Stage::Greeted {
+                return;
             }
-        };
-        if let Err(reason) = accepted {
-            self.close(id, reason);
+            self.tokens.waiting.retain(|waiting| *waiting != id);
+        }
+
+        if check.as_ref().is_some_and(|check| check.is_cancelled) {
+            result = Err(Goodbye::Unavailable);
+        } else if matches!(result, Err(Goodbye::Unavailable)) {
+            self.notice(id, None, format_args!("the check of a token is unavailable"));
+        }
+        match check.map_or(Purpose::Presented, |check| check.purpose) {
+            Purpose::Presented => self.on_presented_token_checked(id, result),
+            Purpose::Recheck => self.on_rechecked(id, result),
         }
     }
 
-    /// After a failed renewal, the old rights hold until they expire.
-    fn on_check_failed(&mut self, id: ConnectionId, reason: Goodbye) {
-        if self.connections.get(&id).is_some_and(|connection| connection.stage < Stage::Admitted) {
+    fn on_presented_token_checked(&mut self, id: ConnectionId, result: Result<Rights, Goodbye>) {
+        if matches!(result, Err(Goodbye::Unauthorized)) {
+            self.status.unauthorized += 1;
+            self.notice(id, None, format_args!("a token is refused"));
+        }
+
+        let connection = self.connections.get_mut(&id).expect("its token was checked");
+        let token = connection.presented.take().expect("it has presented one");
+        let accepted = match (&connection.admission, result) {
+            (None, result) => result.and_then(|rights| self.admit(id, token, rights)),
+            (Some(_), Ok(rights)) => self.renew(id, token, rights),
+            // The old rights hold. A waiting recheck begins at once, or a revoked user could delay it with further tokens.
+            (Some(_), Err(_)) => return self.begin_recheck(id),
+        };
+        if let Err(reason) = accepted {
             self.close(id, reason);
         }
     }
@@ -181,10 +200,11 @@ impl Gateway {
         self.tokens.revoke(user, self.now);
     }
 
-    fn renew(&mut self, id: ConnectionId, rights: Rights) -> Result<(), Goodbye> {
+    fn renew(&mut self, id: ConnectionId, token: Token, rights: Rights) -> Result<(), Goodbye> {
         let connection = self.connections.get_mut(&id).expect("its token was checked");
+        let has_expired = connection.has_expired(self.now);
         let admission = connection.admission.as_mut().expect("an admitted connection renews");
-        if admission.expires_at <= self.now || admission.user != rights.user {
+        if has_expired || admission.user != rights.user {
             return Err(Goodbye::Expired);
         }
 
@@ -203,12 +223,14 @@ impl Gateway {
         }
 
         admission.expires_at = expires_at;
+        admission.token = token;
+        admission.recheck = Recheck::after(self.now, id);
         connection.link.overtake(&admission.message(self.now, self.tick));
         self.due.push_back(id);
         Ok(())
     }
 
-    fn admit(&mut self, id: ConnectionId, rights: Rights) -> Result<(), Goodbye> {
+    fn admit(&mut self, id: ConnectionId, token: Token, rights: Rights) -> Result<(), Goodbye> {
         let connection = self.connections.get_mut(&id).expect("its token was checked");
         // The check may have begun before the program has revoked the token.
         if self.tokens.was_revoked_since(&rights.user, connection.heard_at) {
@@ -219,6 +241,8 @@ impl Gateway {
         connection.admission = Some(Admission {
             user: rights.user.clone(),
             expires_at: self.now.saturating_add(rights.validity),
+            token,
+            recheck: Recheck::after(self.now, id),
         });
         connection.access = match rights.trust {
             Trust::Limited(limits) => {

@@ -10,8 +10,10 @@ use super::holdings::Holdings;
 use super::inbox::Inbox;
 use super::link::Link;
 use super::queue::Queue;
+use super::recheck_time::Recheck;
 use super::room::Room;
 use super::search::Search;
+use super::tokens::Token;
 use crate::clients::ids::{CallId, PingId};
 use crate::clients::limits::{MAX_FRAME_BYTES, MAX_HELLO_BYTES, ticks};
 use crate::commands::CollectionKind;
@@ -37,8 +39,8 @@ pub(super) struct Connection {
     pub(super) sealed_at: Duration,
     /// `None` until the program has accepted its token.
     pub(super) admission: Option<Admission>,
-    /// Whether a further token waits for its check, or is being checked.
-    pub(super) renews_token: bool,
+    /// The token from the client that waits for its check, or is being checked.
+    pub(super) presented: Option<Token>,
     pub(super) access: Access,
     pub(super) gaps: Gaps,
     /// The index up to which the client had everything when it connected.
@@ -101,6 +103,8 @@ pub(super) enum Turn {
 pub(super) struct Admission {
     pub(super) user: Bytes,
     pub(super) expires_at: Duration,
+    pub(super) token: Token,
+    pub(super) recheck: Recheck,
 }
 
 #[derive(Debug)]
@@ -138,7 +142,7 @@ impl Connection {
     }
 
     pub(super) fn has_expired(&self, now: Duration) -> bool {
-        self.admission.as_ref().is_some_and(|admission| admission.expires_at <= now)
+        self.admission.as_ref().is_some_and(|it| it.expires_at <= now || it.recheck.is_overdue(now))
     }
 
     /// Returns how many bytes may wait for it, if that is `most` for a trusted client.

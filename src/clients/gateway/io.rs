@@ -47,7 +47,8 @@ pub enum GatewayOutput {
     Close(u64, Goodbye),
     /// Check this token. Always return exactly one [result](GatewayInput::Authenticated), also if the connection ends.
     ///
-    /// A client renews its token on its open connection. A connection has one check at a time.
+    /// A client renews its token on its open connection, and the gateway [checks it again](Rights#revocation) every few
+    /// minutes. A connection has one check at a time.
     Authenticate(u64, String),
     /// The check has taken too long. If it has no result yet, end it, and return
     /// [`CheckUnavailable`](GatewayInput::CheckUnavailable).

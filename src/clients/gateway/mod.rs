@@ -1,7 +1,7 @@
 //! The state machine that serves clients beside the node of a member.
 //!
-//! - A connection: `admission.rs` checks its token, `access.rs` has what it may do, and `sweep.rs` has its timeouts.
-//!   `handshakes.rs` answers probes, and reports failed handshakes.
+//! - A connection: `admission.rs` checks its token, and `rechecks.rs` does so again. `access.rs` has what it may do, and
+//!   `sweep.rs` has its timeouts. `handshakes.rs` answers probes, and reports failed handshakes.
 //! - From clients: `receive.rs` handles their frames, and `calls.rs` and `pings.rs` make their requests.
 //! - To clients: `changes.rs`, `follows.rs`, `resuming.rs`, `holdings.rs` and `relays.rs` provide the data.
 //!   `updates.rs` and `batch.rs` decide when it is sent.
@@ -48,6 +48,8 @@ mod pushers;
 mod queue;
 mod reads;
 mod receive;
+mod recheck_time;
+mod rechecks;
 mod relay_table;
 mod relays;
 mod reports;
@@ -333,14 +335,14 @@ impl Gateway {
         }
     }
 
-    /// Counts time that `now` omits, such as a pause of the process. It only brings the expiry of rights closer.
+    /// Counts time that `now` omits, such as a pause of the process. It only brings the expiry and the next check of rights closer.
     ///
     /// Pass [`Duration::MAX`] if that time is unknown.
     pub fn on_pause(&mut self, missed: Duration) {
         for (_, connection) in self.connections.iter_mut() {
-            if let Some(admission) = &mut connection.admission
-                && admission.expires_at < Duration::MAX
-            {
+            let Some(admission) = &mut connection.admission else { continue };
+            admission.recheck.on_pause(missed);
+            if admission.expires_at < Duration::MAX {
                 admission.expires_at = admission.expires_at.saturating_sub(missed);
             }
         }

@@ -30,7 +30,8 @@ impl Gateway {
         self.close_where(Goodbye::Expired, &|connection| connection.has_expired(now));
         self.users.sweep(now);
         self.cancel_late_checks();
-        self.tokens.waiting.retain(|token| self.connections.contains_key(&token.connection));
+        self.tokens.waiting.retain(|id| self.connections.contains_key(id));
+        self.queue_rechecks();
 
         let lease_time = self.settings.lease_time;
         self.wake_idle_connections();

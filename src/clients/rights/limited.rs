@@ -24,7 +24,12 @@ impl LimitedRights {
 
     /// Returns whether both have the same limits, and the same grants in any order.
     pub(crate) fn permits_the_same(&self, other: &Self) -> bool {
-        self.limits == other.limits && self.has_grants_of(other) && other.has_grants_of(self)
+        self.covers(other) && other.has_grants_of(self)
+    }
+
+    /// Returns whether it has the limits and all grants of the other rights.
+    pub(crate) fn covers(&self, other: &Self) -> bool {
+        self.limits == other.limits && self.has_grants_of(other)
     }
 
     fn has_grants_of(&self, other: &Self) -> bool {

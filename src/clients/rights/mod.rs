@@ -43,6 +43,23 @@ use crate::types::Bytes;
 ///
 /// A worker can end only its own attempts, and a holder can release only its own lock requests.
 ///
+/// # Revocation
+///
+/// A member checks the token of each open connection again every 150 to 270 s. Each connection has its own interval.
+///
+/// | the check returns | effect |
+/// |---|---|
+/// | the same rights, or those and further ones | None. The client gets further rights with its next token or connection. |
+/// | another user or other limits, or a right is missing or changed | The client reconnects. |
+/// | an earlier end by [`valid_for`](Rights::valid_for) | The client renews its token earlier. |
+/// | a refusal | The client has 20 s to present a new token. So a revoked user loses its rights within five minutes. |
+/// | no result, since it is unavailable | The check is repeated at least once a minute. The rights end after 15 minutes of that. |
+///
+/// These checks take at most 32 of the 64 places for checks. So with 20,000 clients on a member, a check must take less than 0.2 s
+/// to keep those times. Otherwise the member logs a warning. At about 2 s, permitted clients wait for 15 minutes, and must reconnect.
+///
+/// # Example
+///
 /// ```
 /// use std::time::Duration;
 ///

@@ -39,6 +39,8 @@ use hamok::events::Event;
 use hamok::views::NodeView;
 use hamok::{Call, Config, Failure, Node, NodeId, Ticks};
 
+use crate::group::restarted;
+
 const TICK: Duration = Duration::from_millis(50);
 
 /// The ticks in the time of a lease.
@@ -66,6 +68,10 @@ struct World {
     rights: BTreeMap<&'static str, Rights>,
     /// Whether the checks of tokens get no result.
     holds_checks: bool,
+    /// Whether their result is that they are unavailable.
+    checks_fail: bool,
+    /// When each check of a token has begun.
+    checked_at: Vec<Duration>,
     notices: Vec<Notice>,
     slow_link: Option<slow_link::SlowLink>,
 }
@@ -231,7 +237,7 @@ impl World {
 
     fn restart(&mut self, member: usize) {
         let it = &mut self.members[member];
-        it.node = Node::restore(it.config.clone(), it.disk.clone()).unwrap();
+        it.node = Node::restore(restarted(it.config.clone()), it.disk.clone()).unwrap();
         (it.gateway, it.inputs) =
             (Gateway::new(GatewaySettings::default(), &it.config, TICK), Vec::new());
     }
@@ -372,12 +378,22 @@ impl World {
             self.goodbyes.push(reason);
         } else if let GatewayOutput::Notice(_, notice) = output {
             self.notices.push(notice);
-        } else if let GatewayOutput::Authenticate(id, token) = output
+        } else if let GatewayOutput::CancelCheck(id) = output
             && !self.holds_checks
         {
+            self.to_gateways.push_back((id, GatewayInput::CheckUnavailable(id)));
+        } else if let GatewayOutput::Authenticate(id, token) = output
+            && !self.holds_checks
+            && token != "hang"
+        {
+            self.checked_at.push(self.now);
             let trusted = (token == "token").then(|| Rights::trusted("program"));
             let rights = self.rights.get(&*token).cloned().or(trusted);
-            self.to_gateways.push_back((id, GatewayInput::Authenticated(id, rights)));
+            let result = match self.checks_fail {
+                true => GatewayInput::CheckUnavailable(id),
+                false => GatewayInput::Authenticated(id, rights),
+            };
+            self.to_gateways.push_back((id, result));
         }
     }
 }

@@ -33,6 +33,72 @@ fn the_same_rights_are_renewed_on_the_open_connection() {
 }
 
 #[test]
+fn clients_that_connect_at_once_are_checked_again_at_different_times() {
+    let mut world = World::new();
+    let clients = Vec::from_iter((0..30).map(|_| world.guest("ada", Rights::trusted("ada"))));
+    world.checked_at.clear();
+    world.advance(275 * SECOND);
+
+    assert_eq!(world.checked_at.len(), clients.len());
+    assert!(
+        world.checked_at.is_sorted_by(|first, second| *first + Duration::from_secs(1) <= *second)
+    );
+    assert!(clients.iter().all(|client| world.clients[*client].reports.is_empty()));
+}
+
+#[test]
+fn renewals_without_a_result_do_not_delay_a_revocation() {
+    let mut world = World::new();
+    world.guest("ada", Rights::trusted("ada"));
+    world.rights.clear();
+
+    // Its client always has a renewal under way, whose check hangs until it is cancelled.
+    let link = world.links.len() as u64 - 1;
+    for _ in 0..300 * SECOND {
+        let renew = GatewayInput::Received(link, b"\x82\x65Renew\x64hang".to_vec().into());
+        world.to_gateways.push_back((link, renew));
+        world.advance(1);
+    }
+    assert_eq!(world.goodbyes.first(), Some(&Goodbye::Expired));
+}
+
+#[test]
+fn an_outage_of_the_check_that_ends_just_within_the_grace_interrupts_nobody() {
+    let mut world = World::new();
+    world.guest("ada", Rights::trusted("ada"));
+    world.checks_fail = true;
+    while world.checked_at.len() == 1 {
+        world.advance(1);
+    }
+
+    world.advance(899 * SECOND);
+    world.checks_fail = false;
+    world.advance(60 * SECOND);
+    assert_eq!(world.goodbyes, []);
+}
+
+#[test]
+fn a_recheck_with_a_shorter_time_leads_to_a_renewal() {
+    let mut world = World::new();
+    let client = world.guest("ada", Rights::trusted("ada"));
+    world.clients[client].renews_token = true;
+    world.rights.insert("ada", Rights::trusted("ada").valid_for(Duration::from_secs(10)));
+    world.advance(300 * SECOND);
+    assert!(world.checked_at.len() > 4, "it has renewed its token");
+    assert_eq!(world.clients[client].reports, []);
+}
+
+#[test]
+fn a_recheck_does_not_extend_rights() {
+    let mut world = World::new();
+    world.guest("ada", writer("ada").valid_for(Duration::from_secs(280)));
+    world.advance(279 * SECOND);
+    assert_eq!((world.checked_at.len(), &world.goodbyes[..]), (2, &[][..]));
+    world.advance(3 * SECOND);
+    assert_eq!(world.goodbyes, [Goodbye::Expired]);
+}
+
+#[test]
 fn other_rights_need_a_new_connection_and_end_a_follow() {
     let (mut world, client) = with_renewing_client();
     world.call(client, NOTES.follow()).unwrap();

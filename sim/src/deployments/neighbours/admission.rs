@@ -8,7 +8,7 @@ use hamok::operating::set_state_limit;
 use hamok::{Emitter, Failure, Map, Refusal};
 
 use super::errands::Errand;
-use super::group::{Group, Process, Tuning};
+use super::group::{Checks, Group, Process, Tuning};
 use super::scene::User;
 use crate::deployments::expectation::{Checked, require, same};
 
@@ -92,10 +92,10 @@ fn fail_handshake(group: &mut Group, number: u64) -> Checked {
 }
 
 fn hang_checks(group: &mut Group, user: Process) -> Checked {
-    group.checks_hang = true;
+    group.checks = Checks::Hang;
     group.reset(user);
     group.run_for(Duration::from_secs(12));
-    group.checks_hang = false;
+    group.checks = Checks::Work;
 
     let is_cancelled =
         group.for_adapter.iter().any(|it| matches!(it, GatewayOutput::CancelCheck(_)));

@@ -3,7 +3,7 @@
 use super::errands::Errand;
 use super::rules::SERVED;
 use super::scene::User;
-use super::{admission, results, slow_readers, waits};
+use super::{admission, results, revocation, slow_readers, waits};
 use crate::deployments::expectation::Checked;
 use crate::deployments::world::World;
 use crate::setup::Rng;
@@ -20,7 +20,7 @@ const ANY: &[User] = &[User::Member, User::Trusted, User::Limited];
 const TRUSTED: &[User] = &[User::Member, User::Trusted];
 const CLIENTS: &[User] = &[User::Trusted, User::Limited];
 
-const KINDS: [Kind; 9] = [
+const KINDS: [Kind; 10] = [
     Kind { name: "waits", run: waits::run, users: TRUSTED, rate: 400_000 },
     Kind { name: "withdrawals", run: waits::run_withdrawals, users: CLIENTS, rate: 400_000 },
     Kind { name: "dropped waits", run: waits::run_dropped, users: ANY, rate: 200_000 },
@@ -35,6 +35,7 @@ const KINDS: [Kind; 9] = [
     Kind { name: "results of one", run: results::run_one, users: &[User::Trusted], rate: 400_000 },
     Kind { name: "results of many", run: results::run_many, users: &[User::Trusted], rate: 80_000 },
     Kind { name: "a huge result", run: results::run_huge, users: &[User::Trusted], rate: 40_000 },
+    Kind { name: "revocation", run: revocation::run, users: CLIENTS, rate: 150_000 },
 ];
 
 /// Draws some errands of these kinds of users, and judges them.

@@ -22,6 +22,7 @@ mod outage;
 mod rest;
 mod restarts;
 mod results;
+mod revocation;
 mod rules;
 mod scene;
 #[cfg(test)]

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use hamok::clients::{ClientInput, GatewayInput, GatewayOutput, GatewayStatus};
+use hamok::clients::{ClientInput, GatewayInput, GatewayOutput, GatewayStatus, Rights};
 
-use super::{Group, Process};
+use super::{Checks, Group, Process};
 
 impl Group {
     /// Ends the connection of a client, and refuses its token from now on.
@@ -12,6 +12,22 @@ impl Group {
         let Process::Client(number) = client else { unreachable!("a member has no token") };
         self.users[number].rights = None;
         self.close(self.users[number].link);
+    }
+
+    /// Changes what the check returns for a client, and leaves its connection open.
+    pub(in crate::deployments::neighbours) fn set_rights(
+        &mut self,
+        client: Process,
+        rights: Option<Rights>,
+    ) {
+        let Process::Client(number) = client else { unreachable!("a member has no token") };
+        self.users[number].rights = rights;
+    }
+
+    /// Lets the check refuse the token of a client. The client gets a new one if it asks.
+    pub(in crate::deployments::neighbours) fn expire_token(&mut self, client: Process) {
+        let Process::Client(number) = client else { unreachable!("a member has no token") };
+        self.users[number].token += 1;
     }
 
     /// Refuses the token of a client for this time, and runs until it has connected again.
@@ -68,14 +84,24 @@ impl Group {
                 self.users[number].frames.push_back(frame);
                 self.deliver_frames(number);
             }
-            GatewayOutput::Authenticate(_, _) if self.checks_hang => {}
-            GatewayOutput::Authenticate(link, _) => {
-                let rights =
-                    self.links.get(&link).and_then(|number| self.users[*number].rights.clone());
-                self.pass_to_gateway(GatewayInput::Authenticated(link, rights));
+            GatewayOutput::Authenticate(link, token) => self.check(link, &token),
+            GatewayOutput::CancelCheck(link) => {
+                self.for_adapter.push(output);
+                self.pass_to_gateway(GatewayInput::CheckUnavailable(link));
             }
             GatewayOutput::Close(link, _) => self.close(link),
             other => self.for_adapter.push(other),
+        }
+    }
+
+    fn check(&mut self, link: u64, token: &str) {
+        let user = self.links.get(&link).map(|number| &self.users[*number]);
+        let user = user.filter(|user| user.token.to_string() == token);
+        let rights = user.and_then(|user| user.rights.clone());
+        match self.checks {
+            Checks::Work => self.pass_to_gateway(GatewayInput::Authenticated(link, rights)),
+            Checks::Hang => {}
+            Checks::AreUnavailable => self.pass_to_gateway(GatewayInput::CheckUnavailable(link)),
         }
     }
 
@@ -111,7 +137,7 @@ impl Group {
         user.link = self.last_link;
         user.connection = connection;
         user.connections += 1;
-        user.inputs.push(ClientInput::Opened(connection, "token".into()));
+        user.inputs.push(ClientInput::Opened(connection, user.token.to_string()));
         self.gateway.accept(self.now(), GatewayInput::Opened(self.last_link));
     }
 

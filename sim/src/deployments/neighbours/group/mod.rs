@@ -29,8 +29,7 @@ pub(super) struct Group {
     pub(super) round: Duration,
     /// The remote map whose store does not respond.
     pub(super) unavailable_map: Option<&'static str>,
-    /// Whether the checks of tokens never end.
-    pub(super) checks_hang: bool,
+    pub(super) checks: Checks,
     /// The outputs of the gateway that concern no connection of a client, or only its adapter.
     pub(super) for_adapter: Vec<GatewayOutput>,
     store: ExternalStore,
@@ -46,6 +45,14 @@ pub(super) struct Group {
     meter: Arc<Meter>,
     /// What the first member has appended, while that is measured.
     log_bytes: Option<u64>,
+}
+
+/// What the checks of tokens do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Checks {
+    Work,
+    Hang,
+    AreUnavailable,
 }
 
 /// The settings that a plan does not draw.
@@ -93,6 +100,8 @@ struct ClientProcess {
     node: Option<AppNode>,
     /// `None` if its token is refused.
     rights: Option<Rights>,
+    /// Its only valid token.
+    token: u64,
     tasks: Tasks,
     inputs: Vec<ClientInput>,
     wakeup: Arc<Wakeup>,
@@ -131,7 +140,7 @@ impl Group {
         let mut group = Self {
             round: TICK,
             unavailable_map: None,
-            checks_hang: false,
+            checks: Checks::Work,
             for_adapter: Vec::new(),
             store: ExternalStore::default(),
             spawned: Tasks::default(),
@@ -159,6 +168,7 @@ impl Group {
             runner: Some(runner),
             node: None,
             rights: Some(rights),
+            token: 0,
             tasks: Tasks::default(),
             inputs: Vec::new(),
             wakeup,
@@ -299,6 +309,9 @@ impl Group {
                 self.gateway.accept(now, GatewayInput::Received(link, frame));
             } else if let ClientOutput::Close(_) = output {
                 self.close(link);
+            } else if let ClientOutput::TokenNeeded(connection) = output {
+                let user = &mut self.users[number];
+                user.inputs.push(ClientInput::Token(connection, user.token.to_string()));
             }
         }
     }
