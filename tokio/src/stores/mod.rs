@@ -14,7 +14,7 @@ mod redis;
 mod store;
 
 #[cfg(feature = "postgres")]
-pub use self::postgres::PostgresStore;
+pub use self::postgres::{PostgresStore, PostgresUrlError};
 #[cfg(feature = "redis")]
 pub use self::redis::RedisStore;
 pub use self::store::RemoteStore;

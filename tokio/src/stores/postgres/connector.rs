@@ -1,22 +1,23 @@
 //! Opens connections, with or without TLS.
-//!
-//! A connection tries each address in the first way that `sslmode` permits. Only then does it fall back to the second
-//! way, so with `prefer`, a host with TLS precedes one without.
 
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use tokio_postgres::config::{ChannelBinding, SslMode};
+use tokio_postgres::config::{ChannelBinding, SslMode, SslNegotiation};
 use tokio_postgres::{Config, NoTls};
 
 use super::connection::{Connection, TIMEOUT};
 use super::error::{Error, Failure};
-use super::hosts::{self, Host, Hosts};
-use super::refusal::unusable_tls;
+use super::hosts::{Host, Hosts, Reach};
+use super::options::Options;
+use super::refusal::PostgresUrlError;
+use super::security::Security;
 #[cfg(feature = "postgres-tls")]
-use super::tls::{Handshake, Tls};
-use super::url::{self, Mode, Options, Wanted};
-use super::warnings::Warnings;
+use super::{
+    security::Mode,
+    tls::{Handshake, Tls},
+};
 use crate::stores::password::PasswordSource;
 
 /// The settings of a URL that this build can serve.
@@ -30,10 +31,6 @@ pub(super) struct Connector {
     limit: Duration,
     #[cfg(feature = "postgres-tls")]
     tls: Option<Tls>,
-    /// Where the URL may not do what its author expects. A program may create the store before its logger, so
-    /// connections log these.
-    doubts: Vec<String>,
-    warnings: Warnings,
 }
 
 /// How an attempt connects.
@@ -43,70 +40,65 @@ enum Way {
     Tls(Handshake),
 }
 
+/// The values of `target_session_attrs`.
+#[derive(Clone, Copy, Debug)]
+enum Wanted {
+    Any,
+    ReadWrite,
+    ReadOnly,
+    Primary,
+}
+
+const WANTED: [(&str, Wanted); 4] = [
+    ("any", Wanted::Any),
+    ("read-write", Wanted::ReadWrite),
+    ("read-only", Wanted::ReadOnly),
+    ("primary", Wanted::Primary),
+];
+
 /// It suffices to skip an address that drops packets.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
-/// The least `connect_timeout` of libpq before version 17.
-const MIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Connector {
-    pub(super) fn new(url: &str) -> Result<Self, tokio_postgres::Error> {
-        let (config, options) = url::parse(url)?;
-        let mode = mode(&config, &options)?;
+    pub(super) fn new(mut options: Options) -> Result<Self, PostgresUrlError> {
+        let hosts = Hosts::new(&mut options)?;
+        let mut settings = login(&mut options)?;
+        add_keepalives(&mut settings, &mut options)?;
+        #[cfg_attr(not(feature = "postgres-tls"), expect(unused, reason = "it refuses TLS"))]
+        let security = Security::new(&mut options, &settings, hosts.reach())?;
 
-        let mut doubts = Vec::from_iter(hosts::ambiguity(&config, &options));
-        let names_files = !options.sslrootcert.is_empty() || !options.sslcert.is_empty();
-        if names_files && mode != Mode::Disable && !cfg!(feature = "postgres-tls") {
-            doubts.push(FILES_ARE_IGNORED.into());
-        }
+        let wanted = options.take_choice("target_session_attrs", &WANTED)?.unwrap_or(Wanted::Any);
+        let limit = match options.take_number::<i32>("connect_timeout")? {
+            None => CONNECT_TIMEOUT,
+            Some(..=0) => Duration::MAX,
+            Some(seconds) => Duration::from_secs(seconds.unsigned_abs().into()),
+        };
+        options.finish()?;
 
         Ok(Self {
-            settings: settings(&config, &options),
+            settings,
             password: None,
-            hosts: Hosts::new(&config, &options),
-            wanted: options.wanted,
-            limit: config.get_connect_timeout().map_or(CONNECT_TIMEOUT, |it| MIN_TIMEOUT.max(*it)),
+            hosts,
+            wanted,
+            limit,
             #[cfg(feature = "postgres-tls")]
-            tls: (mode != Mode::Disable).then(|| Tls::new(mode, &options)).transpose()?,
-            doubts,
-            warnings: Warnings::default(),
+            tls: (security.mode != Mode::Disable).then(|| Tls::new(security)).transpose()?,
         })
     }
 
     pub(super) async fn open(&self) -> Result<Connection, Error> {
-        for doubt in &self.doubts {
-            self.warnings.log(doubt);
-        }
         let settings = self.current_settings().await?;
-        let (first_way, second_way) = self.ways().await;
+        let ways = self.ways().await;
 
-        let (mut failures, mut fallbacks) = (Vec::new(), Vec::new());
-        for host in self.hosts.in_order()? {
+        let mut failures = Vec::new();
+        for host in self.hosts.in_order() {
             let addresses = self.hosts.resolve(&host, self.limit).await.unwrap_or_else(|error| {
-                failures.push(Failure { label: host.label, error });
+                failures.push(Failure { label: host.label(), error });
                 Vec::new()
             });
             for host in addresses {
-                let error = match self.attempt(&host.add_to(&settings), &first_way).await {
-                    Ok(connection) => return Ok(connection),
-                    Err(error) => error,
-                };
-                if first_way.may_fall_back(&error) {
-                    fallbacks.push((host.clone(), error.describe(&settings)));
-                }
-                failures.push(Failure { label: host.label, error });
-            }
-        }
-
-        let Some(way) = second_way else { return Err(Error::NoConnection(failures)) };
-        for (host, cause) in fallbacks {
-            match self.attempt(&host.add_to(&settings), &way).await {
-                Ok(connection) => {
-                    self.on_fallback(&host, &way, &cause);
-                    return Ok(connection);
-                }
-                Err(error) => {
-                    failures
-                        .push(Failure { label: format!("{} {}", host.label, way.name()), error });
+                if let Some(open) = self.try_host(&host, &settings, &ways, &mut failures).await {
+                    return Ok(open);
                 }
             }
         }
@@ -121,19 +113,44 @@ impl Connector {
         Ok(settings)
     }
 
-    /// Returns the first way, and the fallback.
-    async fn ways(&self) -> (Way, Option<Way>) {
+    /// Returns the ways that `sslmode` permits, in their order.
+    async fn ways(&self) -> Vec<Way> {
         #[cfg(feature = "postgres-tls")]
         if let Some(tls) = &self.tls {
-            let with_tls = Way::Tls(tls.prepare(&self.warnings).await);
+            let with_tls = Way::Tls(tls.prepare().await);
             return match tls.mode {
-                Mode::Disable => (Way::Plain, None),
-                Mode::Allow => (Way::Plain, Some(with_tls)),
-                Mode::Prefer => (with_tls, Some(Way::Plain)),
-                Mode::Require | Mode::VerifyCa | Mode::VerifyFull => (with_tls, None),
+                Mode::Disable => vec![Way::Plain],
+                Mode::Allow => vec![Way::Plain, with_tls],
+                Mode::Prefer => vec![with_tls, Way::Plain],
+                Mode::Require | Mode::VerifyCa | Mode::VerifyFull => vec![with_tls],
             };
         }
-        (Way::Plain, None)
+        vec![Way::Plain]
+    }
+
+    async fn try_host(
+        &self,
+        host: &Host,
+        settings: &Config,
+        ways: &[Way],
+        failures: &mut Vec<Failure>,
+    ) -> Option<Connection> {
+        let config = host.add_to(settings);
+        let ways = if host.reach() == Reach::UnixSockets { &[Way::Plain] } else { ways };
+        for way in ways {
+            let error = match self.attempt(&config, way).await {
+                Ok(connection) => return Some(connection),
+                Err(error) => error,
+            };
+
+            // A server that hangs, or is a standby, is the same in the other way.
+            let may_fall_back = matches!(error, Error::Failed(_));
+            failures.push(Failure { label: host.label(), error });
+            if !may_fall_back {
+                break;
+            }
+        }
+        None
     }
 
     async fn attempt(&self, config: &Config, way: &Way) -> Result<Connection, Error> {
@@ -147,85 +164,66 @@ impl Connector {
         };
         timeout(self.limit, attempt).await.map_err(|_| Error::ConnectTimedOut(self.limit))?
     }
-
-    fn on_fallback(&self, host: &Host, way: &Way, cause: &str) {
-        if matches!(way, Way::Plain) {
-            self.warnings.log(&format!(
-                "the connection to PostgreSQL at {} is not encrypted, because the attempt with TLS has failed: \
-                {cause}; set `sslmode=require` to forbid this fallback, or `sslmode=disable` to accept it",
-                host.label
-            ));
-        }
-    }
 }
 
-impl Way {
-    /// Whether the other way may succeed after the latest attempt has failed with this error.
-    fn may_fall_back(&self, error: &Error) -> bool {
-        match self {
-            Self::Plain => error.of_server().is_some(),
-            #[cfg(feature = "postgres-tls")]
-            Self::Tls(handshake) => handshake.has_begun() && !matches!(error, Error::Unwanted(_)),
-        }
-    }
-
-    fn name(&self) -> &'static str {
-        if matches!(self, Self::Plain) { "without TLS" } else { "with TLS" }
-    }
-}
-
-fn mode(config: &Config, options: &Options) -> Result<Mode, tokio_postgres::Error> {
-    let mode = options.mode()?;
-    let mode = if hosts::are_unix_sockets(config) { Mode::Disable } else { mode };
-    let needs_binding = config.get_channel_binding() == ChannelBinding::Require;
-    if needs_binding && mode == Mode::Disable {
-        return Err(unusable_tls(
-            "`channel_binding=require` needs TLS; use TCP and `sslmode=require`",
-        ));
-    }
-
-    let mode = if needs_binding { mode.max(Mode::Require) } else { mode };
-    if mode >= Mode::Require && !cfg!(feature = "postgres-tls") {
-        return Err(unusable_tls(
-            "the URL requires TLS; enable the feature `postgres-tls` of hamok-tokio",
-        ));
-    }
-    Ok(mode)
-}
-
-/// Copies all but the hosts, which the client cannot remove.
-fn settings(url: &Config, options: &Options) -> Config {
-    let mut settings = Config::default();
-    if let Some(user) = url.get_user() {
+fn login(options: &mut Options) -> Result<Config, PostgresUrlError> {
+    let mut settings = Config::new();
+    settings.ssl_mode(SslMode::Disable);
+    if let Some(user) = options.take("user") {
         settings.user(user);
     }
-    if let Some(password) = url.get_password() {
+    if let Some(password) = options.take("password") {
         settings.password(password);
     }
-    if let Some(name) = url.get_dbname() {
+    if let Some(name) = options.take("dbname") {
         settings.dbname(name);
     }
-    if let Some(options) = url.get_options() {
-        settings.options(options);
+    if let Some(text) = options.take("options") {
+        settings.options(text);
     }
-    if let Some(name) = url.get_application_name().or(options.fallback_application_name.as_deref())
+    if let Some(name) =
+        options.take("application_name").or(options.take("fallback_application_name"))
     {
         settings.application_name(name);
     }
-    settings.ssl_mode(SslMode::Disable).ssl_negotiation(url.get_ssl_negotiation());
-    settings.channel_binding(url.get_channel_binding());
 
-    let is_idle_set = url.get_keepalives_idle() != settings.get_keepalives_idle();
-    settings.keepalives(url.get_keepalives());
-    settings.keepalives_idle(if is_idle_set { url.get_keepalives_idle() } else { TIMEOUT });
-    settings.keepalives_interval(url.get_keepalives_interval().unwrap_or(TIMEOUT));
-    if let Some(count) = options.keepalives_count.or(url.get_keepalives_retries()) {
+    let negotiations = [("postgres", SslNegotiation::Postgres), ("direct", SslNegotiation::Direct)];
+    if let Some(negotiation) = options.take_choice("sslnegotiation", &negotiations)? {
+        settings.ssl_negotiation(negotiation);
+    }
+    let bindings = [
+        ("disable", ChannelBinding::Disable),
+        ("prefer", ChannelBinding::Prefer),
+        ("require", ChannelBinding::Require),
+    ];
+    if let Some(binding) = options.take_choice("channel_binding", &bindings)? {
+        settings.channel_binding(binding);
+    }
+    Ok(settings)
+}
+
+/// A 0 leaves a setting to the system. The client cannot do that for `keepalives_idle`.
+fn add_keepalives(settings: &mut Config, options: &mut Options) -> Result<(), PostgresUrlError> {
+    let seconds = |number: u32| Duration::from_secs(number.into());
+    settings.keepalives(options.take_number::<i32>("keepalives")? != Some(0));
+
+    let idle = options.take_number::<NonZeroU32>("keepalives_idle")?;
+    settings.keepalives_idle(idle.map_or(TIMEOUT, |idle| seconds(idle.get())));
+
+    let interval = options.take_number("keepalives_interval")?.map_or(TIMEOUT, seconds);
+    if !interval.is_zero() {
+        settings.keepalives_interval(interval);
+    }
+    if let Some(count @ 1..) = options.take_number("keepalives_count")? {
         settings.keepalives_retries(count);
     }
 
-    let unacknowledged = url.get_tcp_user_timeout().map(|limit| MIN_TIMEOUT.max(*limit));
-    settings.tcp_user_timeout(unacknowledged.unwrap_or(TIMEOUT));
-    settings
+    let unacknowledged = options.take_number::<u32>("tcp_user_timeout")?;
+    let unacknowledged = unacknowledged.map_or(TIMEOUT, |it| Duration::from_millis(it.into()));
+    if !unacknowledged.is_zero() {
+        settings.tcp_user_timeout(unacknowledged);
+    }
+    Ok(())
 }
 
 async fn require_wanted(connection: Connection, wanted: Wanted) -> Result<Connection, Error> {
@@ -246,44 +244,56 @@ async fn require_wanted(connection: Connection, wanted: Wanted) -> Result<Connec
     Ok(connection)
 }
 
-const FILES_ARE_IGNORED: &str = "the connections to PostgreSQL are not encrypted, although the URL has `sslrootcert` \
-    or `sslcert`; enable the feature `postgres-tls` of hamok-tokio";
-
 #[cfg(test)]
 mod tests {
+    use super::super::url::parse;
     use super::*;
+
+    fn with(options: &str) -> Result<Connector, PostgresUrlError> {
+        Connector::new(parse(&format!("host=localhost sslmode=disable {options}"))?)
+    }
 
     #[test]
     fn the_options_of_a_url_reach_the_client() {
         let common = "user=ada password=a dbname=game options=-cb=c channel_binding=disable keepalives=0 \
-            sslnegotiation=direct keepalives_idle=60 keepalives_interval=7 sslmode=disable";
-        let of_libpq =
-            "host=a fallback_application_name=d keepalives_count=3 tcp_user_timeout=9000";
-        let of_client = "application_name=d keepalives_retries=3 tcp_user_timeout=9000";
-        let connector = Connector::new(&format!("{common} {of_libpq}")).expect("it is valid");
+            keepalives_idle=7200 keepalives_interval=7 tcp_user_timeout=900 sslmode=disable";
+        let of_libpq = "fallback_application_name=d keepalives_count=3 pgbouncer=true supa=x sslsni=1 \
+            gssencmode=disable client_encoding=UTF8";
+        let of_client = "application_name=d keepalives_retries=3";
+        let connector = with(&format!("{common} {of_libpq}")).expect("it is valid");
         assert_eq!(
             connector.settings,
             format!("{common} {of_client}").parse().expect("it is valid")
         );
-        assert_eq!(connector.settings.get_tcp_user_timeout(), Some(&Duration::from_secs(9)));
     }
 
     #[test]
-    fn only_a_url_that_requires_tls_needs_the_feature() {
-        let with = |option| Connector::new(&format!("postgres://localhost?{option}"));
-        for option in [
-            "",
-            "sslmode=disable",
-            "sslmode=allow",
-            "sslmode=prefer",
-            "pgbouncer=true&supa=x&sslsni=1&gssencmode=disable&client_encoding=UTF8",
-        ] {
-            assert!(with(option).is_ok(), "{option}");
+    fn a_number_applies_or_is_refused() {
+        let limit = |options| with(options).expect(options).limit;
+        assert_eq!(limit(""), CONNECT_TIMEOUT);
+        assert_eq!(limit("connect_timeout=1"), Duration::from_secs(1));
+        assert_eq!(limit("connect_timeout=0"), Duration::MAX);
+
+        let zeros = "tcp_user_timeout=0 keepalives_interval=0 keepalives_count=0";
+        let settings = with(zeros).expect("it is valid").settings;
+        assert_eq!(settings.get_tcp_user_timeout(), None);
+        assert_eq!(settings.get_keepalives_interval(), None);
+        assert_eq!(settings.get_keepalives_retries(), None);
+
+        for options in ["keepalives_idle=0", "tcp_user_timeout=-1", "connect_timeout=1.5"] {
+            assert!(with(options).is_err(), "{options}");
         }
-        for option in ["sslmode=require", "ssl=true", "channel_binding=require"] {
-            let error = format!("{:?}", with(option).err());
-            let expected = if cfg!(feature = "postgres-tls") { "None" } else { "`postgres-tls`" };
-            assert!(error.contains(expected), "{option}: {error}");
+    }
+
+    #[test]
+    fn a_variable_that_the_store_cannot_obey_is_refused_by_its_name() {
+        for variable in ["PGSSLCRL", "PGSERVICE", "PGREQUIREAUTH", "PGSSLMODE", "PGPORT"] {
+            let mut options = parse("host=localhost").expect("it is valid");
+            options
+                .add_variables(|name| (name == variable).then(|| "x".into()))
+                .expect("it is text");
+            let error = Connector::new(options).err().expect(variable).to_string();
+            assert!(error.contains(variable), "{error}");
         }
     }
 }

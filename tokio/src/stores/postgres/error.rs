@@ -20,7 +20,6 @@ pub(super) enum Error {
     Failed(tokio_postgres::Error),
     NoTables(Box<Self>),
     NoPassword(String),
-    NoHost(&'static str),
     Lookup(io::Error),
     /// The server is not what `target_session_attrs` asks for.
     Unwanted(&'static str),
@@ -30,7 +29,7 @@ pub(super) enum Error {
 
 /// An attempt to connect that has failed.
 pub(super) struct Failure {
-    /// Names the host, and whether the attempt was a fallback.
+    /// Names the host.
     pub(super) label: String,
     pub(super) error: Error,
 }
@@ -80,7 +79,6 @@ impl Error {
                 cause.describe(config)
             ),
             Self::NoPassword(reason) => reason.clone(),
-            Self::NoHost(reason) => (*reason).into(),
             Self::Lookup(error) => format!("cannot resolve the name of the host: {error}"),
             Self::Unwanted(fault) => format!("{fault}, so `target_session_attrs` excludes it"),
             Self::NoConnection(failures) => describe_failures(failures, config),
@@ -157,15 +155,26 @@ fn remedy(error: &DbError) -> &'static str {
 fn describe_client_error(error: &tokio_postgres::Error) -> String {
     let Some(source) = error.source() else { return error.to_string() };
     let Some(source) = source.downcast_ref::<io::Error>() else {
-        return format!("{error}: {source}");
+        let remedy = match source.to_string().as_str() {
+            "server does not support TLS" => WITHOUT_TLS,
+            "password missing" => WITHOUT_PASSWORD,
+            _ => "",
+        };
+        return format!("{error}: {source}{remedy}");
     };
     let reason = match source.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
-        )) => "its certificate is not signed by an authority in `sslrootcert`".into(),
+        )) => UNTRUSTED.into(),
         Some(rustls::Error::General(reason)) => reason.clone(),
         Some(rustls::Error::InvalidCertificate(_)) => crate::tls::explain(source),
         Some(_) | None => source.to_string(),
     };
     format!("{error}: {reason}")
 }
+
+const WITHOUT_TLS: &str =
+    "; enable it on the server, or accept unencrypted connections with `sslmode=disable`";
+const WITHOUT_PASSWORD: &str = "; pass it in the URL, in `PGPASSWORD` or with `password_from`, since the store reads no `.pgpass`";
+const UNTRUSTED: &str = "its certificate is not signed by an authority in `sslrootcert`; set that to the file of your \
+    provider";

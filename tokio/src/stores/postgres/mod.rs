@@ -1,9 +1,10 @@
 //! Remote maps in PostgreSQL. One table contains the entries of all maps, another one their fence
 //! rows.
 //!
-//! `url.rs` reads the settings, and `refusal.rs` has its errors. `connector.rs` opens connections to the addresses of
-//! `hosts.rs`, with `tls.rs`, `verifier.rs` and `version_1.rs`, and logs through `warnings.rs`. `idle.rs` keeps
-//! connections between calls. `connection.rs` limits the time of each response, and `time_limits.rs` raises that limit.
+//! `url.rs` reads the settings into `options.rs`, and `refusal.rs` has their error. `security.rs` decides on TLS.
+//! `connector.rs` opens connections to the addresses of `hosts.rs`, with `tls.rs`, `verifier.rs`, `version_1.rs` and
+//! `warnings.rs`. `idle.rs` keeps connections between calls. `connection.rs` limits the time of each response, and
+//! `time_limits.rs` raises that limit.
 //! `entries.rs` reads and changes the entries. `error.rs` decides whether a call fails or waits.
 
 mod connection;
@@ -12,7 +13,9 @@ mod entries;
 mod error;
 mod hosts;
 mod idle;
+mod options;
 mod refusal;
+mod security;
 mod time_limits;
 #[cfg(feature = "postgres-tls")]
 mod tls;
@@ -21,6 +24,7 @@ mod url;
 mod verifier;
 #[cfg(feature = "postgres-tls")]
 mod version_1;
+#[cfg(feature = "postgres-tls")]
 mod warnings;
 
 use std::time::Duration;
@@ -41,6 +45,7 @@ use self::connector::Connector;
 use self::entries::{Attempt, Entries};
 use self::error::Error;
 use self::idle::IdleConnections;
+pub use self::refusal::PostgresUrlError;
 use self::time_limits::TimeLimits;
 use super::change::Change;
 use super::password::PasswordSource;
@@ -54,31 +59,40 @@ use super::store::RemoteStore;
 /// The store creates the tables `hamok_entries` and `hamok_rows` if they do not exist. The
 /// [manual](hamok::manual::remote_maps) explains rights and failover.
 ///
+/// # The URL
+///
+/// A URL means [what it means to libpq](https://www.postgresql.org/docs/current/libpq-connect.html), or [`new`](Self::new) refuses
+/// it. Variables such as `PGSSLMODE` and `PGHOST` set the options that the URL lacks. The store reads no file with passwords; use
+/// [`password_from`](Self::password_from) for that. It also has safer defaults for TLS and for timeouts.
+///
 /// # TLS
 ///
-/// Enable the feature `postgres-tls`. Without it, no connection is encrypted, and [`new`](Self::new) refuses a URL that
-/// requires TLS. The options have the meanings that they have in libpq:
+/// **Without `sslmode`, a connection to another machine has `verify-full`.** That needs the feature `postgres-tls`. If all hosts
+/// are `localhost`, loopback addresses or Unix sockets, the default is `prefer`.
 ///
 /// | `sslmode` | uses TLS | checks the CA | checks the host name |
 /// |---|---|---|---|
 /// | `disable` | no | no | no |
-/// | `allow` | if the server refuses a connection without it | with `sslrootcert` | no |
-/// | `prefer`, the default | unless that fails, which logs a warning | with `sslrootcert` | no |
+/// | `allow` | if the server refuses a connection without it | no | no |
+/// | `prefer` | unless that fails | no | no |
 /// | `require` | yes | with `sslrootcert` | no |
 /// | `verify-ca` | yes | yes | no |
 /// | `verify-full` | yes | yes | yes |
 ///
-/// - `sslrootcert` is a PEM file with CAs, or with the certificate of the server. From `require` on, the default
-///   is `~/.postgresql/root.crt` if it exists, or `%APPDATA%\postgresql\root.crt` on Windows.
-/// - `sslrootcert=system` trusts the CAs of the system, or those in `SSL_CERT_FILE`. It implies `verify-full`.
-/// - `sslcert` and `sslkey` are PEM files with a client certificate and its unencrypted key. They have no default.
+/// - `sslrootcert` is a PEM file with CAs, or with the certificate of the server. It turns `allow` and `prefer` into `require`,
+///   so a server with another certificate gets no unencrypted connection.
+/// - `sslrootcert=system` trusts the CAs of the system, or those in `SSL_CERT_FILE`. It implies `verify-full`. Those CAs also
+///   apply if there is neither an `sslmode` nor a file.
+/// - `sslcert` and `sslkey` are PEM files with a client certificate and its unencrypted key.
+/// - From `require` on, the default files are `root.crt`, `postgresql.crt` and `postgresql.key`, if they exist in `~/.postgresql`.
+///   On Windows, that folder is `%APPDATA%\postgresql`.
 /// - `channel_binding=require` needs TLS, and a login with SCRAM. The default is `prefer`.
-/// - `sslmode` has no effect if all hosts are Unix sockets.
+/// - A Unix socket has no TLS, whatever `sslmode` is.
 ///
 /// Each new connection reads the files again, so you can renew them while the server runs. If they cannot be used then,
 /// the store logs a warning, and keeps their former contents. In `new`, a named file must be usable.
 ///
-/// Unlike libpq, the store reads no variable such as `PGSSLMODE`, and no revocation list. The host name must be in the
+/// The store supports no revocation list. The host name must be in the
 /// `subjectAltName` of the certificate. So a server's certificate of X.509 version 1 fails `verify-full`. For the check of
 /// the CA, the direct issuer of such a certificate must be in `sslrootcert`, and have no name constraints. The dates of a
 /// root certificate are not checked. Keys on the curve P-521 do not work, nor does channel binding with a signature of
@@ -87,15 +101,12 @@ use super::store::RemoteStore;
 /// # Hosts
 ///
 /// Each new connection tries the hosts of the URL in their order, unless it has `load_balance_hosts=random`. Each address
-/// of a host has `connect_timeout` seconds for the login: 8 by default, and at least 2. With `sslmode=prefer`, the store
-/// tries TLS on all hosts before it falls back. To follow a failover, name all servers, and set `target_session_attrs` to
-/// `primary` or `read-write`.
+/// of a host has `connect_timeout` seconds for the login: 8 by default, and no limit with 0. To follow a failover, name all
+/// servers, and set `target_session_attrs` to `primary` or `read-write`.
 ///
-/// In libpq, a parameter `host` replaces the earlier hosts. Here it follows them, and the store logs a warning. So for
-/// a Unix socket, leave the first host out: `postgres://game@/game?host=/cloudsql/instance`.
+/// A parameter `host` cannot follow another host. So for a Unix socket, write `postgres://game@/game?host=/cloudsql/instance`.
 ///
-/// `keepalives_idle`, `keepalives_interval` and `tcp_user_timeout` are 5 seconds by default. The last one is in
-/// milliseconds, and at least 2,000. If the store lacks an option of libpq, `new` fails and names it.
+/// `keepalives_idle`, `keepalives_interval` and `tcp_user_timeout` are 5 seconds by default. The last one is in milliseconds.
 ///
 /// # Connections
 ///
@@ -159,11 +170,13 @@ impl PostgresStore {
     /// `postgres://user@127.0.0.1:5432/database` or `host=127.0.0.1 user=ada`, when it is needed.
     ///
     /// # Errors
-    /// If the URL is not valid, if a file for [TLS](Self#tls) cannot be used, or if the URL requires TLS without the
-    /// feature `postgres-tls`. The `source` of the error has the remedy. The error contains no value from the URL.
-    pub fn new(url: &str) -> Result<Self, tokio_postgres::Error> {
+    /// If the URL or a variable is not valid or not supported, if a file for [TLS](Self#tls) cannot be used, or if the
+    /// connections need TLS without the feature `postgres-tls`.
+    pub fn new(url: &str) -> Result<Self, PostgresUrlError> {
+        let mut options = url::parse(url)?;
+        options.add_variables(|name| std::env::var_os(name))?;
         Ok(Self {
-            connector: Connector::new(url)?,
+            connector: Connector::new(options)?,
             idle: IdleConnections::new(LAST_IDLE_TIMEOUT, SPARE_IDLE_TIMEOUT),
             time_limits: TimeLimits::default(),
             permits: Semaphore::new(MAX_CONNECTIONS),
@@ -178,7 +191,7 @@ impl PostgresStore {
     ///
     /// ```
     /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// let store = hamok_tokio::PostgresStore::new("postgres://game@db.example.com/game")?.password_from(|| async {
+    /// let store = hamok_tokio::PostgresStore::new("postgres://game@localhost/game")?.password_from(|| async {
     ///     let text = tokio::task::spawn_blocking(|| std::fs::read_to_string("/run/secrets/db")).await??;
     ///     Ok(text.trim_end().to_owned())
     /// });

@@ -1,7 +1,6 @@
 //! The options for TLS, with the meanings that they have in libpq.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rustls::ClientConfig;
@@ -9,15 +8,14 @@ use rustls::pki_types::CertificateDer;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
-use tokio_postgres::config::{SslMode, SslNegotiation};
-use tokio_postgres::tls::{MakeTlsConnect, TlsConnect};
-use tokio_postgres::{Config, Socket};
+use tokio_postgres::Config;
+use tokio_postgres::config::SslMode;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::connection::{Connection, TIMEOUT};
 use super::error::Error;
-use super::refusal::unusable_tls;
-use super::url::{Mode, Options};
+use super::refusal::PostgresUrlError;
+use super::security::{Mode, SYSTEM, Security};
 use super::verifier::Verifier;
 use super::warnings::Warnings;
 use crate::tls::certificate::public_key;
@@ -29,13 +27,19 @@ pub(super) struct Tls {
     files: Files,
     /// From the last time that the files could be used.
     latest: Mutex<MakeRustlsConnect>,
+    warnings: Warnings,
 }
 
 #[derive(Clone)]
 struct Files {
     authorities: Authorities,
-    sslcert: String,
-    sslkey: String,
+    identity: Option<Identity>,
+}
+
+#[derive(Clone)]
+struct Identity {
+    sslcert: PathBuf,
+    sslkey: PathBuf,
 }
 
 /// It is chosen once, so that the loss of the default file does not end the checks.
@@ -46,34 +50,24 @@ enum Authorities {
     InFile(PathBuf),
 }
 
-/// Makes the attempts of one connection, one at a time.
+/// Makes the attempts of one connection.
 pub(super) struct Handshake {
     ssl_mode: SslMode,
-    rustls: Watched<MakeRustlsConnect>,
-}
-
-/// Records whether a server has agreed to TLS, which the errors of the client do not show.
-#[derive(Clone)]
-struct Watched<T> {
-    inner: T,
-    has_begun: Arc<AtomicBool>,
+    rustls: MakeRustlsConnect,
 }
 
 impl Tls {
-    pub(super) fn new(mode: Mode, options: &Options) -> Result<Self, tokio_postgres::Error> {
-        let files = Files {
-            authorities: Authorities::of(mode, options)
-                .ok_or_else(|| unusable_tls(NO_AUTHORITY))?,
-            sslcert: options.sslcert.clone(),
-            sslkey: options.sslkey.clone(),
-        };
-        let latest = files.load(mode).map_err(|advice| unusable_tls(&advice))?;
-        Ok(Self { mode, files, latest: Mutex::new(latest) })
+    pub(super) fn new(security: Security) -> Result<Self, PostgresUrlError> {
+        let mode = security.mode;
+        let files =
+            Files { authorities: Authorities::of(&security)?, identity: Identity::of(security)? };
+        let latest = files.load(mode).map_err(PostgresUrlError::new)?;
+        Ok(Self { mode, files, latest: Mutex::new(latest), warnings: Warnings::default() })
     }
 
     /// Reads the files again. During a renewal, a key may not match its certificate yet, so the former contents
     /// remain until the files can be used.
-    pub(super) async fn prepare(&self, warnings: &Warnings) -> Handshake {
+    pub(super) async fn prepare(&self) -> Handshake {
         let (files, mode) = (self.files.clone(), self.mode);
         let loaded = match timeout(TIMEOUT, spawn_blocking(move || files.load(mode))).await {
             Ok(Ok(loaded)) => loaded,
@@ -83,13 +77,13 @@ impl Tls {
         let latest = || self.latest.lock().unwrap_or_else(PoisonError::into_inner);
         match loaded {
             Ok(loaded) => *latest() = loaded,
-            Err(reason) => warnings.log(&format!(
+            Err(reason) => self.warnings.log(&format!(
                 "the connections to PostgreSQL use the former certificates: {reason}"
             )),
         }
         Handshake {
             ssl_mode: if mode == Mode::Prefer { SslMode::Prefer } else { SslMode::Require },
-            rustls: Watched { inner: latest().clone(), has_begun: Arc::default() },
+            rustls: latest().clone(),
         }
     }
 }
@@ -103,17 +97,27 @@ impl Files {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
 
-        let mut config = if self.sslcert.is_empty() && self.sslkey.is_empty() {
-            builder.with_no_client_auth()
-        } else {
-            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(self.identity()?)))
+        let mut config = match &self.identity {
+            Some(identity) => builder
+                .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.load()?))),
+            None => builder.with_no_client_auth(),
         };
         // A server requires this for `sslnegotiation=direct`.
         config.alpn_protocols = vec![b"postgresql".to_vec()];
         Ok(MakeRustlsConnect::new(config))
     }
+}
 
-    fn identity(&self) -> Result<CertifiedKey, String> {
+impl Identity {
+    fn of(security: Security) -> Result<Option<Self>, PostgresUrlError> {
+        let sslcert = file_or_default(security.sslcert.as_deref(), "postgresql.crt", security.mode);
+        let Some(sslcert) = sslcert else { return Ok(None) };
+        let sslkey = security.sslkey.map(PathBuf::from).or_else(|| default_file("postgresql.key"));
+        let sslkey = sslkey.ok_or_else(|| PostgresUrlError::new("`sslcert` needs `sslkey`"))?;
+        Ok(Some(Self { sslcert, sslkey }))
+    }
+
+    fn load(&self) -> Result<CertifiedKey, String> {
         let chain = read("sslcert", &self.sslcert, pem::certificates)?;
         let key = read("sslkey", &self.sslkey, |text| {
             let key = provider().key_provider.load_private_key(pem::key(text)?);
@@ -129,19 +133,21 @@ impl Files {
 }
 
 impl Authorities {
-    /// Returns `None` if the mode needs an authority, and there is none.
-    fn of(mode: Mode, options: &Options) -> Option<Self> {
-        if options.trusts_system() {
-            return Some(Self::OfSystem);
+    fn of(security: &Security) -> Result<Self, PostgresUrlError> {
+        let named = security.sslrootcert.as_deref();
+        if named == Some(SYSTEM) {
+            return Ok(Self::OfSystem);
         }
 
-        let file = match &*options.sslrootcert {
-            // A damaged file must not stop a program that has not asked for TLS.
-            "" if mode < Mode::Require => None,
-            "" => default_file().filter(|file| file.exists()),
-            named => Some(named.into()),
-        };
-        file.map(Self::InFile).or((mode < Mode::VerifyCa).then_some(Self::Any))
+        match file_or_default(named, "root.crt", security.mode) {
+            Some(_) if default_file("root.crl").is_some() => {
+                Err(PostgresUrlError::new(REVOCATIONS))
+            }
+            Some(file) => Ok(Self::InFile(file)),
+            None if security.mode < Mode::VerifyCa => Ok(Self::Any),
+            None if security.is_default => Ok(Self::OfSystem),
+            None => Err(PostgresUrlError::new(NO_AUTHORITY)),
+        }
     }
 
     /// Returns `None` if any certificate is accepted.
@@ -161,48 +167,23 @@ impl Handshake {
     pub(super) async fn open(&self, plain: &Config) -> Result<Connection, Error> {
         let mut config = plain.clone();
         config.ssl_mode(self.ssl_mode);
-        // With `prefer`, the client refuses this option before any handshake.
-        let is_direct = config.get_ssl_negotiation() == SslNegotiation::Direct;
-        self.rustls.has_begun.store(is_direct, Ordering::Relaxed);
         Connection::open(&config, self.rustls.clone()).await
     }
-
-    /// Whether the latest attempt has used TLS.
-    pub(super) fn has_begun(&self) -> bool {
-        self.rustls.has_begun.load(Ordering::Relaxed)
-    }
 }
 
-impl<T: MakeTlsConnect<Socket>> MakeTlsConnect<Socket> for Watched<T> {
-    type Stream = T::Stream;
-    type TlsConnect = Watched<T::TlsConnect>;
-    type Error = T::Error;
-
-    fn make_tls_connect(&mut self, host: &str) -> Result<Self::TlsConnect, T::Error> {
-        Ok(Watched {
-            inner: self.inner.make_tls_connect(host)?,
-            has_begun: Arc::clone(&self.has_begun),
-        })
-    }
+fn file_or_default(named: Option<&str>, default: &str, mode: Mode) -> Option<PathBuf> {
+    // A damaged file must not stop a program that has not asked for TLS.
+    named.map(PathBuf::from).or_else(|| default_file(default).filter(|_| mode >= Mode::Require))
 }
 
-impl<T: TlsConnect<Socket>> TlsConnect<Socket> for Watched<T> {
-    type Stream = T::Stream;
-    type Error = T::Error;
-    type Future = T::Future;
-
-    fn connect(self, socket: Socket) -> T::Future {
-        self.has_begun.store(true, Ordering::Relaxed);
-        self.inner.connect(socket)
-    }
-}
-
-fn default_file() -> Option<PathBuf> {
-    if cfg!(windows) {
-        Some(Path::new(&std::env::var_os("APPDATA")?).join("postgresql/root.crt"))
+/// Returns a file in the folder of libpq, if it exists.
+fn default_file(name: &str) -> Option<PathBuf> {
+    let folder = if cfg!(windows) {
+        Path::new(&std::env::var_os("APPDATA")?).join("postgresql")
     } else {
-        Some(std::env::home_dir()?.join(".postgresql/root.crt"))
-    }
+        std::env::home_dir()?.join(".postgresql")
+    };
+    Some(folder.join(name)).filter(|file| file.exists())
 }
 
 /// The error omits the path. After a mistyped separator, the path may contain the password.
@@ -220,3 +201,5 @@ const NO_AUTHORITY: &str = "this `sslmode` needs an authority; set `sslrootcert`
     provider, or to `system` with `sslmode=verify-full`";
 const NONE_IN_SYSTEM: &str =
     "the system has no certificates; install `ca-certificates`, or set `sslrootcert` to a file";
+const REVOCATIONS: &str = "libpq would check the revocation list `root.crl` in your folder `.postgresql`, which the \
+    store does not support; remove that file";

@@ -11,7 +11,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
-use super::url::Mode;
+use super::security::Mode;
 use super::version_1;
 use crate::tls::certificate::{Fields, public_key};
 use crate::tls::{Role, provider};

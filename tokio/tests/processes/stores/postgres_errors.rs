@@ -64,9 +64,9 @@ fn a_change_waits_for_a_database_that_cannot_write() {
     }
 
     for (options, cause) in [
-        ("?user=game?password=hunter2", "check the separators"),
+        ("?user=game?password%3Dhunter2", "check the separators"),
         (";password=hunter2", "check the separators"),
-        ("?options=-cwork_mem=1MB?password=hunter2", "check the separators"),
+        ("?options=-cwork_mem%3D1MB?password%3Dhunter2", "check the separators"),
         ("?user=hunter2&password=hunter2", "does not exist"),
     ] {
         probe.assert_waits(store(&server, options), cause);

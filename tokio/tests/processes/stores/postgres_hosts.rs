@@ -1,4 +1,4 @@
-//! PostgreSQL with several hosts: one hangs, one is a standby, or libpq would ignore one.
+//! PostgreSQL with several hosts: one hangs, or one is a standby.
 
 use std::fs;
 use std::net::TcpListener;
@@ -28,7 +28,7 @@ fn each_host_has_its_own_time() {
     server.kill();
     let begun = Instant::now();
     let both = store(&[hung, server.port()], "connect_timeout=1");
-    let log = probe.assert_waits(both, &format!("(port {hung}): no connection within 2s"));
+    let log = probe.assert_waits(both, &format!("(port {hung}): no connection within 1s"));
     assert!(log.contains(&format!("(port {}): error connecting", server.port())), "{log}");
     assert!(begun.elapsed() < Duration::from_secs(8), "the default does not apply");
 }
@@ -55,24 +55,20 @@ fn target_session_attrs_follows_a_failover() {
 }
 
 #[test]
-fn a_host_that_libpq_would_ignore_stays_first_with_a_warning() {
-    let Some([mut local, mut meant]) = two_servers() else { return };
-    local.start();
-    meant.start();
-    let probe = Probe::new();
-    let (folder, port) = (meant.folder().display(), meant.port());
-
-    let log = probe.assert_succeeds(store(&[local.port()], &format!("host={folder}&port={port}")));
-    assert!(log.contains(&format!("names `127.0.0.1`, and then `{folder}`")), "{log}");
-    assert_eq!(local.entries("texts").len(), 1);
+fn parameters_select_the_host_the_port_and_a_user_with_an_at_sign() {
+    let Some(mut server) = Server::postgres() else { return };
+    server.start();
+    server.sql(r#"CREATE ROLE "ada@127.0.0.1:1" LOGIN SUPERUSER"#);
+    let (probe, folder, port) = (Probe::new(), server.folder().display(), server.port());
 
     for url in [
         format!("postgres://hamok@/postgres?host={folder}&port={port}"),
         format!("postgres://hamok@127.0.0.1/postgres?port={port}"),
+        format!("postgres://127.0.0.1:{port}/postgres?password=hunter2&user=ada@127.0.0.1:1"),
     ] {
         assert_eq!(probe.assert_succeeds(PostgresStore::new(&url).expect("it is valid")), "");
     }
-    assert_eq!(meant.entries("texts").len(), 1);
+    assert_eq!(server.entries("texts").len(), 1);
 }
 
 fn two_servers() -> Option<[Server; 2]> {

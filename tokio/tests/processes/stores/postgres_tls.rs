@@ -1,6 +1,5 @@
 //! PostgreSQL with TLS: each `sslmode`, with right and wrong certificates.
 
-use std::error::Error;
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::process::Command;
@@ -42,8 +41,6 @@ fn the_options_for_tls_have_the_meanings_of_libpq() {
         "sslmode=require user=certified sslcert=$/certified.crt sslkey=$/certified.key",
         "user=plain",
         "user=plain sslmode=allow",
-        "user=plain sslnegotiation=direct",
-        "user=plain sslrootcert=$/other",
     ] {
         probe.assert_succeeds(store(&server, options));
     }
@@ -52,6 +49,8 @@ fn the_options_for_tls_have_the_meanings_of_libpq() {
         ("sslmode=require user=plain", "no pg_hba.conf entry"),
         ("sslmode=require user=certified", "valid client certificate"),
         ("sslrootcert=$/other", UNTRUSTED),
+        ("user=plain sslrootcert=$/other", UNTRUSTED),
+        ("user=plain sslrootcert=$/other sslmode=allow", UNTRUSTED),
         ("user=hamok sslmode=require sslrootcert=$/other", UNTRUSTED),
         ("user=hamok sslmode=verify-ca sslrootcert=$/other", UNTRUSTED),
         ("user=hamok sslmode=verify-full sslrootcert=$/other host=localhost", UNTRUSTED),
@@ -71,7 +70,9 @@ fn the_options_for_tls_have_the_meanings_of_libpq() {
 
     server.sql("ALTER SYSTEM SET ssl = off");
     reload(&server);
-    probe.assert_waits(store(&server, "user=hamok sslmode=require"), "does not support TLS");
+    for options in ["user=hamok sslmode=require", "user=hamok sslrootcert=$/authority"] {
+        probe.assert_waits(store(&server, options), "does not support TLS; enable it");
+    }
 }
 
 #[test]
@@ -183,20 +184,17 @@ fn certificates_of_version_1_are_checked() {
 }
 
 #[test]
-fn a_fallback_to_an_unencrypted_connection_is_logged_once() {
+fn another_machine_is_verified_by_default() {
     let Some(server) = start_with_authority("") else { return };
     let probe = Probe::new();
-    assert_eq!(probe.assert_succeeds(store(&server, "user=hamok sslrootcert=$/authority")), "");
-
-    let mut probe = probe.on(store(&server, "user=plain sslrootcert=$/other"));
-    let log = probe.assert_succeeds();
-    for part in ["WARN", "is not encrypted", UNTRUSTED, "`sslmode=require`"] {
-        assert!(log.contains(part), "{part}: {log}");
-    }
-
-    disconnect(&server, "plain");
-    let log = probe.perform().1 + &probe.assert_succeeds();
-    assert!(!log.contains("is not encrypted"), "{log}");
+    // The system sends this to loopback, but it is no loopback address.
+    let with = |options| {
+        let url = url(&server, options).replace("127.0.0.1", "0.0.0.0 host=localhost");
+        PostgresStore::new(&url).expect(options)
+    };
+    probe.assert_succeeds(with("sslrootcert=$/authority"));
+    probe.assert_waits(with("user=hamok"), UNTRUSTED);
+    probe.assert_succeeds(with("user=plain sslmode=prefer"));
 }
 
 #[test]
@@ -211,7 +209,7 @@ fn certificates_can_be_renewed_while_the_store_is_in_use() {
     let log = probe.assert_succeeds();
     assert!(log.contains("former certificates: `sslkey` is not the key"), "{log}");
     let refusal = PostgresStore::new(&url(&server, options)).expect_err("it has no former ones");
-    assert!(refusal.source().expect("it has one").to_string().starts_with("`sslkey` is not"));
+    assert!(refusal.to_string().contains("`sslkey` is not"));
 
     issue_certificates(&server);
     reload(&server);

@@ -51,6 +51,8 @@ fn the_password_of_postgres_can_change() {
     fs::write(server.folder().join("data/pg_hba.conf"), access).expect("the folder exists");
     server.start();
     server.sql("CREATE ROLE game LOGIN SUPERUSER");
+    let without_password = PostgresStore::new(&server.url().replace("hamok@", "game@")).unwrap();
+    Probe::new().on(without_password).assert_waits("the store reads no `.pgpass`");
 
     let vault = Vault::default();
     let store = PostgresStore::new(&server.url().replace("hamok@", "game:old@")).unwrap();
