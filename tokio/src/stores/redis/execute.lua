@@ -6,6 +6,9 @@
 -- After the fence and the budget, each operation has its index, its verb, the number of its arguments, and those.
 -- The row has the outcome of the last operation in `outcome`, and those before it in the same batch in `earlier`.
 -- Scripts of earlier releases leave that field unchanged, so it names the operation that it belongs to.
+--
+-- Redis evicts whole keys, and an empty hash does not exist. So if an operation leaves entries, `filled` names it.
+-- While it is the last one, missing entries are a loss, which is refused like that of the row.
 local entries, row = KEYS[1], KEYS[2]
 local group, term, previous, adopt, budget, index = unpack(ARGV, 1, 6)
 local FIRST_OPERATION = 6
@@ -33,7 +36,8 @@ local function stored_outcomes(last)
 end
 
 -- The same decision as `RemoteFence::judge`.
-local their, highest, last = unpack(redis.call('HMGET', row, 'group', 'term', 'last'))
+local their, highest, last, filled = unpack(redis.call('HMGET', row, 'group', 'term', 'last', 'filled'))
+local kind = redis.call('TYPE', entries).ok
 if not their then
     if adopt == '0' and previous ~= nothing then return {'out of order', nothing} end
 elseif their ~= group then
@@ -47,6 +51,8 @@ elseif last >= index then
     return {'completed', outcomes}
 elseif last ~= previous and adopt == '0' then
     return {'out of order', last}
+elseif filled == their .. last and kind == 'none' and adopt == '0' then
+    return {'out of order', nothing}
 end
 
 -- This first write finds out whether Redis is full, for all operations.
@@ -113,7 +119,6 @@ local verbs = {
 }
 
 -- A failed operation has changed nothing. Its outcome in the row keeps a late copy of it from taking effect.
-local kind = redis.call('TYPE', entries).ok
 local function execute(verb, from, to)
     if kind ~= 'none' and kind ~= 'hash' then return {'failed', 'the entries are not a hash but a ' .. kind} end
 
@@ -133,6 +138,10 @@ until at > #ARGV or returned_bytes >= limit
 
 local final = table.remove(outcomes)
 local earlier = cmsgpack.pack(group .. final[1], outcomes)
-update_row('group', group, 'term', term, 'last', final[1], 'outcome', cmsgpack.pack(final[2]), 'earlier', earlier)
+filled = redis.call('TYPE', entries).ok == 'hash' and group .. final[1] or ''
+update_row(
+    'group', group, 'term', term, 'last', final[1], 'outcome', cmsgpack.pack(final[2]), 'earlier', earlier,
+    'filled', filled
+)
 outcomes[#outcomes + 1] = final
 return {'completed', outcomes}

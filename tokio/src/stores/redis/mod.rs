@@ -69,6 +69,9 @@ const MAX_REDIRECTIONS: usize = 4;
 /// The maximum size of a page. Redis serves no other client while it reads one.
 const MAX_PAGE: u64 = 10_000;
 
+const LOST_ENTRIES: &str = "Redis has lost all entries of the map; set `maxmemory-policy noeviction`, and call \
+    `RemoteMap::adopt` to continue without them";
+
 impl RedisStore {
     /// Creates a store that connects to a server, such as `redis://127.0.0.1:6379`, when it is
     /// needed.
@@ -326,6 +329,10 @@ async fn read(
         _ => return Ok(RemoteResult::Unanswered), // From a later version of the library.
     };
     let mut detail: Vec<Value> = script.invoke_async(connection).await?;
+    if detail.is_empty() {
+        return Ok(RemoteResult::Unavailable(StoreError::new(LOST_ENTRIES)));
+    }
+
     let (group, last): (Option<u64>, Option<u64>) = from_redis_value(detail.remove(0))?;
     let row = group
         .zip(last)

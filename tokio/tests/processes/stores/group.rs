@@ -83,10 +83,11 @@ impl Group {
     /// Starts a node, from its disk if it has one, with a new worker.
     pub(crate) fn start(&mut self, at: usize) {
         let machine = &mut self.machines[at];
-        let config = machine.config.clone();
+        let mut config = machine.config.clone();
         let node = match machine.disk.peer() {
             None => Node::new(config).expect("a valid configuration"),
             Some(_) => {
+                config.incarnation = Incarnation::new(!config.incarnation.get());
                 Node::restore(config, machine.disk.clone()).expect("the disk can be restored")
             }
         };

@@ -3,7 +3,7 @@
 use std::fs;
 
 use hamok_tokio::RedisStore;
-use hamok_tokio::hamok::RemoteMap;
+use hamok_tokio::hamok::{Failure, RemoteMap, Ticks};
 use rcgen::generate_simple_self_signed;
 use tempfile::TempDir;
 
@@ -123,6 +123,38 @@ fn the_log_warns_of_eviction_and_names_the_way_out_of_lost_writes() {
     for (line, reply) in [("GET a", "VALUE 1"), ("GET b", "VALUE 2")] {
         wait_until(line, || nodes.ask(0, line).as_deref() == Some(reply));
     }
+}
+
+#[test]
+fn evicted_entries_are_a_loss_and_removed_ones_are_not() {
+    let Some(mut server) = Server::redis() else { return };
+    server.start();
+    let url = server.url();
+    let store = move || RedisStore::new(&url).expect("a valid address");
+    let mut group = Group::with_batches(move || blocking(store()));
+
+    group.call_once(MAP.set("a", 1));
+    group.call_once(MAP.remove("a"));
+    assert_eq!(group.call_once(MAP.read("a")), None);
+    let batch = group.call_together((0..8).map(|value| MAP.set("a", value)));
+    assert!(batch.iter().all(Result::is_ok));
+
+    server.ask::<()>("DEL hamok:{shared}:entries");
+    let calls = [MAP.read("a"), MAP.get("a"), MAP.insert("a", 3)];
+    for call in calls.map(|call| call.with_timeout(Ticks::new(100))) {
+        let (id, ticket) = group.request(0, call);
+        let reply = loop {
+            group.run();
+            if let Some(reply) = group.reply(id) {
+                break reply;
+            }
+        };
+        assert!(matches!(ticket.redeem(reply), Err(Failure::NotExecuted(_) | Failure::Unknown(_))));
+    }
+    assert_eq!(server.entries("shared"), []);
+
+    group.call_once(MAP.adopt());
+    assert_eq!(group.call_once(MAP.read("a")), Some(3));
 }
 
 #[test]

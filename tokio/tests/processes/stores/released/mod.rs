@@ -126,7 +126,8 @@ struct Single {
 }
 
 impl Single {
-    fn restore(config: Config, log: &[u8], server: &Server) -> Self {
+    fn restore(mut config: Config, log: &[u8], server: &Server) -> Self {
+        config.incarnation = Incarnation::new(2);
         let stored = Stored::decode(log).expect("the log is valid");
         let node = Node::restore(config, stored).expect("the log is complete");
         Self { node, perform: server.connect(), results: Vec::new() }
