@@ -3,12 +3,12 @@ import { useContext, useEffect, useMemo, useState, useSyncExternalStore } from '
 import { HamokError } from '../client/index.js';
 import type { Followable, HamokClient, HamokMap, MapRange } from '../client/index.js';
 import type { Latest, SnapshotOf, Store, Watched } from '../client/index.js';
-import { CONNECTING, useProvided } from './provider.js';
+import { CONNECTING, loginOf, useProvided } from './provider.js';
 import type { ConnectionState, HamokProviderProps, Provided } from './provider.js';
 
 /** A provider, and the hooks for the components inside it. */
 export interface HamokContext<Collections> {
-  /** Has one client while it is mounted. Give it the user as its `key`. {@link HamokProviderProps} has the rules. */
+  /** Has one client while it is mounted and has the same user. {@link HamokProviderProps} has the rules. */
   readonly HamokProvider: (props: HamokProviderProps) => ReactElement;
   /** Returns the collections. They are the same objects in each render. */
   readonly useCollections: () => Collections;
@@ -61,9 +61,10 @@ export function createHamokContext<Collections>(
   }
   const Context = createContext<Provided<Collections> | undefined>(undefined);
 
-  function HamokProvider({ children, ...config }: HamokProviderProps): ReactElement {
-    const value = useProvided(config, collectionsOf);
-    return createElement(Context.Provider, { value }, children);
+  function HamokProvider({ children, user, ...config }: HamokProviderProps): ReactElement {
+    const login = loginOf(user, config.token);
+    const value = useProvided(login, config, collectionsOf);
+    return createElement(Context.Provider, { key: login, value }, children);
   }
 
   function useNearest(): Provided<Collections> {
@@ -80,7 +81,7 @@ export function createHamokContext<Collections>(
     useUnsaved: () => useUnsaved(useNearest().client),
     useWatch: (target) => useWatch(useNearest().client, target),
     useLatest: (range, count) => useLatest(useNearest().client, range, count),
-    usePresence: (map, key, value) => usePresence(useNearest(), map, key, value),
+    usePresence: (map, key, value) => usePresence(useNearest().client, map, key, value),
   };
 }
 
@@ -135,22 +136,15 @@ function useStable<T>(client: HamokClient, target: T): T {
 }
 
 function usePresence<K, V>(
-  provided: Provided<unknown>,
+  client: HamokClient,
   map: HamokMap<K, V>,
   key: K,
   value: V,
 ): HamokError | undefined {
-  const { client, subscribe } = provided;
   const presence = useMemo(() => client.presence(map), [client, map]);
   const [invalid, setInvalid] = useState<HamokError>();
 
-  // A change of the user stops a presence. If the page has made that change, its entry is that of the new user.
-  const logins = useSyncExternalStore(
-    subscribe,
-    () => provided.logins,
-    () => 0,
-  );
-  useEffect(() => presence.leave, [presence, logins]);
+  useEffect(() => presence.leave, [presence]);
 
   useEffect(() => {
     let error: HamokError | undefined;
@@ -162,7 +156,7 @@ function usePresence<K, V>(
     // An inline key runs this effect after each render, so storing each error would never end.
     // eslint-disable-next-line react-hooks/set-state-in-effect -- only this effect learns of the error
     if (error?.code !== invalid?.code) setInvalid(error);
-  }, [presence, logins, map, key, value, invalid]);
+  }, [presence, map, key, value, invalid]);
 
   const failure = useSyncExternalStore(presence.subscribe, presence.getSnapshot, () => undefined);
   return invalid ?? failure;

@@ -13,14 +13,21 @@ import { HamokClient, type HamokClientConfig, HamokError } from '../client/index
  * | React mounts the provider | The client connects. |
  * | StrictMode repeats the effects, or `Suspense` hides the provider | The client and its connection remain. |
  * | an `Activity` is hidden | The client remains. The hooks inside end their follows and their presence. |
- * | `token` is another string | The client reconnects with it. Another function is used for the next token. |
+ * | `token` is another string, and `user` is the same | The client reconnects with it. Another function is used for the next token. |
  * | the provider unmounts | The client closes. Pending calls get five seconds on the open connection, and then fail with `Closed`. |
- * | `key`, or an option other than `token` and `WebSocket`, changes; a hot reload replaces the context | The client closes in the same way, and a new one connects. |
+ * | `user` changes; without `user`, `token` changes | The client closes in the same way, and a new one connects. The children are mounted anew, so no data or state passes to the next user. |
+ * | an option other than those and `WebSocket` changes; a hot reload replaces the context | The client closes in the same way, and a new one connects. |
  * | the browser is online again, or restores the page | The client reconnects at once. |
  */
-export interface HamokProviderProps extends Omit<HamokClientConfig, 'autoStart'> {
-  children?: ReactNode;
-}
+export type HamokProviderProps = Omit<HamokClientConfig, 'autoStart'> &
+  ProviderUser & { children?: ReactNode };
+
+/**
+ * `user` is any name of who is signed in, such as `''` for a guest. The server does not get it.
+ *
+ * A function for tokens needs it, since the provider cannot see that the function returns the token of another user.
+ */
+type ProviderUser = { user: string | number } | { user?: undefined; token: string };
 
 /** The connection of a provider. The client keeps trying in each status. */
 export interface ConnectionState {
@@ -36,8 +43,20 @@ export const CONNECTING: ConnectionState = { status: 'connecting' };
 /** React has it from version 19.2 on. */
 const HAS_ACTIVITY = 'Activity' in React;
 
+/** @internal Returns a text that changes with the user. */
+export function loginOf(user: unknown, token: HamokClientConfig['token']): string {
+  if (typeof user === 'string' || typeof user === 'number') return `user ${user}`;
+  if ((user ?? undefined) === undefined && typeof requireToken(token) === 'string')
+    return `token ${token as string}`;
+  throw new HamokError(
+    'InvalidArgument',
+    'HamokProvider needs `user` beside a function for tokens; pass the name or id of the user who is signed in',
+  );
+}
+
 /** @internal */
 export function useProvided<Collections>(
+  login: string,
   config: HamokClientConfig,
   collectionsOf: (client: HamokClient) => Collections,
 ): Provided<Collections> {
@@ -46,7 +65,7 @@ export function useProvided<Collections>(
   const provided = useMemo(
     () => new Provided(config, collectionsOf),
     // eslint-disable-next-line react-hooks/exhaustive-deps -- An inline array or function must not replace the client.
-    [urls, allowUnencrypted, requestTimeoutInMs, collectionsOf],
+    [login, urls, allowUnencrypted, requestTimeoutInMs, collectionsOf],
   );
 
   // A hidden `Activity` ends the other effects, but not this kind. A React without `Activity` must not use it: if
@@ -65,11 +84,8 @@ export class Provided<Collections> {
   readonly client: HamokClient;
   readonly collections: Collections;
   connection = CONNECTING;
-  /** How often the page has changed the user by passing another string as its token. */
-  logins = 0;
   readonly #listeners = new Set<() => void>();
   #token: HamokClientConfig['token'];
-  #isTokenNew = false;
   #retainers = 0;
 
   constructor(config: HamokClientConfig, collectionsOf: (client: HamokClient) => Collections) {
@@ -77,13 +93,7 @@ export class Provided<Collections> {
     this.client = new HamokClient({ ...config, token: () => this.#nextToken(), autoStart: false });
     this.collections = collectionsOf(this.client);
 
-    this.client.on('connected', () => {
-      this.#isTokenNew = false;
-      this.#setConnection({ status: 'connected' });
-    });
-    this.client.on('user-changed', () => {
-      if (this.#isTokenNew) this.logins += 1;
-    });
+    this.client.on('connected', () => this.#setConnection({ status: 'connected' }));
     this.client.on('refused', (error) => this.#setConnection({ status: 'refused', error }));
     this.client.on('disconnected', (error) => {
       if (this.connection.status !== 'refused')
@@ -113,7 +123,6 @@ export class Provided<Collections> {
   setToken(token: HamokClientConfig['token']): void {
     const isOtherString = typeof token === 'string' && token !== this.#token;
     this.#token = requireToken(token);
-    this.#isTokenNew ||= isOtherString;
     if (isOtherString) this.client.reconnect();
   }
 

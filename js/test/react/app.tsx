@@ -82,7 +82,11 @@ export function evaluate(version: number) {
 
   function App({ url, user, token }: AppProps) {
     return (
-      <HamokProvider urls={[url]} token={token ?? user} requestTimeoutInMs={Infinity}>
+      <HamokProvider
+        urls={[url]}
+        {...(token ? { user, token } : { token: user })}
+        requestTimeoutInMs={Infinity}
+      >
         <Notes user={user} />
         <Preview user={user} />
       </HamokProvider>

@@ -7,6 +7,7 @@ import { evaluate, renders } from './app.js';
 // React looks for this hook while it loads.
 refresh.injectIntoGlobalHook(globalThis);
 const { hydrateRoot } = await import('react-dom/client');
+const { flushSync } = await import('react-dom');
 
 const problems: string[] = [];
 console.error = console.warn = (...parts) => problems.push(parts.join(' '));
@@ -54,6 +55,16 @@ function mountWithLateToken(): () => void {
   };
 }
 
+let signedIn = '';
+const fetchToken = async () => signedIn;
+
+/** Returns the text of the page right after the change of its user. The function for tokens stays the same. */
+function signIn(user: string): string {
+  signedIn = user;
+  flushSync(() => root.render(<App url={container.dataset.url!} user={user} token={fetchToken} />));
+  return `${container.querySelector('p')!.textContent} ${container.querySelector('input')!.value}`;
+}
+
 Object.assign(globalThis, {
-  page: { problems, sockets, renders, root, load, render, mountWithLateToken },
+  page: { problems, sockets, renders, root, load, render, mountWithLateToken, signIn },
 });

@@ -50,6 +50,11 @@ test('a missing provider or token is an error', () => {
     /inside its HamokProvider/,
   );
   assert.throws(() => renderToString(withoutToken), { code: 'InvalidArgument', message: /token/ });
+
+  const { HamokProvider } = evaluate(0);
+  // @ts-expect-error -- A function for tokens needs `user`.
+  const withoutUser = createElement(HamokProvider, { urls: ['/hamok'], token: () => '' });
+  assert.throws(() => renderToString(withoutUser), { code: 'InvalidArgument', message: /`user`/ });
 });
 
 async function startSite(world: World) {
@@ -115,6 +120,20 @@ scenario('a provider has one client, whatever React does', ['chromium'], async (
   await becomes(() => openSockets(tab), 0);
   assert.equal(notes.prefix('bob').size, 0);
   assert.deepEqual(await tab.run('page.problems'), []);
+});
+
+scenario('the next user gets nothing of the former one', ['chromium'], async (world) => {
+  const { notes, openTab } = await startSite(world);
+  const tab = await openTab();
+  await shows(tab, 'ada 0');
+  await tab.run(`page.signIn('ada')`);
+  await shows(tab, 'ada 0');
+  await type(tab, 'unencodable');
+
+  assert.equal(await tab.run(`page.signIn('bob')`), 'connecting loading ');
+  await shows(tab, 'bob 0');
+  await becomes(() => openSockets(tab), 1);
+  assert.equal(notes.prefix('bob').size, 1);
 });
 
 scenario('a user who signs out to a lazy page releases its lock', ['chromium'], async (world) => {

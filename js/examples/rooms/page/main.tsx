@@ -28,7 +28,7 @@ function App() {
   // Each guest gets a new client. Without a timeout, changes wait while the page is offline.
   const token = async () => (await fetchLogin(login.name)).token;
   return (
-    <HamokProvider key={login.name} urls={SERVERS} token={token} requestTimeoutInMs={Infinity}>
+    <HamokProvider user={login.name} urls={SERVERS} token={token} requestTimeoutInMs={Infinity}>
       <header>
         <h1>hamok rooms</h1>
         <nav aria-label="Rooms">
