@@ -258,16 +258,15 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   /**
    * Starts a new node, and waits until it is a member and has the data of the group.
    *
-   * Without peers and without a stored group, it finds other nodes through its messages, and founds a
-   * group with them if none has one. **Two parts of a network can then each found a group**, unless you
-   * set `founders`. If `join` fails, the node continues to search until it is stopped. Calls wait for `join`,
+   * Without peers and without a stored group, it finds other nodes through its messages. It founds a group with
+   * them only if you set `founders`. If `join` fails, the node continues to search until it is stopped. Calls wait for `join`,
    * and their timeouts begin afterwards.
    *
    * After {@link start}, it only makes a node that was removed a member again.
    *
    * | before `join()`, the node | `join()` |
    * |---|---|
-   * | is new, and has no peers | starts it, and sends messages whose receiver is `*`. If no group replies for a second, it founds one with the nodes that reply. Alone, it needs `founders: 1`. |
+   * | is new, and has no peers | starts it, and sends messages whose receiver is `*`. It joins a group that replies. Otherwise it founds one once it has found all `founders`. |
    * | is new, and has `onlyFollower` | starts it. It waits for such a message of a voter, and never founds a group. |
    * | has peers from `addRemotePeerId`, or a stored group | starts it, and sends only to those peers or members. |
    *

@@ -55,7 +55,7 @@ class Network extends Group {
 async function joined(t: TestContext, count: number): Promise<[Network, Hamok, Hamok, Hamok]> {
   const network = new Network(t);
   const nodes = network.addMany(count);
-  await network.join(nodes);
+  await network.join(nodes, { founders: count });
   return [network, nodes[0], nodes[1], nodes[2]];
 }
 
@@ -65,7 +65,7 @@ for (let seed = 0; seed < 4; seed++) {
     [network.loss, network.maxDelay] = [0.2, 200];
     const joins: Promise<void>[] = [];
     for (const node of network.addMany(3 + seed)) {
-      joins.push(node.join({ maxRetry: -1 }));
+      joins.push(node.join({ founders: 3 + seed, maxRetry: -1 }));
       await network.pass(network.random() * 1200);
     }
     await network.run(Promise.all(joins));
@@ -90,12 +90,21 @@ for (let seed = 0; seed < 4; seed++) {
   });
 }
 
+test('without the number of founders, no part of a network founds a group', async (t) => {
+  const network = new Network(t);
+  const nodes = network.addMany(4);
+  network.part = new Set(nodes.slice(2));
+  const failure = { code: 'NoGroup', message: /join\(\{ founders/ };
+  await network.run(Promise.all(nodes.map((node) => assert.rejects(node.join(), failure))));
+  assert.equal(network.groupIds.size, 0);
+});
+
 test('two groups that meet are reported once by each node', async (t) => {
   const network = new Network(t);
   const nodes = network.addMany(4);
   const errors = nodes.map((node) => record(node, 'error'));
   network.part = new Set(nodes.slice(2));
-  await network.join(nodes);
+  await network.join(nodes, { founders: 2 });
   await network.pass(3000);
   assert.deepEqual([network.groupIds.size, errors.flat()], [2, []]);
   network.part.clear();
@@ -112,9 +121,9 @@ test('calls wait for join, even longer than their timeout', async (t) => {
   const network = new Network(t);
   const [a, b] = network.addMany(2);
   const queue = a.createQueue({ queueId: 'q' });
-  const early = Promise.all([queue.push(1), a.join(), queue.push(2)]);
+  const early = Promise.all([queue.push(1), a.join({ founders: 2 }), queue.push(2)]);
   await network.pass(12_000);
-  await network.run(Promise.all([early, b.join()]));
+  await network.run(Promise.all([early, b.join({ founders: 2 })]));
   assert.deepEqual([...queue], [1, 2]);
 });
 
@@ -158,7 +167,10 @@ test('a lone node names what it waits for, and founds alone only if asked to', a
   const network = new Network(t);
   const node = network.add();
   const brief = { fetchRemotePeerTimeoutInMs: 1500, maxRetry: 1 };
-  await assert.rejects(network.join([node], brief), { code: 'NoGroup', message: /no other node/ });
+  await assert.rejects(network.join([node], brief), {
+    code: 'NoGroup',
+    message: /no group has replied/,
+  });
   assert.equal(network.now, 3000);
   await assert.rejects(network.join([node], { ...brief, founders: 3 }), /1 of 3 founders/);
   const aborted = assert.rejects(node.join(), { code: 'Stopped' });
@@ -178,7 +190,7 @@ test('only a voter without peers, a start or a stored group broadcasts', async (
     await assert.rejects(network.join([node], { founders: 1, maxRetry: 0 }), { code: 'NoGroup' });
   }
   const voter = network.add({ storage });
-  await network.join([voter, learner]);
+  await network.join([voter, learner], { founders: 1 });
   const [lateLearner, listed] = [network.add({ onlyFollower: true }), network.add()];
   listed.addRemotePeerId(voter.localPeerId);
   await network.join([lateLearner, listed]);

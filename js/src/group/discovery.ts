@@ -29,7 +29,7 @@ interface Peer extends Beacon {
 
 interface Search {
   readonly as: 'voter' | 'learner';
-  /** The number of all founders, if it is known. */
+  /** The number of all founders. Without it, this node founds no group. */
   size: number | undefined;
   /** The searching voters, including this node. */
   voters: string[];
@@ -116,9 +116,12 @@ export class Discovery {
     if (search.hasMetGroup) return 'a group exists, but has not admitted this node';
     if (search.as === 'learner') return 'a learner needs a voter that has called join(), or a peer';
     const { size, voters } = search;
-    if (voters.length < (size ?? 0)) return `${voters.length} of ${size} founders were found`;
-    if (voters.length > 1) return `the founders ${voters.join(', ')} do not all reach each other`;
-    return `no other node has replied; pass the messages for "${ALL}" to all nodes, or set founders to 1`;
+    if (!size) {
+      const advice = 'to found one, pass the number of all founding voters: join({ founders: 3 })';
+      return `no group has replied to the messages for "${ALL}"; ${advice}`;
+    }
+    if (voters.length < size) return `${voters.length} of ${size} founders were found`;
+    return `the founders ${voters.join(', ')} do not all reach each other`;
   }
 
   /** Returns the problem while another group is in reach. */
@@ -182,11 +185,8 @@ export class Discovery {
 
   #founders(): string[] {
     const search = this.#search;
-    if (search?.as !== 'voter' || search.hasMetGroup) return [];
-    // Without a number, any other node is enough, even a learner.
-    const hasCompany = [...this.#peers.values()].some((peer) => peer.searchesAs);
-    const isComplete = search.size ? search.voters.length >= search.size : hasCompany;
-    return isComplete ? search.voters : [];
+    if (search?.as !== 'voter' || search.hasMetGroup || !search.size) return [];
+    return search.voters.length >= search.size ? search.voters : [];
   }
 
   #send(to: string): void {
@@ -231,6 +231,6 @@ export class Discovery {
 function describeStranger({ from, groupId }: Peer): string {
   return (
     `node ${from} belongs to a second group, ${groupId}, with other data; close the nodes of one ` +
-    'group and let them join as new ones, and pass `founders` to join() to prevent this'
+    'group and let them join as new ones, and count all voters in `founders` to prevent this'
   );
 }

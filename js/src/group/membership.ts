@@ -20,7 +20,7 @@ export interface HamokJoinOptions {
   /**
    * The number of **all** voters that found the group, including this one. None of them founds it before
    * it has found all others, so parts of a network cannot found two groups. One member is still enough
-   * to join a group that exists.
+   * to join a group that exists. Without this option or listed peers, a node only joins a group.
    */
   founders?: number | undefined;
   /** The time of one attempt. Default 5,000. */
