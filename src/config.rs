@@ -32,7 +32,7 @@ pub struct Config {
     /// [`Node::new`](crate::Node::new) uses it as the incarnation of the node.
     /// [`Node::restore`](crate::Node::restore) keeps the stored incarnation. It uses this number to
     /// mark the new [`Life`](crate::embedding::Life), so that peers detect a node that was restored from an old
-    /// copy of its disk. The stored incarnation causes [a warning](crate::events::Event::IncarnationRepeated).
+    /// copy of its disk. With the stored incarnation, the restore [fails](crate::embedding::RestoreError::SameIncarnation).
     pub incarnation: Incarnation,
     /// How the node becomes part of a group when it starts for the first time.
     pub bootstrap: Bootstrap,

@@ -6,6 +6,7 @@ use std::ffi::OsString;
 use std::io::stdin;
 use std::path::{Path, PathBuf};
 
+use hamok_tokio::ClientPort;
 use ring::digest::{Context, SHA256};
 use subtle::ConstantTimeEq;
 
@@ -21,7 +22,7 @@ pub(crate) const DEFAULT_FILE: &str = "hamok.tokens";
 const VARIABLE: &str = "HAMOK_TOKEN";
 
 /// Any web page can connect to loopback and guess, so even there a token must be long.
-const LENGTHS: std::ops::RangeInclusive<usize> = 16..=8192;
+const LENGTHS: std::ops::RangeInclusive<usize> = ClientPort::MIN_TOKEN_CHARS..=8192;
 
 impl Tokens {
     /// Reads this file, or else the variable, or else the default file.

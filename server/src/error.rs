@@ -27,6 +27,8 @@ pub enum Error {
     /// The server needs other [seeds](crate::Settings::seeds) than itself, since it is no voter or may be
     /// one of several.
     NoSeeds,
+    /// Neither [`has_disk`](crate::Settings::has_disk) nor [`is_in_memory`](crate::Settings::is_in_memory) is set.
+    NoStorage,
     /// The configuration of the node is not valid.
     Config(ConfigError),
     /// The data folder cannot be used. No acknowledged change is lost.
@@ -89,6 +91,9 @@ impl fmt::Display for Error {
                 write!(f, "invalid address {address:?}; write a host and a port: \"{host}:7401\"")
             }
             Self::NoSeeds => f.write_str("this server cannot found a group alone; set `seeds`"),
+            Self::NoStorage => f.write_str(
+                "set either `has_disk`, and carry out `Output::Disk`, or `is_in_memory`",
+            ),
             Self::Config(error) => error.fmt(f),
             Self::Disk(DiskError::InUse { path }) => {
                 write!(f, "another process uses the data folder {}", path.display())
@@ -127,6 +132,7 @@ fn is_damage(error: RestoreError) -> bool {
             | RestoreError::IncompleteSnapshot
             | RestoreError::DataLost
             | RestoreError::TooManyLives
+            | RestoreError::SameIncarnation
     )
 }
 

@@ -143,6 +143,7 @@ pub mod machine;
 #[cfg(feature = "os")]
 pub mod os;
 mod settings;
+mod socket_owners;
 
 pub use bytes::Bytes;
 pub use hamok;
@@ -178,5 +179,9 @@ pub mod internal {
 
     pub mod http {
         pub use crate::http::*;
+    }
+
+    pub mod socket_owners {
+        pub use crate::socket_owners::*;
     }
 }

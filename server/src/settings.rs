@@ -25,9 +25,9 @@ pub struct Settings {
     pub max_servers: Option<usize>,
     /// The name of the cluster. Servers refuse connections from other clusters. Default `hamok`.
     pub cluster: String,
-    /// Whether the adapter performs [disk jobs](crate::Output::Disk). By default, the data is only in memory.
+    /// Whether the adapter performs [disk jobs](crate::Output::Disk). Set either this or [`is_in_memory`](Settings::is_in_memory).
     pub has_disk: bool,
-    /// Whether the data is meant to be only in memory. With neither this nor `has_disk`, the server logs a warning.
+    /// Whether the data may be only in memory, without `has_disk`. The group then loses it if a majority of its voters stops.
     pub is_in_memory: bool,
     /// Whether a server with a damaged log joins again without it. By default, its start fails.
     ///

@@ -9,8 +9,8 @@ use super::client_event::ClientEvent;
 use super::diagnostic::Diagnostic;
 use crate::commands::{Change, RemoteRefusal};
 use crate::types::{
-    Bytes, Configuration, EntryId, GroupId, GroupVersion, Identity, Incarnation, Index, Life, Name,
-    NodeId, Peer, Shape, Term, WriteId,
+    Bytes, Configuration, EntryId, GroupId, GroupVersion, Identity, Index, Life, Name, NodeId,
+    Peer, Shape, Term, WriteId,
 };
 use crate::wire::JoinRefusal;
 
@@ -29,7 +29,6 @@ use crate::wire::JoinRefusal;
 ///   [remove it](crate::manual::group#remove-a-dead-server).
 /// - After `StorageFailed`, `StorageLost` or `StorageOutdated`,
 ///   [the disk is not usable](crate::manual::bare_core#persistence).
-/// - `IncarnationRepeated` is a mistake in the program, which can lose acknowledged writes later.
 /// - After `VersionUnsupported`, upgrade this node. The group uses a later [format version](crate::manual::upgrades) or
 ///   [schema version](crate::manual::changing_types#schema-versions).
 /// - After `RemoteRefused`, the store of a [remote map](crate::manual::remote_maps) rejects operations.
@@ -250,14 +249,6 @@ pub enum Event {
     },
     /// Something has happened to the connection, the lease or the rights of a client. A member never emits it.
     Client(ClientEvent),
-    /// A warning: the node was restored with the same [`Config::incarnation`](crate::Config::incarnation) as at its first start.
-    ///
-    /// The node runs. But if it ever starts without its file, the group mistakes it for the member that has acknowledged
-    /// earlier writes, and can lose them. Pass a new random number at each start.
-    IncarnationRepeated {
-        /// The stored incarnation.
-        incarnation: Incarnation,
-    },
     /// Something that only a log needs. It is serialized without this wrapper.
     #[serde(untagged)]
     Diagnostic(Diagnostic),

@@ -4,7 +4,7 @@ use core::fmt;
 
 use super::event::{Emission, Event, Role};
 use crate::commands::RemoteRefusal;
-use crate::types::{GroupVersion, Incarnation, Index, Life, NodeId, Peer, Term, WriteId};
+use crate::types::{GroupVersion, Index, Life, NodeId, Peer, Term, WriteId};
 use crate::wire::JoinRefusal;
 
 impl fmt::Display for Role {
@@ -63,7 +63,6 @@ impl fmt::Display for Event {
             Self::Changed(change) => write!(f, "{change}"),
             Self::CommandUnreadable { index } => write!(f, "command {index} could not be decoded"),
             Self::VersionUnsupported { index, version } => fmt_unsupported(f, *index, *version),
-            Self::IncarnationRepeated { incarnation } => fmt_repeated(f, *incarnation),
         }
     }
 }
@@ -107,14 +106,6 @@ fn fmt_lost(f: &mut fmt::Formatter<'_>, index: Index) -> fmt::Result {
 
 fn fmt_outdated(f: &mut fmt::Formatter<'_>, life: Life) -> fmt::Result {
     write!(f, "disk is older than life {life}: restart as a new incarnation")
-}
-
-fn fmt_repeated(f: &mut fmt::Formatter<'_>, incarnation: Incarnation) -> fmt::Result {
-    write!(
-        f,
-        "warning: this start repeats the incarnation {incarnation}, so a lost file can lose acknowledged \
-         writes; pass a new random `Config::incarnation` at each start"
-    )
 }
 
 fn fmt_unsupported(f: &mut fmt::Formatter<'_>, index: Index, version: GroupVersion) -> fmt::Result {

@@ -64,6 +64,11 @@ pub enum RestoreError {
         /// The offset of that write in the file.
         offset: u64,
     },
+    /// [`Config::incarnation`](crate::Config::incarnation) is the same as at the node's first start. The data is intact.
+    ///
+    /// If such a program ever started without its file, the group would mistake it for the member that has acknowledged
+    /// earlier writes, and could lose them.
+    SameIncarnation,
 }
 
 impl core::error::Error for RestoreError {}
@@ -99,6 +104,9 @@ impl fmt::Display for RestoreError {
                 "the data belongs to {stored}; start the node with that id, or with other data"
             ),
             Self::Config(error) => error.fmt(f),
+            Self::SameIncarnation => f.write_str(
+                "this start repeats the stored incarnation; pass a new random `Config::incarnation` at each start",
+            ),
             Self::TooManyLives => write!(f, "incarnation started too often; {KEEP_FILE}"),
         }
     }

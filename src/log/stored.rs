@@ -714,7 +714,7 @@ mod tests {
     fn starts(stored: Stored) -> bool {
         let config = crate::Config::latest(
             peer().id,
-            peer().incarnation,
+            Incarnation::new(1),
             crate::embedding::Bootstrap::Found,
         );
         let Ok(mut node) = crate::Node::restore(config, stored) else { return false };

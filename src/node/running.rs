@@ -72,6 +72,10 @@ impl Node {
         }
         stored.validate()?;
         let life = stored.life().number().checked_add(1).ok_or(RestoreError::TooManyLives)?;
+        // A file that was made from a backup has an incarnation that has not run yet.
+        if life > 1 && config.incarnation == peer.incarnation {
+            return Err(RestoreError::SameIncarnation);
+        }
         let raft = Raft::restore(config.clone(), &NodePolicy, peer, life, stored);
         Ok(Self::with_raft(&config, raft))
     }

@@ -5,7 +5,6 @@ use alloc::sync::Arc;
 use super::policy::Policy;
 use super::state::{Core, Raft, Role};
 use crate::config::{Bootstrap, Config};
-use crate::interface::Event;
 use crate::log::{AutomaticReturn, HardState, Log, Stored};
 use crate::raft::membership::discovery::Discovery;
 use crate::types::Peer;
@@ -33,10 +32,6 @@ impl Raft {
         let hard = HardState { life, ..stored.hard };
         let log = Log::new(stored.start(), stored.entries);
         let mut raft = Self::with_state(config, policy, peer, hard, log);
-        // A file that was made from a backup has an incarnation that has not run yet.
-        if life > 1 && raft.core.config.incarnation == peer.incarnation {
-            raft.core.emit(Event::IncarnationRepeated { incarnation: peer.incarnation });
-        }
         if let Some(snapshot) = stored.snapshot {
             let head = &snapshot.head;
             raft.core.commit_index = head.last.index;

@@ -15,6 +15,7 @@ use hamok::{
 use serde::{Deserialize, Serialize};
 
 use super::group::{Group, config};
+use crate::group::restarted;
 
 const SCORES: Map<String, u32> = Map::new("scores");
 const JOBS: Queue<u32> = Queue::new("jobs");
@@ -338,7 +339,7 @@ fn a_restored_node_loads_its_snapshot_and_repeats_later_events() {
     let snapshot = node.status().snapshot.index;
     assert_eq!(changes(&reported).len(), 25);
 
-    let mut node = Node::restore(config, stored.clone()).unwrap();
+    let mut node = Node::restore(restarted(config), stored.clone()).unwrap();
     // Before its first write is confirmed, the node cannot commit any entries.
     let mut first = node.step(Input::Tick(Ticks::ZERO));
     while node.idle_ticks() == Ticks::ZERO {
@@ -386,7 +387,7 @@ fn messages_covered_by_a_snapshot_are_not_repeated() {
     let snapshot = node.status().snapshot.index;
     assert!(reported[0] < snapshot && snapshot < reported[24], "{reported:?}, {snapshot}");
 
-    let mut node = Node::restore(config, stored.clone()).unwrap();
+    let mut node = Node::restore(restarted(config), stored.clone()).unwrap();
     let first = node.step(Input::Tick(Ticks::ZERO));
     let Output::Persist(write) = &first[0] else { panic!("{first:?}") };
     stored.apply(write).unwrap();

@@ -15,7 +15,7 @@ type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 fn start(stored: Stored) -> Result<Node> {
     let peer = stored.peer().ok_or("empty")?;
     let mut node =
-        Node::restore(Config::latest(peer.id, peer.incarnation, Bootstrap::Found), stored)?;
+        Node::restore(Config::latest(peer.id, Incarnation::new(100), Bootstrap::Found), stored)?;
     call(&mut node, hamok::sync())?;
     Ok(node)
 }

@@ -3,11 +3,11 @@
 use hamok::embedding::{
     Bootstrap, Incarnation, Input, Output, RequestId, RestoreError, Stored, Write,
 };
-use hamok::events::Event;
 use hamok::operating::{Membership, ProblemKind};
-use hamok::{Cluster, Config, Map, Node, NodeId, Ticks};
+use hamok::{Config, Map, Node, NodeId, Ticks};
 
 use crate::support::group::Group;
+use crate::support::group::restarted;
 
 fn config() -> Config {
     Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found)
@@ -71,7 +71,7 @@ fn an_image_that_was_appended_is_named_as_the_cause() {
     let mut file = first_image();
     let offset = file.len() as u64;
 
-    let node = &mut Node::restore(config(), Stored::decode(&file).unwrap()).unwrap();
+    let node = &mut Node::restore(restarted(config()), Stored::decode(&file).unwrap()).unwrap();
     let image = tick(node, 0).remove(0);
     assert!(image.starts_file());
     file.extend(image.into_frames().flatten());
@@ -81,43 +81,14 @@ fn an_image_that_was_appended_is_named_as_the_cause() {
     assert!(error.to_string().contains("`starts_file`"), "{error}");
 }
 
-fn is_warning(event: &Event) -> bool {
-    matches!(event, Event::IncarnationRepeated { .. })
-}
-
 #[test]
-fn a_restart_with_the_stored_incarnation_gets_one_warning_and_runs() {
-    for (incarnation, expected) in [(2_000, 1), (2_001, 0)] {
-        let mut group = Group::settled(3, |_| {});
-        let mut config = group.configs[&2].clone();
-        config.incarnation = Incarnation::new(incarnation);
-        group.start(config);
-        group.call(2, Map::<u8, u8>::new("map").set(1, 2)).expect("the node runs");
-
-        let mut warnings = group.take_events(2);
-        warnings.retain(is_warning);
-        assert_eq!(warnings.len(), expected);
-        assert!(
-            warnings.iter().all(|it| it.to_string().contains("new random `Config::incarnation`"))
-        );
-    }
-}
-
-#[test]
-fn the_write_of_a_restart_precedes_its_warning() {
-    let file = first_image();
-    let mut node = Node::restore(config(), Stored::decode(&file).unwrap()).unwrap();
-    let outputs = node.step(Input::Resumed);
-    assert!(matches!(&outputs[..], [Output::Persist(_), Output::Event(it)] if is_warning(it)));
-}
-
-#[test]
-fn a_cluster_restarts_without_a_warning() {
-    let mut cluster = Cluster::new(3).unwrap();
-    for _ in 0..2 {
-        cluster.restart(2);
-        let events = cluster.take_events(2);
-        assert!(!events.is_empty() && !events.iter().any(is_warning), "{events:?}");
+fn a_restart_with_the_stored_incarnation_fails() {
+    let stored = Stored::decode(&first_image()).unwrap();
+    for restart in [Node::restore, Node::resume] {
+        let error = restart(config(), stored.clone()).expect_err("it has the same number");
+        assert_eq!(error, RestoreError::SameIncarnation);
+        assert!(error.to_string().contains("new random `Config::incarnation`"));
+        assert!(restart(restarted(config()), stored.clone()).is_ok());
     }
 }
 

@@ -15,6 +15,8 @@ use hamok::results::Delivered;
 use hamok::{Call, Config, Emitter, Failure, Node, NodeId, Ticks};
 use proptest::prelude::*;
 
+use crate::support::group::restarted;
+
 const NEWS: Emitter<u64> = Emitter::new("news");
 const NODES: usize = 3;
 
@@ -180,7 +182,7 @@ impl World {
     fn restart(&mut self, node: usize) {
         let disk = self.machines[node].disk.clone();
         self.machines[node].node =
-            Node::restore(config(node), disk).expect("the disk can be restored");
+            Node::restore(restarted(config(node)), disk).expect("the disk can be restored");
         self.machines[node].last.clear();
         self.pending.retain(|(at, _), _| *at != node);
         self.input(node, Input::Tick(Ticks::ZERO));

@@ -19,6 +19,8 @@ use hamok::{Call, Config, Map, Node, NodeId, NotExecuted, Ticks};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
+use crate::support::group::restarted;
+
 const SCORES: Map<u8, u64> = Map::new("scores");
 /// The first nodes found the group, and the others join it.
 const FOUNDERS: usize = 3;
@@ -244,7 +246,8 @@ impl World {
         }
         machine.unconfirmed.clear();
         machine.node = if machine.disk.peer().is_some() {
-            Node::restore(config, machine.disk.clone()).expect("a prefix of writes restores")
+            Node::restore(restarted(config), machine.disk.clone())
+                .expect("a prefix of writes restores")
         } else {
             Node::new(config).expect("a valid configuration")
         };

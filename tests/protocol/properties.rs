@@ -13,6 +13,8 @@ use hamok::operating::Index;
 use hamok::{Config, Map, Node, NodeId, Ticks};
 use proptest::prelude::*;
 
+use crate::support::group::restarted;
+
 const SCORES: Map<u8, u64> = Map::new("scores");
 const NODES: usize = 3;
 
@@ -238,7 +240,7 @@ impl Cluster {
         }
         machine.unconfirmed.clear();
         let stored = Stored::decode(&machine.disk).expect("the file can be decoded");
-        let restored = Node::restore((self.config)(node), stored);
+        let restored = Node::restore(restarted((self.config)(node)), stored);
         let restored = restored.expect("a prefix of writes restores");
         machine.node = restored;
         machine.effects.fill(0);
@@ -338,7 +340,7 @@ proptest! {
         prop_assume!(stored.peer().is_some());
         let (life, term, vote, last) =
             (stored.life(), stored.term(), stored.vote(), stored.last());
-        let mut restored = Node::restore(config(node), stored).expect("a file with an identity can be restored");
+        let mut restored = Node::restore(restarted(config(node)), stored).expect("a file with an identity can be restored");
         let outputs = restored.step(Input::Tick(Ticks::ZERO));
         let Some(Output::Persist(write)) = outputs.first() else { panic!("{outputs:?}") };
         prop_assert!(write.starts_file());
@@ -391,7 +393,7 @@ proptest! {
         prop_assert!(stored.term() <= whole.term());
         let (start, last) = (stored.start(), stored.last());
         let digest = stored.snapshot().map(|head| head.digest());
-        let mut restored = Node::restore(compacting(node), stored).expect("the file can be restored");
+        let mut restored = Node::restore(restarted(compacting(node)), stored).expect("the file can be restored");
         let outputs = restored.step(Input::Tick(Ticks::ZERO));
         while restored.idle_ticks() == Ticks::ZERO {
             let _ = restored.step(Input::Tick(Ticks::ZERO));
@@ -459,7 +461,8 @@ impl SingleNode {
     }
 
     fn restart(self, config: Config) -> Self {
-        let node = Node::restore(config, self.disk.clone()).expect("the file can be restored");
+        let node =
+            Node::restore(restarted(config), self.disk.clone()).expect("the file can be restored");
         let mut single = Self { node, ..self };
         single.input(Input::Tick(Ticks::ZERO));
         single

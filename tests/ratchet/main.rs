@@ -63,7 +63,7 @@ const SIMULATOR: &[&[&str]] = &[
 
 /// The same for the server.
 const SERVER: &[&[&str]] = &[
-    &["limits"],
+    &["limits", "socket_owners"],
     &["address", "disk", "http"],
     &["error", "lobby"],
     &["log_file"],

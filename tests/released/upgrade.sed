@@ -6,3 +6,6 @@ s/: Record<(\w+)> = (Record::new\("\w+"\))\.with_cbor\(\)/: Record<\1, Cbor> = \
 
 # If it has stored data: add `Postcard` to each handle that names no codec. Only the page about codecs depends on that.
 s/^(const (NEW_)?UNITS: Map<u8, \w+)>/\1, hamok::codecs::Postcard>/
+
+# If it passes a function for tokens to `HamokProvider`: pass the user as `user`, in place of `key`.
+s/<HamokProvider key=/<HamokProvider user=/

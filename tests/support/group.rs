@@ -104,6 +104,12 @@ pub(crate) fn config(id: u64, bootstrap: Bootstrap) -> Config {
     Config::latest(NodeId::new(id), Incarnation::new(id * 1_000), bootstrap)
 }
 
+/// Gives a node another number than its first start had, as a restore requires.
+pub(crate) fn restarted(mut config: Config) -> Config {
+    config.incarnation = Incarnation::new(!config.incarnation.get());
+    config
+}
+
 pub(crate) fn join(contact: u64) -> Bootstrap {
     Bootstrap::Join { contacts: vec![NodeId::new(contact)], voter: true }
 }
@@ -188,7 +194,7 @@ impl Group {
         let node = match self.files.get(&id) {
             Some(file) => {
                 let stored = Stored::decode(file).expect("the file is intact");
-                Node::restore(config.clone(), stored).expect("the file is valid")
+                Node::restore(restarted(config.clone()), stored).expect("the file is valid")
             }
             None => Node::new(config.clone()).expect("the configuration is valid"),
         };

@@ -11,10 +11,11 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let [_, address, client_address] = &std::env::args().collect::<Vec<_>>()[..] else {
         return Err("expected an address for servers, and one for clients".into());
     };
+    let token = std::fs::read_to_string("hamok.tokens").or(Err("expected a file hamok.tokens"))?;
     let node = Node::builder(address)
         .seeds(["127.0.0.1:7401", "127.0.0.1:7402", "127.0.0.1:7403"])
         .data_dir(format!("data/{}", folder_name(address)))
-        .clients(ClientPort::new(client_address, "a-secret-for-clients"))
+        .clients(ClientPort::new(client_address, token.trim()))
         .start()
         .await?;
     node.ready().await?;

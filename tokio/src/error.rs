@@ -101,6 +101,8 @@ pub enum StartError {
     },
     /// A [guest](crate::Node::guest) was configured to host, to listen, or with further addresses.
     GuestWithAddress,
+    /// The token of the port for clients has fewer than 16 characters.
+    ShortToken,
 }
 
 /// Why a node ended without a request. Returned by [`Node::stopped`](crate::Node::stopped).
@@ -134,6 +136,9 @@ impl fmt::Display for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoStorage => f.write_str("call `data_dir` or `in_memory` before `start`"),
+            Self::ShortToken => f.write_str(
+                "the token for clients needs at least 16 characters; `openssl rand -hex 32` makes one",
+            ),
             Self::Listen { address, error } => write!(f, "cannot listen on {address}: {error}"),
             Self::Unencrypted { address } if address.ip().is_unspecified() => write!(
                 f,
@@ -221,6 +226,7 @@ impl StartError {
             Error::AddressTooLong { bytes } => Self::AddressTooLong { bytes },
             Error::InvalidAddress { address } => Self::InvalidAddress { address },
             Error::NoSeeds => Self::NoSeeds,
+            Error::NoStorage => Self::NoStorage,
             Error::Config(error) => Self::Config(error),
             Error::Disk(DiskError::InUse { path }) => Self::FolderInUse { path },
             Error::Disk(DiskError::File { path, error }) => {

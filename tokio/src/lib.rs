@@ -162,6 +162,8 @@ mod stores;
 mod threads;
 mod tls;
 mod transport;
+#[cfg(target_os = "linux")]
+mod users;
 
 pub use hamok;
 #[doc(no_inline)]
@@ -183,11 +185,11 @@ pub use crate::clients::{Client, ClientPort, Connect, ConnectError};
 pub use crate::error::{StartError, StopError};
 pub use crate::node::{Member, Node};
 pub use crate::stderr_log::{LogWriter, StderrLog};
-#[cfg(feature = "postgres")]
-pub use crate::stores::PostgresStore;
 #[cfg(feature = "redis")]
 pub use crate::stores::RedisStore;
 pub use crate::stores::RemoteStore;
+#[cfg(feature = "postgres")]
+pub use crate::stores::{PostgresStore, PostgresUrlError};
 #[cfg(feature = "clients")]
 pub use crate::tls::clients::PortCertificate;
 pub use crate::tls::{Tls, TlsError};

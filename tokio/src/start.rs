@@ -83,7 +83,8 @@ impl Builder {
             self.settings.lobby_key = Some(LobbyKey(random()?));
         }
         let key = self.settings.lobby_key.as_ref();
-        let transport = Transport::new(self.tls.clone(), key, self.lobby.is_some())?;
+        let transport =
+            Transport::new(self.tls.clone(), key, self.lobby.is_some(), self.allow_unencrypted)?;
         let may_be_public = transport.is_encrypted() || self.allow_unencrypted;
         let listener = listen::open(&mut self, may_be_public).await?;
 

@@ -11,12 +11,16 @@ use tokio::net::TcpStream;
 use crate::error::StartError;
 use crate::tls::key::{KeyTls, explain_refusal};
 use crate::tls::{Access, Tls, explain};
+#[cfg(target_os = "linux")]
+use crate::users::UserCheck;
 
 #[derive(Clone)]
 pub(crate) struct Transport {
     encryption: Encryption,
     /// A player shows a refusal as final, so a lost connection must not count as one.
     is_in_lobby: bool,
+    #[cfg(target_os = "linux")]
+    users: Option<UserCheck>,
 }
 
 #[derive(Clone)]
@@ -38,6 +42,8 @@ impl Transport {
         tls: Option<Tls>,
         key: Option<&LobbyKey>,
         is_in_lobby: bool,
+        #[cfg_attr(not(target_os = "linux"), expect(unused, reason = "only Linux checks users"))]
+        allows_unencrypted: bool,
     ) -> Result<Self, StartError> {
         let encryption = match (tls, key) {
             (None, None) => Encryption::None,
@@ -47,7 +53,13 @@ impl Transport {
             }
             (Some(_), Some(_)) => return Err(StartError::KeyAndTls),
         };
-        Ok(Self { encryption, is_in_lobby })
+        Ok(Self {
+            #[cfg(target_os = "linux")]
+            users: (matches!(encryption, Encryption::None) && !is_in_lobby && !allows_unencrypted)
+                .then(UserCheck::default),
+            encryption,
+            is_in_lobby,
+        })
     }
 
     pub(crate) fn is_encrypted(&self) -> bool {
@@ -56,6 +68,10 @@ impl Transport {
 
     pub(crate) async fn accept(self, stream: TcpStream, from: SocketAddr) -> Result<Opened, Cause> {
         stream.set_nodelay(true)?;
+        #[cfg(target_os = "linux")]
+        if let Some(users) = &self.users {
+            users.run(&stream, false).await?;
+        }
 
         let failed = |error| self.cause_in_tls(&error);
         match &self.encryption {
@@ -77,6 +93,11 @@ impl Transport {
         #[cfg(target_os = "linux")]
         let _ = socket2::SockRef::from(&stream)
             .set_tcp_user_timeout(Some(hamok_server::internal::LOSS_TIMEOUT));
+        // Another user could listen at the port of a stopped member, and would get the log.
+        #[cfg(target_os = "linux")]
+        if let Some(users) = &self.users {
+            users.run(&stream, true).await?;
+        }
 
         let failed = |error| self.cause_in_tls(&error);
         let stream: Box<dyn Duplex> = match &self.encryption {

@@ -24,6 +24,8 @@ mod members;
 mod monitoring;
 mod online;
 mod other_systems;
+#[cfg(target_os = "linux")]
+mod other_users;
 mod output;
 mod permissions;
 mod pipes;

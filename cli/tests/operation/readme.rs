@@ -12,7 +12,9 @@ fn the_three_servers_print_the_score_that_the_command_sets() {
     let mut blocks = section.expect("the section exists").split("```");
     let block = blocks.find_map(|block| block.strip_prefix("sh\n")).expect("it has commands");
     let lines: Vec<_> = block.lines().collect();
-    let [first, second, third, client] = lines[..] else { panic!("expected four lines: {block}") };
+    let [token, first, second, third, client] = lines[..] else {
+        panic!("expected five lines: {block}")
+    };
 
     // `cargo build --features clients --example scores` builds it.
     let example = Path::new(HAMOK).with_file_name("examples/scores");
@@ -26,6 +28,7 @@ fn the_three_servers_print_the_score_that_the_command_sets() {
             *) false ;;
             esac
         }}
+        unset HAMOK_TOKEN; {token}
         {first} >1.log &
         {second} >2.log &
         {third} >3.log &

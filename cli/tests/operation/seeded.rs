@@ -70,7 +70,9 @@ impl Run {
         match self.random.u32(..1000) {
             0 if !self.machines[at].disk.is_empty() => {
                 let disk = self.after_crash(at);
-                let node = Node::restore(config(NodeId::new(at as u64)), Stored::decode(&disk)?)?;
+                let mut config = config(NodeId::new(at as u64));
+                config.incarnation = Incarnation::new(2);
+                let node = Node::restore(config, Stored::decode(&disk)?)?;
                 self.machines[at] = Machine { node, disk, writes: VecDeque::new() };
             }
             1..4 => self.cut_off = NodeId::new(self.random.u64(..5)),

@@ -25,6 +25,7 @@ impl Setup {
         let address = ADDRESSES[server];
         let mut settings = Settings::new(address);
         settings.has_disk = self.has_disk;
+        settings.is_in_memory = !self.has_disk;
         settings.rejoins_if_damaged = self.rejoins_if_damaged;
         settings.clients = self.has_gateway.then(GatewaySettings::default);
         settings.listens_at = address.parse().ok().filter(|_| self.has_sockets);

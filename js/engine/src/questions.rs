@@ -33,6 +33,8 @@ impl Engine {
             }
             #[cfg(feature = "server")]
             "httpRequest" => return crate::server::parse_request(&mut from),
+            #[cfg(feature = "server")]
+            "socketOwner" => return crate::server::judge_socket(&mut from),
             "nextToken" => return self.remote_calls.next_token(&mut from),
             "step" => return self.step_node(&mut from),
             "slept" => {

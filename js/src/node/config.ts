@@ -29,8 +29,7 @@ export interface ServerConfig<Port = ClientPortConfig> extends Omit<
    * renames the log to `log.left`, so the next start joins as a new member.
    *
    * A lock keeps out other servers in Node.js and in Rust, until the process ends. On Linux, that needs the
-   * program `flock`, from util-linux. Without it, the server reports `WeakLock`. The lock then keeps out only
-   * servers in Node.js in the same network namespace. The lock of macOS and the BSDs is not tested.
+   * program `flock`, from util-linux or BusyBox. Without it, the start fails with `NoLock`. The lock of macOS and the BSDs is not tested.
    * Windows does not support this option.
    */
   dataDir?: string | undefined;
@@ -52,7 +51,11 @@ export interface ServerConfig<Port = ClientPortConfig> extends Omit<
   listen?: string | undefined;
   /** Encrypts and authenticates connections. Without it, a server only listens on loopback. */
   tls?: TlsConfig | undefined;
-  /** Listens on any address without TLS. Everyone who can connect can read and change all data. */
+  /**
+   * Listens on any address without TLS. Everyone who can connect can read and change all data.
+   *
+   * Without it or `tls`, a server only listens on loopback. On Linux, it then only talks to its own user and root.
+   */
   allowUnencrypted?: boolean | undefined;
   /** Serves clients, such as those of `hamok/client`: on a separate port, or on that of an HTTP server. */
   clients?: Port | undefined;
@@ -82,6 +85,9 @@ export interface ClientPortConfig extends PortLimits {
    * Returns the rights for a token, or `undefined` to refuse it. A call that throws refuses it, too. One that takes
    * over five seconds counts as {@link Rights.unavailable}. It runs for each connection and each renewal, up to 64
    * times at once.
+   *
+   * It also runs again for each open connection, so a user whose token it refuses loses its rights within five minutes.
+   * While it is unavailable, connected clients keep their rights for 15 minutes.
    *
    * If a renewal is refused or unavailable, the old rights hold until they expire. If it returns the same user and
    * rights, the connection stays open. Otherwise the client reconnects.
@@ -121,7 +127,7 @@ export interface SharedPortConfig extends PortLimits {
    * accepted. Any other origin, including `null`, gets 403 before `authorize` runs, and causes a `Warning`.
    */
   origins?: readonly string[] | undefined;
-  /** Like {@link ClientPortConfig.authorize}. Each renewal gets the request that has opened the connection. */
+  /** Like {@link ClientPortConfig.authorize}. Each later check gets the request that has opened the connection. */
   authorize(
     token: string,
     request: ClientRequest,

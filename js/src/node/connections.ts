@@ -1,10 +1,11 @@
 // `engine/src/server/network.rs` is the other side.
 
 import { lookup } from 'node:dns/promises';
-import { type Server, type Socket, isIPv6 } from 'node:net';
+import type { Server, Socket } from 'node:net';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { type Sockets, split } from './sockets.js';
+import { type Sockets, isLoopback, join, split } from './sockets.js';
+import { checkUser } from './users.js';
 
 /** A socket pauses after this number of bytes, so that one step gets at most one further chunk. */
 const MAX_READ = 192 << 10;
@@ -26,8 +27,8 @@ export class Connections {
       if (!driver.isRunning || !listener.listening) return void socket.destroy();
       const id = (this.#accepted += 2);
       this.#pass('accepted', id, `${socket.remoteAddress}:${socket.remotePort}`);
-      this.#pass('opened', id);
       this.#add(id, socket);
+      void this.#admit(id, socket, false);
     });
   }
 
@@ -74,18 +75,30 @@ export class Connections {
     try {
       // A listener may have stopped the server after the step.
       if (!this.driver.isRunning) throw new Error('the server has stopped');
-      this.#add(
-        id,
-        this.sockets.connect(address, target, () => this.#pass('opened', id)),
-      );
+      const socket: Socket = this.sockets.connect(address, target, () => {
+        void this.#admit(id, socket, true);
+      });
+      this.#add(id, socket);
     } catch (error) {
       this.#pass('closed', id, (error as Error).message);
     }
   }
 
-  #add(id: number, socket: Socket): void {
-    let [read, failure] = [0, undefined as NodeJS.ErrnoException | undefined];
-    this.#open.set(id, socket.setNoDelay(true).setKeepAlive(true, 5000));
+  /** Lets a connection carry bytes. Another user could also listen at the port of a stopped member, and would get the log. */
+  async #admit(id: number, socket: Socket, isOutgoing: boolean): Promise<void> {
+    const peer = socket.remoteAddress?.replace('::ffff:', '') ?? '::1';
+    if (this.sockets.checksUsers && (!isOutgoing || isLoopback(peer))) {
+      const refusal = await checkUser(this.driver, socket, isOutgoing);
+      if (!this.#open.has(id)) return;
+      if (refusal) {
+        this.#open.delete(id);
+        socket.destroy();
+        return this.#pass(refusal[0], id, refusal[1]);
+      }
+    }
+
+    this.#pass('opened', id);
+    let read = 0;
     socket.on('data', (chunk: Buffer) => {
       this.#pass('received', id, chunk);
       if ((read += chunk.length) < MAX_READ) return;
@@ -93,6 +106,11 @@ export class Connections {
       socket.pause();
       setImmediate(() => socket.resume());
     });
+  }
+
+  #add(id: number, socket: Socket): void {
+    let failure: NodeJS.ErrnoException | undefined;
+    this.#open.set(id, socket.setNoDelay(true).setKeepAlive(true, 5000));
     socket.on('error', (error) => (failure = error));
     socket.on('close', () => {
       const text = failure?.message.trim() ?? 'it closed the connection; check `tls`';
@@ -108,8 +126,4 @@ export class Connections {
 function endingOf(code = ''): string {
   if (code === 'ECONNREFUSED') return 'refused';
   return /_(SSL|TLS)_|CERT|SIGNATURE|PURPOSE/.test(code) ? 'incompatible' : 'closed';
-}
-
-function join(ip: string, port: number): string {
-  return `${isIPv6(ip) ? `[${ip}]` : ip}:${port}`;
 }

@@ -5,7 +5,6 @@ import { stat, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Value } from '../engine/values.js';
-import type { HamokError } from '../index.js';
 import { lockFolder } from './lock.js';
 
 /** The folder itself remains open, since a rename must become durable even if nothing can be opened. */
@@ -16,10 +15,7 @@ export class Folder {
   #path: string;
   #unlock: (() => void) | undefined;
 
-  constructor(
-    path: string,
-    private readonly report: (problem: HamokError) => void,
-  ) {
+  constructor(path: string) {
     this.#path = resolve(path);
   }
 
@@ -43,7 +39,7 @@ export class Folder {
         // A symbolic link may later lead to a folder that this process has not locked.
         return (this.#path = await realpath(path));
       case 'lock':
-        this.#unlock = await lockFolder(path, this.report);
+        this.#unlock = await lockFolder(path);
         return void this.#files.set(ITSELF, await open(path));
       case 'open':
         await this.#close(name);

@@ -137,7 +137,7 @@ export class Server implements Adapter {
     const { onProblem = warn, dataDir } = config;
     // It may throw, or stop the server.
     this.report = (problem) => queueMicrotask(() => onProblem(problem));
-    this.#folder = dataDir ? new Folder(dataDir, this.report) : undefined;
+    this.#folder = dataDir ? new Folder(dataDir) : undefined;
     this.#stopped = new Promise((resolve) => (this.#onStopped = resolve));
     this.endpoints.set(0, new Connections(driver, sockets, 0, listener));
     this.clients = config.clients && new ClientPort(config.clients, driver, this.report);

@@ -13,11 +13,14 @@ const MAX_CONNECTIONS = 512;
 /** Opens and accepts connections, with or without TLS. */
 export class Sockets {
   readonly certificates: Certificates | undefined;
+  /** Whether only the user of this process and root may be at the other end of a connection. */
+  readonly checksUsers: boolean;
   readonly #mayBePublic: boolean;
   readonly #open = new Set<net.Socket>();
 
   constructor(config: AnyServerConfig) {
     this.#mayBePublic = Boolean(config.tls) || config.allowUnencrypted === true;
+    this.checksUsers = !this.#mayBePublic && process.platform === 'linux';
     if (config.tls) this.certificates = new Certificates(config.tls, split(config.address).host);
   }
 
@@ -98,6 +101,10 @@ export async function listen(
 
 export function isLoopback(ip: string): boolean {
   return /^(127\.|::1$)/.test(ip);
+}
+
+export function join(ip: string, port: number): string {
+  return `${net.isIPv6(ip) ? `[${ip}]` : ip}:${port}`;
 }
 
 /** Returns the host and the port of an address. An IPv6 address is in brackets. */

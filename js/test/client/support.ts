@@ -7,7 +7,7 @@ import { PATIENCE, Program, type World, until } from '../servers/support.js';
 import { program } from '../support/needs.js';
 
 /** That of `tokio/examples/clients.rs`. */
-export const TOKEN = 'example';
+export const TOKEN = 'a-secret-for-clients';
 
 export interface Servers {
   urls: string[];
@@ -19,7 +19,9 @@ export async function startServers(world: World, count: number): Promise<Servers
   const addresses = await world.addresses();
   const [ports, seeds] = [addresses.slice(0, count), addresses.slice(count, 2 * count)];
   const start = (port: string, i: number) =>
-    new Program(world, program('clients'), ['serve', port, seeds[i]!, ...seeds], {});
+    new Program(world, program('clients'), ['serve', port, seeds[i]!, ...seeds], {
+      HAMOK_TOKEN: TOKEN,
+    });
   const [urls, programs] = [ports.map((port) => `ws://${port}`), ports.map(start)];
   const client = async (config = {}) => {
     const options = { urls, token: TOKEN, WebSocket, requestTimeoutInMs: PATIENCE, ...config };

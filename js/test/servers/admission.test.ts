@@ -9,7 +9,7 @@ import { connect } from 'hamok/client';
 import { Rights } from 'hamok/node';
 import WebSocket from 'ws';
 import { serve } from './client-port.js';
-import { reports, scenario, until } from './support.js';
+import { Program, reports, scenario, until } from './support.js';
 
 const UNLIMITED = { atMost: Infinity };
 const trusted = (): Rights => Rights.trusted('backend');
@@ -35,6 +35,23 @@ scenario('a renewal keeps the connection, and the types of its rights', [], asyn
   await queue.push(1);
   await assert.rejects(queue.push('a text'), { message: /WrongType/ });
   assert.deepEqual(reasons, []);
+});
+
+scenario('the port for members only talks to its own user and root', ['root'], async (world) => {
+  const [address, seed] = await world.addresses();
+  const [own, other] = [address, seed].map((it) => it!.split(':'));
+  const stranger = `const net = require('net'); process.setuid(4711);
+    const show = (socket) => socket.on('data', () => console.error('got data')).on('error', () => {});
+    net.createServer(show).listen(${other![1]}, '${other![0]}');
+    show(net.connect(${own![1]}, '${own![0]}')).on('close', () => console.error('closed'));`;
+
+  const { problems } = await world.local({ address, seeds: [address, seed!] });
+  const program = new Program(world, process.execPath, ['-e', stranger], {});
+  await until('its connection is closed', () => program.errors.includes('closed'));
+  await until('the seed is refused', () =>
+    problems.some(({ message }) => message.includes(seed!) && message.includes('the user 4711')),
+  );
+  assert(!program.errors.includes('got data'));
 });
 
 scenario('an unavailable check is no refusal, and tokens can be long', [], async (world) => {

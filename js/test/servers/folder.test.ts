@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, linkSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
-import { promises, rmSync, statSync, writeFileSync } from 'node:fs';
+import { promises, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
@@ -62,21 +62,23 @@ describe('a data folder', { concurrency: 3 }, () => {
     assert.deepEqual([await insist(last, 'get ada'), await insist(last, 'get bob')], ['7', '8']);
   });
 
-  for (const [name, env] of [
-    ['with', {}],
-    ['without', { PATH: '/nonexistent' }],
-  ] as const) {
-    scenario(`admits one process until it is killed, ${name} flock`, ['flock'], async (world) => {
-      const [address, other] = await world.addresses();
-      const dataDir = world.folder();
-      const owner = world.node('examples/server.ts', [address, dataDir], env);
-      await insist(owner, 'set ada 7');
-      await assert.rejects(world.local({ address: other, dataDir }), { code: 'FolderInUse' });
-      await owner.kill();
-      assert.equal(owner.errors.includes('are not kept out'), name === 'without');
-      assert.equal(await insist(await world.local({ address: other, dataDir }), 'get ada'), '7');
-    });
-  }
+  scenario('admits one process until it is killed', ['flock'], async (world) => {
+    const [address, other] = await world.addresses();
+    const dataDir = world.folder();
+    const owner = world.node('examples/server.ts', [address, dataDir]);
+    await insist(owner, 'set ada 7');
+    await assert.rejects(world.local({ address: other, dataDir }), { code: 'FolderInUse' });
+    await owner.kill();
+    assert.equal(await insist(await world.local({ address: other, dataDir }), 'get ada'), '7');
+  });
+
+  scenario('is not opened without a lock', [], async (world) => {
+    const [address] = await world.addresses();
+    const dataDir = world.folder();
+    const server = world.node('examples/server.ts', [address, dataDir], { PATH: '/nonexistent' });
+    await until('the start fails', () => server.errors.includes('install the program flock'));
+    assert.deepEqual(readdirSync(dataDir), ['lock']);
+  });
 
   scenario('survives a torn write and a lost id, and is refused if damaged', [], async (world) => {
     const [address] = await world.addresses();

@@ -11,6 +11,8 @@ const ELSEWHERE: Record<string, string> = {
   with_typescript: process.env.HAMOK_RUST_SERVER ?? join(target, 'debug/examples/with_typescript'),
   clients: process.env.HAMOK_CLIENTS_SERVER ?? join(target, 'debug/examples/clients'),
   changed_types: join(target, 'debug/examples/changed_types'),
+  // Only root can run a program as another user.
+  root: process.platform === 'linux' && process.getuid!() === 0 ? process.execPath : '',
   rooms: join(target, 'debug/examples/rooms'),
   released_server: join(target, 'debug/examples/released_server'),
   HAMOK_RELEASED_SERVER: process.env.HAMOK_RELEASED_SERVER ?? '',

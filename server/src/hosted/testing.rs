@@ -76,6 +76,7 @@ impl Party {
     pub(crate) fn add(&mut self, home: &'static str, change: impl FnOnce(&mut Settings)) -> usize {
         let number = self.players.len();
         let mut settings = Settings::new(address(home, number));
+        settings.is_in_memory = true;
         if number == 0 {
             settings.host();
         } else {
@@ -92,6 +93,7 @@ impl Party {
     pub(crate) fn restart(&mut self, player: usize, change: impl FnOnce(&mut Settings)) {
         let home = self.players[player].home;
         let mut settings = Settings::new(address(home, player));
+        settings.is_in_memory = true;
         settings.join(self.node(player).invitation().expect("it is a lobby"));
         settings.ticket = self.node(player).ticket();
         change(&mut settings);

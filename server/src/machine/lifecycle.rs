@@ -80,12 +80,13 @@ const MAX_CLOSE_TIME: Duration = Duration::from_secs(5);
 const CLOSE_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest time between two steps.
 const MAX_WAIT: Duration = Duration::from_secs(60 * 60);
-const NO_DISK: &str = "this server loses its data when it stops; set `has_disk` and carry out `Output::Disk`, or \
-    set `is_in_memory` if that is intended";
 
 impl<S: Slot> Lifecycle<S> {
     pub(crate) fn new(mut settings: Settings, random: [u8; 32], slot: S) -> Result<Self, Error> {
         start::check(&mut settings)?;
+        if !settings.has_disk && !settings.is_in_memory {
+            return Err(Error::NoStorage);
+        }
 
         let mut network = Network::new(settings.address.clone(), settings.cluster.clone(), random);
         if let Some(lobby) = &mut settings.lobby {
@@ -96,10 +97,6 @@ impl<S: Slot> Lifecycle<S> {
             network.cluster.clone_from(&settings.cluster);
             network.further_addresses.clone_from(&settings.further_addresses);
             network.invited.clone_from(&settings.seeds);
-        }
-
-        if !settings.has_disk && !settings.is_in_memory {
-            network.context.log(Level::Warn, NO_DISK.to_owned());
         }
 
         let mut storage = Storage::new(settings.has_disk);

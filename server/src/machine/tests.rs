@@ -37,8 +37,14 @@ struct Recorded {
     next_step: Duration,
 }
 
+fn in_memory(address: &str) -> Settings {
+    let mut settings = Settings::new(address);
+    settings.is_in_memory = true;
+    settings
+}
+
 fn server(number: usize) -> Machine {
-    let mut settings = Settings::new(ADDRESSES[number]);
+    let mut settings = in_memory(ADDRESSES[number]);
     settings.seeds = ADDRESSES.map(String::from).to_vec();
     Machine::new(settings, [number as u8; 32]).expect("the settings are valid")
 }
@@ -70,11 +76,11 @@ impl Group {
     }
 
     fn lobby() -> Self {
-        let mut settings = Settings::new(ADDRESSES[0]);
+        let mut settings = in_memory(ADDRESSES[0]);
         settings.host();
         let mut machines = vec![Machine::new(settings, [0; 32]).expect("the settings are valid")];
         for number in [1, 2] {
-            let mut settings = Settings::new(ADDRESSES[usize::from(number)]);
+            let mut settings = in_memory(ADDRESSES[usize::from(number)]);
             settings.join(machines[0].invitation().expect("it hosts a lobby"));
             machines.push(Machine::new(settings, [number; 32]).expect("the settings are valid"));
         }
@@ -315,7 +321,7 @@ fn a_server_that_has_not_left_stops_with_an_error() {
 #[test]
 fn a_machine_starts_with_a_tick_of_any_length() {
     for tick in [Duration::ZERO, Duration::MAX] {
-        let mut settings = Settings::new("ada");
+        let mut settings = in_memory("ada");
         settings.tick = tick;
         let mut machine = Machine::new(settings, [0; 32]).expect("the settings are valid");
         for second in 0..3 {
@@ -328,7 +334,7 @@ fn a_machine_starts_with_a_tick_of_any_length() {
 #[test]
 fn a_machine_survives_a_pause_of_any_length() {
     for pause in [Duration::MAX, Duration::MAX - Duration::from_millis(50)] {
-        let mut machine = Machine::new(Settings::new("ada"), [0; 32]).expect("they are valid");
+        let mut machine = Machine::new(in_memory("ada"), [0; 32]).expect("they are valid");
         machine.step(Duration::ZERO, Input::Wakeup);
         assert!(machine.node().is_some());
 
@@ -384,7 +390,7 @@ fn rights_expire_on_time_if_the_server_steps_slowly_or_sleeps() {
     for (seconds, input, expires) in
         [(8, Input::Wakeup, false), (10, Input::Wakeup, true), (1, Input::Slept, true)]
     {
-        let mut settings = Settings::new(ADDRESSES[0]);
+        let mut settings = in_memory(ADDRESSES[0]);
         settings.clients = Some(GatewaySettings::default());
         let mut group =
             Group::new(vec![Machine::new(settings, [0; 32]).expect("the settings are valid")]);
@@ -423,9 +429,8 @@ fn warnings(seconds: u64, change: fn(&mut Settings)) -> Vec<String> {
 }
 
 #[test]
-fn a_server_without_a_disk_warns_unless_that_is_intended() {
-    let lines = warnings(2, |_| {});
-    assert!(matches!(&lines[..], [line] if line.contains("`has_disk`")), "{lines:?}");
+fn a_server_needs_a_choice_of_its_storage() {
+    assert!(matches!(Machine::new(Settings::new("ada"), [0; 32]), Err(crate::Error::NoStorage)));
     assert_eq!(warnings(2, |settings| settings.is_in_memory = true), [""; 0]);
 }
 

@@ -1,6 +1,6 @@
 //! The contents with which the collections of a recovered group begin.
 
-use hamok::embedding::{Bootstrap, Input, Stored};
+use hamok::embedding::{Bootstrap, Incarnation, Input, Stored};
 use hamok::internal::SortedMap;
 use hamok::{Config, Node, Ticks};
 
@@ -64,7 +64,8 @@ impl Inherited {
 
 fn load(origin: &Stored) -> Node {
     let peer = origin.peer().expect("a node has recovered the group");
-    let config = Config::latest(peer.id, peer.incarnation, Bootstrap::Found);
+    let config =
+        Config::latest(peer.id, Incarnation::new(!peer.incarnation.get()), Bootstrap::Found);
     let mut node = Node::restore(config, origin.clone()).expect("a node has started from it");
 
     while node.status().applied < origin.start().index {

@@ -88,6 +88,7 @@ fn run_machine(launch: &Launch, has_disk: bool) -> Result<(), Box<dyn Error>> {
     let mut settings = Settings::new(launch.address());
     settings.seeds = launch.addresses();
     settings.has_disk = has_disk;
+    settings.is_in_memory = !has_disk;
     let mut machine = Machine::new(settings, os::random()?)?;
 
     let listener = TcpListener::bind(launch.address())?;

@@ -91,8 +91,9 @@ impl Probe {
         let machine = self.machines.get_mut(&id).expect("the nodes are numbered from 1");
         if machine.unconfirmed.is_none() && !machine.file.is_empty() {
             let stored = Stored::decode(&machine.file).expect("the file can be decoded");
-            machine.node =
-                Node::restore(config(seed, id), stored).expect("the disk can be restored");
+            let mut config = config(seed, id);
+            config.incarnation = Incarnation::new(!config.incarnation.get());
+            machine.node = Node::restore(config, stored).expect("the disk can be restored");
             self.feed(id, Input::Tick(Ticks::ZERO));
         }
     }

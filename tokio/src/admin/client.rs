@@ -23,6 +23,7 @@ use super::protocol::{Request, Task, decode, encode};
 use crate::health::group::{CollectionSize, GroupStatus};
 use crate::threads::{NodeThread, run_on};
 use crate::tls::{Tls, explain};
+use crate::transport::Duplex;
 
 /// Administers a group through the address of any of its servers.
 ///
@@ -201,12 +202,11 @@ impl Client {
         };
         let exchange = async move {
             let stream = TcpStream::connect(&address).await?;
-            let mut connection = match tls {
-                Some(tls) => Connection::new(Box::new(tls.connect(&address, stream).await?)),
-                None => Connection::new(Box::new(stream)),
-            };
-            connection.send(&encode(&Request { cluster, task })).await?;
-            Ok((connection.receive().await?, connection))
+            let request = encode(&Request { cluster, task });
+            match tls {
+                Some(tls) => send(Box::new(tls.connect(&address, stream).await?), &request).await,
+                None => send_unencrypted(stream, &request).await,
+            }
         };
         self.run(limit, exchange).await
     }
@@ -265,6 +265,31 @@ impl Client {
             error: io::Error::new(error.kind(), text),
         }
     }
+}
+
+/// Returns the first frame of the reply.
+async fn send(stream: Box<dyn Duplex>, request: &[u8]) -> io::Result<(Vec<u8>, Connection)> {
+    let mut connection = Connection::new(stream);
+    connection.send(request).await?;
+    Ok((connection.receive().await?, connection))
+}
+
+async fn send_unencrypted(stream: TcpStream, request: &[u8]) -> io::Result<(Vec<u8>, Connection)> {
+    #[cfg(target_os = "linux")]
+    let ends = hamok_server::internal::socket_owners::Ends {
+        own: stream.local_addr()?,
+        other: stream.peer_addr()?,
+        is_outgoing: true,
+    };
+    let result = send(Box::new(stream), request).await;
+
+    #[cfg(target_os = "linux")]
+    if result.as_ref().is_err_and(is_closed)
+        && let Some(refusal) = crate::users::explain_refusal(ends).await
+    {
+        return Err(refusal);
+    }
+    result
 }
 
 fn is_closed(error: &io::Error) -> bool {

@@ -41,7 +41,8 @@ use crate::threads::NodeThread;
 /// const SCORES: Map<String, u64> = Map::new("scores");
 ///
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-/// let client = Client::connect(["127.0.0.1:7501", "127.0.0.1:7502"]).token("secret").await?;
+/// let token = std::env::var("HAMOK_TOKEN")?;
+/// let client = Client::connect(["127.0.0.1:7501", "127.0.0.1:7502"]).token(token).await?;
 /// client.retry(SCORES.follow()).await?;
 /// client.retry(SCORES.set("ada", 7)).await?;
 /// assert_eq!(client.read(|view| view.map(&SCORES).get("ada"))?, Some(7));

@@ -42,6 +42,7 @@ pub struct ClientPort {
     check: Check,
     tls: Option<PortTls>,
     allows_unencrypted: bool,
+    has_short_token: bool,
 }
 
 /// The open port. It closes when it is dropped.
@@ -56,19 +57,28 @@ pub(crate) struct Port {
 const BACKLOG: i32 = 65_535;
 
 impl ClientPort {
+    /// Also for the command `hamok`.
+    #[doc(hidden)]
+    pub const MIN_TOKEN_CHARS: usize = 16;
+
     /// Listens at `address`, and trusts the clients that present this token.
+    ///
+    /// Any web page can connect to loopback and guess. So [the start fails](StartError::ShortToken) unless the token has at
+    /// least 16 characters. `openssl rand -hex 32` makes one.
     pub fn new(address: impl Into<String>, token: impl Into<String>) -> Self {
         let expected = token.into();
-        Self::with_check(address, move |token| {
+        let has_short_token = expected.trim().chars().count() < Self::MIN_TOKEN_CHARS;
+        let port = Self::with_check(address, move |token| {
             let is_expected = bool::from(token.as_bytes().ct_eq(expected.as_bytes()));
             std::future::ready(is_expected.then(|| Rights::trusted("")))
-        })
+        });
+        Self { has_short_token, ..port }
     }
 
     /// Listens at `address`, and gives each client the [rights](hamok::manual::rights) that `check` returns for
     /// its token. `None` refuses the token, and so does a panic.
     ///
-    /// It runs for each connection and each renewed token, in the tokio runtime that starts the node. Up to 64
+    /// It runs for each connection, for each renewed token, and [again](Rights#revocation) every few minutes, in the tokio runtime that starts the node. Up to 64
     /// checks run at a time. After five seconds, a check is dropped, and its client tries again.
     ///
     /// While that runtime is blocked, no client is admitted.
@@ -100,6 +110,7 @@ impl ClientPort {
             check: Arc::new(move |token| check(token).map_err(|_| Unavailable).boxed()),
             tls: None,
             allows_unencrypted: false,
+            has_short_token: false,
         }
     }
 
@@ -148,9 +159,15 @@ impl Port {
         inbox: &Arc<Inbox>,
         caller: Option<&Handle>,
     ) -> Result<Option<Self>, StartError> {
-        let Some(ClientPort { address, check, tls, allows_unencrypted, .. }) = port else {
+        let Some(ClientPort { address, check, tls, allows_unencrypted, has_short_token, .. }) =
+            port
+        else {
             return Ok(None);
         };
+        if has_short_token {
+            return Err(StartError::ShortToken);
+        }
+
         let failed = |error| StartError::Listen { address: shown(&address).into(), error };
         let targets: Vec<SocketAddr> = lookup_host(&address).await.map_err(failed)?.collect();
         let may_be_public = tls.is_some() || allows_unencrypted;
@@ -226,7 +243,7 @@ mod tests {
         reserved.set_reuseaddr(true).expect("it has this option");
         reserved.bind(([127, 0, 0, 1], 0).into()).expect("a port is free");
         let address = reserved.local_addr().expect("it is bound").to_string();
-        let settings = Some(ClientPort::new(&address, "token"));
+        let settings = Some(ClientPort::new(&address, "0123456789abcdef"));
         let port = Port::open(settings, &Arc::default(), None).await.expect("it opens");
         let port = port.expect("it has settings");
 

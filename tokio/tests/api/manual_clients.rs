@@ -1,7 +1,5 @@
 //! The programs for clients and external stores in the manual. Those that name other machines are only compiled.
 
-use std::time::Duration;
-
 use hamok_tokio::{
     Ascending, Client, ClientPort, Collection, Failure, Map, Node, NotExecuted, Tls,
 };
@@ -157,7 +155,7 @@ fn limit_rights() {
             .read(&CURSORS.prefix(&room).ok()?)
             .write_key(&CURSORS.owned(), (room, name)).ok()?
             .request(&INBOX, AtMost(100));
-        Some(rights.valid_for(Duration::from_secs(900)))
+        Some(rights)
     });
     drop(port);
 }

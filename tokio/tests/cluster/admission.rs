@@ -16,6 +16,7 @@ use crate::log::Log;
 use crate::ports::reserve_address;
 use crate::support::{Places, SECOND, alone, wait_until, within};
 
+const TOKEN: &str = "a-secret-for-clients";
 const SCORES: Map<u8, i64> = Map::new("scores");
 const TURN: Lock<()> = Lock::new("turn");
 const OTHER: Lock<()> = Lock::new("other");
@@ -140,7 +141,7 @@ async fn a_refusal_and_a_denial_are_logged_and_the_client_tries_its_other_addres
     Places::show_log();
     let log = Log::of_this_thread();
     let addresses = [reserve_address(), reserve_address()];
-    let _refusing = serve(ClientPort::new(&addresses[0], "other")).await;
+    let _refusing = serve(ClientPort::new(&addresses[0], TOKEN)).await;
     let _accepting =
         serve(ClientPort::with_check(&addresses[1], async |_| Some(Rights::user("a\nb")))).await;
     let has_line = |parts: &[&str]| {
@@ -161,6 +162,15 @@ async fn a_refusal_and_a_denial_are_logged_and_the_client_tries_its_other_addres
 }
 
 #[tokio::test]
+async fn a_short_token_fails_the_start() {
+    for token in ["", "0123456789abcde", &" ".repeat(16)] {
+        let port = ClientPort::new(reserve_address(), token);
+        let started = Node::builder(reserve_address()).in_memory().clients(port).start().await;
+        assert!(matches!(started, Err(hamok_tokio::StartError::ShortToken)), "{token:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_learned_address_gets_the_token_only_with_a_valid_certificate() {
     let [valid, other] = ["127.0.0.1", "other.test"]
         .map(|name| rcgen::generate_simple_self_signed([name.into()]).expect("it signs"));
@@ -172,10 +182,10 @@ async fn a_learned_address_gets_the_token_only_with_a_valid_certificate() {
     let [configured, learned] = [reserve_address(), reserve_address()];
     let of_learned = tls_of(&other);
     let builders = [
-        places.builder(0).clients(ClientPort::new(&configured, "").tls(tls_of(&valid))),
+        places.builder(0).clients(ClientPort::new(&configured, TOKEN).tls(tls_of(&valid))),
         places
             .builder(1)
-            .clients(ClientPort::new(&learned, "").tls(of_learned.clone()).advertise(&learned)),
+            .clients(ClientPort::new(&learned, TOKEN).tls(of_learned.clone()).advertise(&learned)),
         places.builder(2),
     ];
     let mut nodes = Vec::new();
@@ -185,7 +195,8 @@ async fn a_learned_address_gets_the_token_only_with_a_valid_certificate() {
     for node in &nodes {
         within("it is ready", node.ready()).await.expect("it runs");
     }
-    let connect = Client::connect([&configured]).tls(valid.cert.pem() + &other.cert.pem());
+    let connect =
+        Client::connect([&configured]).token(TOKEN).tls(valid.cert.pem() + &other.cert.pem());
     let client = connect.expect("it is valid").await.expect("it connects");
 
     nodes[0].shutdown().await.expect("it stops");
@@ -202,7 +213,7 @@ async fn an_expired_certificate_of_the_port_is_a_problem() {
     fields.not_after = rcgen::date_time_ymd(2001, 1, 1);
     let pem = fields.self_signed(&key).expect("it signs").pem();
     let tls = Tls::from_pem(&pem, &pem, key.serialize_pem()).expect("it is well-formed");
-    let node = serve(ClientPort::new(reserve_address(), "").tls(tls)).await;
+    let node = serve(ClientPort::new(reserve_address(), TOKEN).tls(tls)).await;
 
     let mut problems = node.admin().status().await.expect("it replies").problems;
     problems.retain(|problem| problem.kind == "certificate_expired");
@@ -215,10 +226,10 @@ async fn an_expired_certificate_of_the_port_is_a_problem() {
 #[tokio::test]
 async fn the_last_handle_is_dropped_only_after_the_release_of_its_lock() {
     let address = reserve_address();
-    let node = serve(ClientPort::new(&address, "")).await;
+    let node = serve(ClientPort::new(&address, TOKEN)).await;
 
     for _ in 0..5 {
-        let client = Client::connect([&address]).await.expect("it connects");
+        let client = Client::connect([&address]).token(TOKEN).await.expect("it connects");
         let guard = client.lock(&TURN, ()).await.expect("it is free");
         let request = guard.request();
         drop(guard);

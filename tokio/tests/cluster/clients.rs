@@ -25,7 +25,7 @@ const SCORES: Map<String, i64> = Map::new("scores");
 const ONLINE: Map<String, ()> = Map::new("online").owned();
 const TURN: Lock<()> = Lock::new("turn");
 const JOBS: Jobs<u32> = Jobs::new("jobs");
-const TOKEN: &str = "secret";
+const TOKEN: &str = "a-secret-for-clients";
 
 async fn start(places: &Places) -> (Vec<Node>, Vec<String>) {
     let (mut nodes, ports) =

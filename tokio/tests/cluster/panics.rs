@@ -64,11 +64,13 @@ fn a_client_survives_a_waker_that_panics() {
     use hamok_tokio::{Client, ClientPort};
 
     let port = reserve_address();
-    let node = Node::builder(reserve_address()).in_memory().clients(ClientPort::new(&port, "key"));
+    let node = Node::builder(reserve_address())
+        .in_memory()
+        .clients(ClientPort::new(&port, "0123456789abcdef"));
     let _node = node.blocking_start().expect("it starts");
 
     play(async {
-        let client = Client::connect([&port]).token("key").await.expect("it connects");
+        let client = Client::connect([&port]).token("0123456789abcdef").await.expect("it connects");
         assert_eq!(client.retry(COINS.set(1, 1)).await, Ok(None));
         client.shutdown().await;
     });

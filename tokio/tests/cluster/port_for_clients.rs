@@ -27,6 +27,8 @@ use crate::log::Log;
 use crate::ports::reserve_address;
 use crate::support::{Places, SECOND, alone, wait_until, within};
 
+const TOKEN: &str = "a-secret-for-clients";
+
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 const PROBE: &str = "GET / HTTP/1.0\r\n\r\n";
@@ -53,7 +55,7 @@ async fn the_same_holds_with_tls_12_and_rsa() -> Result {
 async fn a_server_is_only_ready_while_it_has_a_leader() -> Result {
     let places = Places::new(2);
     let address = reserve_address();
-    let _first = places.builder(0).clients(ClientPort::new(&address, "")).start().await?;
+    let _first = places.builder(0).clients(ClientPort::new(&address, TOKEN)).start().await?;
     let responds = async |status: &str| -> Result {
         while !exchange(TcpStream::connect(&address).await?, PROBE).await?.contains(status) {
             sleep(SECOND / 50).await;
@@ -74,7 +76,7 @@ async fn a_server_is_only_ready_while_it_has_a_leader() -> Result {
 async fn failed_handshakes_are_logged_at_a_bounded_rate_and_hide_no_refusal() -> Result {
     let issued = Issued::new()?;
     let address = reserve_address();
-    let _node = serve(ClientPort::new(&address, "token").certificate(issued.load()?)).await;
+    let _node = serve(ClientPort::new(&address, TOKEN).certificate(issued.load()?)).await;
 
     let begun = Instant::now();
     for _ in 0..100 {
@@ -108,8 +110,8 @@ async fn a_certificate_is_replaced_while_the_port_runs() -> Result {
     let second = Issued::new()?;
     let certificate = first.load()?;
     let address = reserve_address();
-    let node = serve(ClientPort::new(&address, "").certificate(certificate.clone())).await;
-    let client = Client::connect([url_of(&address)]).tls(&first.root)?.await?;
+    let node = serve(ClientPort::new(&address, TOKEN).certificate(certificate.clone())).await;
+    let client = Client::connect([url_of(&address)]).token(TOKEN).tls(&first.root)?.await?;
 
     PortCertificate::from_pem(&second.chain, &first.key).expect_err("the key is the old one");
     certificate.replace(&second.load()?);
@@ -141,7 +143,7 @@ async fn members_refuse_tls_12() -> Result {
     for tls in [tls.clone(), tls.with_operators(Issued::new()?.root)?] {
         let for_members = reserve_address();
         let for_clients = reserve_address();
-        let port = ClientPort::new(&for_clients, "").tls(tls.clone());
+        let port = ClientPort::new(&for_clients, TOKEN).tls(tls.clone());
         let _node = Node::builder(&for_members).in_memory().tls(tls).clients(port).start().await?;
 
         issued.connect_with_tls_12(&for_clients).await?;
@@ -155,7 +157,7 @@ async fn members_refuse_tls_12() -> Result {
 async fn a_client_sends_its_path_and_its_host_to_a_proxy_with_tls_12() -> Result {
     let issued = Issued::new()?;
     let address = reserve_address();
-    let _node = serve(ClientPort::new(&address, "")).await;
+    let _node = serve(ClientPort::new(&address, TOKEN)).await;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let host = format!("localhost:{}", listener.local_addr()?.port());
 
@@ -172,7 +174,10 @@ async fn a_client_sends_its_path_and_its_host_to_a_proxy_with_tls_12() -> Result
         Result::Ok(())
     };
     let client = async {
-        let client = Client::connect([format!("wss://{host}/a/b?c=d")]).tls(&issued.root)?.await?;
+        let client = Client::connect([format!("wss://{host}/a/b?c=d")])
+            .token(TOKEN)
+            .tls(&issued.root)?
+            .await?;
         client.call(sync()).await?;
         Ok(())
     };
@@ -186,9 +191,10 @@ async fn a_client_sends_its_path_and_its_host_to_a_proxy_with_tls_12() -> Result
 async fn a_certificate_for_another_host_is_refused_and_the_error_has_no_query() -> Result {
     let issued = Issued::new()?;
     let address = reserve_address();
-    let _node = serve(ClientPort::new(&address, "").certificate(issued.load()?)).await;
+    let _node = serve(ClientPort::new(&address, TOKEN).certificate(issued.load()?)).await;
 
-    let connect = Client::connect([format!("wss://{address}/a?hunter2")]).allow_unencrypted();
+    let connect =
+        Client::connect([format!("wss://{address}/a?hunter2")]).token(TOKEN).allow_unencrypted();
     let error =
         connect.tls(&issued.root)?.timeout(2 * SECOND).await.expect_err("it is for localhost");
     let text = error.to_string();
@@ -200,13 +206,13 @@ async fn a_certificate_for_another_host_is_refused_and_the_error_has_no_query() 
 #[tokio::test]
 async fn without_an_authority_a_url_uses_those_of_the_system() -> Result {
     if let Ok(url) = env::var("URL_OF_TEST") {
-        println!("{:?}", Client::connect([url]).await.map(|_| "connected"));
+        println!("{:?}", Client::connect([url]).token(TOKEN).await.map(|_| "connected"));
         return Ok(());
     }
 
     let issued = Issued::new()?;
     let address = reserve_address();
-    let _node = serve(ClientPort::new(&address, "").certificate(issued.load()?)).await;
+    let _node = serve(ClientPort::new(&address, TOKEN).certificate(issued.load()?)).await;
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("authorities");
 
@@ -231,13 +237,13 @@ async fn without_an_authority_a_url_uses_those_of_the_system() -> Result {
 async fn both_sides_need_a_setting_beyond_loopback_also_for_learned_addresses() -> Result {
     let public = reserve_address().replace("127.0.0.1", "[::ffff:127.0.0.1]");
     let local = reserve_address();
-    let port = || ClientPort::new(&public, "").advertise(&public);
+    let port = || ClientPort::new(&public, TOKEN).advertise(&public);
     let refused = Node::builder(reserve_address()).in_memory().clients(port()).start().await;
     assert!(refused.is_err_and(|error| error.to_string().contains("allow_unencrypted")));
 
     let places = Places::new(3);
     let nodes = [
-        places.builder(0).clients(ClientPort::new(&local, "")).start().await?,
+        places.builder(0).clients(ClientPort::new(&local, TOKEN)).start().await?,
         places.builder(1).clients(port().allow_unencrypted()).start().await?,
         places.builder(2).start().await?,
     ];
@@ -246,11 +252,11 @@ async fn both_sides_need_a_setting_beyond_loopback_also_for_learned_addresses() 
     }
 
     let url = format!("ws://{public}/hamok");
-    Client::connect([&url]).allow_unencrypted().await?;
-    let refused = Client::connect([&url]).timeout(SECOND).await;
+    Client::connect([&url]).token(TOKEN).allow_unencrypted().await?;
+    let refused = Client::connect([&url]).token(TOKEN).timeout(SECOND).await;
     assert!(refused.is_err_and(|error| error.to_string().contains("allow_unencrypted")));
 
-    let connect = || Client::connect([format!("ws://{local}")]);
+    let connect = || Client::connect([format!("ws://{local}")]).token(TOKEN);
     let allowed = connect().allow_unencrypted().await?;
     let by_default = connect().await?;
     let with_tls = connect().allow_unencrypted().tls(Issued::new()?.root)?.await?;
@@ -265,7 +271,7 @@ async fn both_sides_need_a_setting_beyond_loopback_also_for_learned_addresses() 
 
 async fn run_table(issued: Option<Issued>) -> Result {
     let address = reserve_address();
-    let mut port = ClientPort::new(&address, "");
+    let mut port = ClientPort::new(&address, TOKEN);
     if let Some(issued) = &issued {
         port = port.certificate(issued.load()?);
     }

@@ -182,7 +182,7 @@ pub(crate) struct Example {
 impl Example {
     fn start(name: &str, folder: &TempDir, arguments: &[String]) -> Self {
         let mut command = command(name);
-        command.args(arguments).current_dir(folder.path());
+        command.args(arguments).current_dir(folder.path()).env("HAMOK_TOKEN", "0123456789abcdef");
         Self::spawn(command)
     }
 

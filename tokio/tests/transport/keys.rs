@@ -92,7 +92,7 @@ fn only_the_text_of_an_invitation_contains_the_key() -> Result {
         player().seeds([&text]),
         player().host().further_addresses([&text]),
         #[cfg(feature = "clients")]
-        player().clients(hamok_tokio::ClientPort::new(&text, "token")),
+        player().clients(hamok_tokio::ClientPort::new(&text, "0123456789abcdef")),
     ] {
         shown += &format!("{mistaken:?}");
         let error = error_of(mistaken);

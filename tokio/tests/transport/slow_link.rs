@@ -32,10 +32,10 @@ async fn main() -> Result<()> {
     let address = std::env::var("HAMOK_SLOW_ADDRESS").map_err(|_| "run this with .ci/slow-link")?;
     let node = Node::builder("127.0.0.1:0")
         .in_memory()
-        .clients(ClientPort::new(&address, "token"))
+        .clients(ClientPort::new(&address, "0123456789abcdef"))
         .start()
         .await?;
-    let client = Client::connect([address]).token("token").await?;
+    let client = Client::connect([address]).token("0123456789abcdef").await?;
     let guard = client.lock(&TURN, ()).await?;
 
     let mut events = client.events();

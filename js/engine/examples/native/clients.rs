@@ -124,7 +124,11 @@ impl Process {
 impl Member {
     fn start(config: Config, disk: Option<Stored>) -> Self {
         let mut node = match disk.clone() {
-            Some(disk) => Node::restore(config.clone(), disk).expect("the disk is intact"),
+            Some(disk) => {
+                let mut config = config.clone();
+                config.incarnation = Incarnation::new(!config.incarnation.get());
+                Node::restore(config, disk).expect("the disk is intact")
+            }
             None => Node::new(config.clone()).expect("the settings are valid"),
         };
         node.keep_history(10_000);

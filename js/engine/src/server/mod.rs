@@ -21,6 +21,7 @@ use hamok_server::internal::guest::{GuestOutput, Relay};
 use hamok_server::{Command, Input, Level, Output, Server, Settings};
 
 pub(crate) use self::clients::{describe_limit, parse_request};
+pub(crate) use self::network::judge_socket;
 use crate::clock::Clock;
 use crate::config::set_fields;
 use crate::error::{Error, describe};

@@ -1,5 +1,6 @@
 //! Connections and lookups, as values. `js/src/node/connections.ts` is the other side.
 
+use hamok_server::internal::socket_owners::{Ends, Sockets, Verdict};
 use hamok_server::{Access, Cause, Connection, Input, Lookup, Output};
 
 use crate::error::Error;
@@ -47,4 +48,18 @@ pub(super) fn carry_out(endpoint: u64, output: Output, mail: &Mail) -> Option<Ou
         other => return Some(other),
     }
     None
+}
+
+/// Takes the tables of sockets, both addresses, the direction and the user. Returns true, the text of a refusal, or nothing.
+pub(crate) fn judge_socket(from: &mut Arguments) -> Result<Value, Error> {
+    let tables = from.text()?;
+    let (Ok(own), Ok(other)) = (from.text()?.parse(), from.text()?.parse()) else {
+        return Ok(Value::Nothing);
+    };
+    let ends = Ends { own, other, is_outgoing: from.flag() };
+    Ok(match Sockets::parse(&tables).judge(ends, from.small()?) {
+        Verdict::Trusted => true.into(),
+        Verdict::Refused(text) => text.into(),
+        Verdict::NotFound => Value::Nothing,
+    })
 }

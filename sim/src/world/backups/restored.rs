@@ -271,7 +271,8 @@ impl Group {
 }
 
 fn config(peer: Peer, schema_version: u32) -> Config {
-    let mut config = Config::latest(peer.id, peer.incarnation, Bootstrap::Found);
+    let mut config =
+        Config::latest(peer.id, Incarnation::new(!peer.incarnation.get()), Bootstrap::Found);
     (config.schema_version, config.request_timeout) = (schema_version, Ticks::new(20));
     (config.remote_retry, config.max_remote_retry) = (Ticks::new(1), Ticks::new(4));
     (config.remote_queue.operations, config.remote_queue.bytes) = (2, 600);

@@ -12,7 +12,7 @@ pub(super) mod ledger;
 pub(super) mod observer;
 mod probe;
 pub(super) mod rules;
-mod starts;
+pub(super) mod starts;
 mod ticks;
 mod turns;
 mod writes;

@@ -1,6 +1,7 @@
 //! Checks how an adapter creates its node.
 
 use hamok::Config;
+use hamok::embedding::Incarnation;
 use hamok::operating::Status;
 
 use super::ledger::{Ledger, Promise, Subject};
@@ -18,12 +19,7 @@ pub(super) fn check_start(
     let past = ledger.machines.entry(machine).or_default();
     let is_restart = !past.incarnations.is_empty();
     if !past.incarnations.insert(config.incarnation) {
-        let text = format!(
-            "the node starts with the incarnation {} again, so a lost file would lose acknowledged writes; pass a \
-             new random number at each start\nthe node is created at {line}",
-            config.incarnation
-        );
-        return Err(INCARNATION.violated(None, text));
+        return Err(repeated_incarnation(config.incarnation, line));
     }
 
     if let Some(promise) = past.promise
@@ -36,6 +32,14 @@ pub(super) fn check_start(
         ledger.count(Subject::Restart);
     }
     Ok(())
+}
+
+pub(crate) fn repeated_incarnation(incarnation: Incarnation, line: Line) -> Violation {
+    let text = format!(
+        "the node starts with the incarnation {incarnation} again, so a lost file would lose acknowledged writes; pass a \
+         new random number at each start\nthe node is created at {line}"
+    );
+    INCARNATION.violated(None, text)
 }
 
 /// Records what a node has confirmed, after a step.

@@ -7,6 +7,7 @@ use hamok::embedding::{ConfigError, Input, Output, Peer, RestoreError, Stored};
 use hamok::{Config, NodeId, Ticks};
 use hamok_server::internal::{NodeStart, NodeStep};
 
+use crate::deployments::adapters::judge::starts::repeated_incarnation;
 use crate::deployments::adapters::kernel::{if_running, with_kernel};
 use crate::deployments::adapters::system::Line;
 use crate::deployments::adapters::threads::{Target, begin_call};
@@ -28,12 +29,12 @@ impl Node {
 
     #[track_caller]
     pub fn restore(config: Config, stored: Stored) -> Result<Self, RestoreError> {
-        Self::create(config, |config| hamok::Node::restore(config, stored))
+        Self::restart(config, |config| hamok::Node::restore(config, stored))
     }
 
     #[track_caller]
     pub fn resume(config: Config, stored: Stored) -> Result<Self, RestoreError> {
-        Self::create(config, |config| hamok::Node::resume(config, stored))
+        Self::restart(config, |config| hamok::Node::resume(config, stored))
     }
 
     pub fn recover(
@@ -143,6 +144,20 @@ impl Node {
         };
         with_kernel(|kernel| kernel.on_node_start(start, kernel.setup.tick, line));
         Self(node)
+    }
+
+    #[track_caller]
+    fn restart(
+        config: Config,
+        restore: impl FnOnce(Config) -> Result<hamok::Node, RestoreError>,
+    ) -> Result<Self, RestoreError> {
+        let incarnation = config.incarnation;
+        let result = Self::create(config, restore);
+        if matches!(result, Err(RestoreError::SameIncarnation)) {
+            let violation = repeated_incarnation(incarnation, Location::caller());
+            with_kernel(|kernel| kernel.judge(Err(violation)));
+        }
+        result
     }
 
     #[track_caller]

@@ -84,6 +84,7 @@ impl ServerStage {
     /// A machine that stops rejects the requests of that step, and closes the connections of clients.
     fn stopping_machine(&mut self) {
         let mut settings = Settings::new("ada");
+        settings.is_in_memory = true;
         settings.clients = Some(GatewaySettings::default());
         let mut machine =
             Machine::new(settings, [self.rng.raw() as u8; 32]).expect("its settings are valid");

@@ -257,7 +257,8 @@ impl Solo {
         Self::with_settings(stage, Settings::new("ada"))
     }
 
-    fn with_settings(stage: &mut ServerStage, settings: Settings) -> Self {
+    fn with_settings(stage: &mut ServerStage, mut settings: Settings) -> Self {
+        settings.is_in_memory = true;
         let platform = Arc::new(Recorder::default());
         platform.record().now = stage.world.now();
         let random = std::array::from_fn(|_| stage.rng.raw() as u8);

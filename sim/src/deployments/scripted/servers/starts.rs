@@ -94,6 +94,7 @@ impl ServerStage {
         }
         for case in FOUNDER_CASES {
             let mut settings = Settings::new("ada");
+            settings.is_in_memory = true;
             settings.listens_at = OWN.parse().ok();
             self.try_settings(settings, case);
         }
