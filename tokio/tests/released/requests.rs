@@ -72,15 +72,17 @@ async fn a_group_keeps_its_results_during_an_upgrade() -> Result {
 async fn upgrade() -> Result {
     let root = TempDir::new()?;
     let folders = ["1", "2", "3"].map(|name| root.path().join(name).display().to_string());
-    let seeds = [(); 3].map(|()| reserve_address());
+    let addresses = [(); 3].map(|()| reserve_address());
+    // The released server founds the group, since it could not join one with the latest format version.
+    let seeds = &addresses[..1];
     let ports = [(); 3].map(|()| reserve_address());
     let start_current = async |at: usize| {
         let _turn = STARTING.lock().await;
-        start(&ports[at], &seeds[at], &folders[at], &seeds).await
+        start(&ports[at], &addresses[at], &folders[at], seeds).await
     };
 
-    let arguments = ["serve-clients", &ports[0], &seeds[0], &folders[0]];
-    let released = spawn(released_program().args(arguments).args(&seeds)).await?;
+    let arguments = ["serve-clients", &ports[0], &addresses[0], &folders[0]];
+    let released = spawn(released_program().args(arguments).args(seeds)).await?;
     let node = start_current(1).await?;
     let mut servers =
         vec![released, Server::Current(node.clone()), Server::Current(start_current(2).await?)];
