@@ -117,7 +117,8 @@ fn restore(stored: Option<Stored>) -> BTreeMap<Index, u64> {
     let Some((stored, peer)) = stored.and_then(|it| Some((it.clone(), it.peer()?))) else {
         return digests;
     };
-    let mut config = Config::latest(peer.id, Incarnation::new(!peer.incarnation.get()), Bootstrap::Found);
+    let mut config =
+        Config::latest(peer.id, Incarnation::new(!peer.incarnation.get()), Bootstrap::Found);
     config.verbose = true;
     let (last, term) = (stored.last(), stored.term());
     let (id, mut nodes) = (peer.id, CheckedNodes::new(false));
