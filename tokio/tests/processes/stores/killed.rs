@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hamok_tokio::hamok::codecs::{Codec, Postcard};
+use hamok_tokio::Cbor;
+use hamok_tokio::hamok::codecs::Codec;
 use rustix::process::Signal;
 
 use super::proxies::{Held, Moment, Proxy};
@@ -139,8 +140,7 @@ fn each_operation_takes_effect_once(mut server: Server, moments: &Moments) {
 
 /// Compares the entries of the server with the replies to the clients.
 fn check(server: &Server, observed: &[Observed]) {
-    let text =
-        |bytes: &[u8]| -> String { Postcard::decode(bytes).expect("the entry can be decoded") };
+    let text = |bytes: &[u8]| -> String { Cbor::decode(bytes).expect("the entry can be decoded") };
     let entries = server.entries("shared");
     let entries: BTreeMap<String, String> =
         entries.iter().map(|(key, value)| (text(key), text(value))).collect();
