@@ -246,8 +246,8 @@ impl Builder {
     /// Accepts unencrypted connections from other machines.
     ///
     /// Without TLS, a node only listens on loopback addresses, since everyone who can connect can
-    /// read and change all data. On Linux, it also only talks to processes of its own user and of root, unless it is in
-    /// a lobby. This call ends both limits. Make it only if nobody except the members can reach the address.
+    /// read and change all data. On Linux, a node outside a lobby also refuses processes of other users, except
+    /// root. This call ends both limits. Make it only if nobody except the members can reach the address.
     ///
     /// A [guest](crate::Node::guest) needs it to join other machines without TLS. It never turns off the
     /// encryption of a node that has certificates or the key of a lobby.

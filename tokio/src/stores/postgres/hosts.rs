@@ -119,7 +119,7 @@ impl Host {
         Ok(Self { name: name.into(), address, port })
     }
 
-    /// Only the URL counts. Whoever controls DNS could let any other name lead to loopback first, and elsewhere later.
+    /// Decides without DNS, since a name could resolve to loopback now, and to another machine later.
     pub(super) fn reach(&self) -> Reach {
         match self.address {
             Some(address) if address.to_canonical().is_loopback() => Reach::Loopback,
