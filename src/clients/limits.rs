@@ -26,6 +26,13 @@ pub(super) const USER_WINDOW: u64 = 16;
 /// A client pings this many times in the time of a lease.
 pub(super) const PINGS: u32 = 5;
 
+/// Returns the largest frame that a gateway accepts, at least, if it admits calls with keys and values of this size.
+pub(super) fn frame_bytes_for(call_bytes: u64) -> usize {
+    let bytes = call_bytes.saturating_mul(4).saturating_add(FRAME_BYTES as u64);
+    // Adapters recognize a trusted client by the full size.
+    usize::try_from(bytes).unwrap_or(usize::MAX).min(MAX_FRAME_BYTES - 1)
+}
+
 /// Converts ticks of the length `tick`. The result can be added to any realistic time.
 pub(super) fn duration(ticks: Ticks, tick: Duration) -> Duration {
     let nanos = u128::from(ticks.get()).saturating_mul(tick.as_nanos());

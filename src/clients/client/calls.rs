@@ -417,12 +417,24 @@ impl Calls {
     /// Prepares a call for the format version of the group. Returns why it cannot be sent, if it cannot.
     fn obstacle(&mut self, id: CallId, limit: u64) -> Option<NotExecuted> {
         let pending = self.pending.get_mut(&id)?;
-        // A frame that no gateway accepts would end each connection.
         if pending.bytes > limit {
             return Some(NotExecuted::TooLarge { bytes: pending.bytes, limit });
         }
         let is_older = self.version < ALL_SHAPES_FROM_VERSION;
         if is_older { adapt_to_version_8(&mut pending.call).err() } else { None }
+    }
+
+    /// Sends a copy of a call, or ends the call if it does not fit into a frame.
+    fn transmit(&mut self, id: CallId, outbox: &mut Outbox) {
+        let Some(pending) = self.pending.get_mut(&id) else { return };
+        match outbox.call(&pending.call) {
+            Ok(()) => {
+                pending.is_sent = true;
+                self.sent_others +=
+                    u64::from(!matches!(pending.class, Class::Command | Class::Queued));
+            }
+            Err(reason) => self.give_up(id, reason, Unknown::TimedOut, outbox),
+        }
     }
 
     fn cancel(&mut self, request: RequestId, is_withdrawal: bool, outbox: &mut Outbox) {

@@ -5,9 +5,9 @@ use core::mem::take;
 use core::time::Duration;
 
 use super::io::ClientOutput;
-use crate::clients::limits::FRAME_BYTES;
+use crate::clients::limits::{FRAME_BYTES, frame_bytes_for};
 use crate::clients::pieces::Sender;
-use crate::interface::{ClientEvent, Event, Outcome, Reply};
+use crate::interface::{ClientEvent, Event, NotExecuted, Outcome, Reply};
 use crate::protocol::{Call, Goodbye, ToGateway, Wire};
 use crate::types::{Bytes, RequestId};
 
@@ -15,6 +15,8 @@ use crate::types::{Bytes, RequestId};
 pub(super) struct Outbox {
     pub(super) outputs: Vec<ClientOutput>,
     pub(super) sender: Sender,
+    /// From the terms of the connection.
+    pub(super) max_call_bytes: u64,
     /// The frame that is being filled.
     frame: Vec<u8>,
     /// The messages that do not wait for the window.
@@ -35,11 +37,26 @@ impl Outbox {
         }
     }
 
-    pub(super) fn call(&mut self, call: &Call) {
+    /// Adds a call, unless it is too large for a frame. Such a frame would end each connection on which the call is repeated.
+    pub(super) fn call(&mut self, call: &Call) -> Result<(), NotExecuted> {
+        let start = self.frame.len();
         call.put_message(&mut self.frame);
+
+        let largest = frame_bytes_for(self.max_call_bytes);
+        if self.frame.len() > largest {
+            let message = self.frame.split_off(start);
+            self.end_frame();
+            self.frame.shrink_to(2 * FRAME_BYTES);
+            if message.len() > largest {
+                let bytes = message.len() as u64;
+                return Err(NotExecuted::TooLarge { bytes, limit: self.max_call_bytes });
+            }
+            self.frame = message;
+        }
         if self.frame.len() >= FRAME_BYTES {
             self.end_frame();
         }
+        Ok(())
     }
 
     /// Emits the frames that can be sent now.

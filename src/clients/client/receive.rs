@@ -109,6 +109,7 @@ impl Client {
 
         let is_extended = terms.version == VERSION;
         self.outbox.sender.uses_pieces = is_extended;
+        self.outbox.max_call_bytes = terms.max_read_bytes;
         self.terms = Some(terms);
         self.refusals = Refusals::default();
         self.link.enter(Stage::Resuming, now);

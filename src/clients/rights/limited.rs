@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::check::Check;
 use super::grant::Grant;
-use crate::clients::limits::{FRAME_BYTES, MAX_FRAME_BYTES, MAX_PREFIX_BYTES};
+use crate::clients::limits::{MAX_FRAME_BYTES, MAX_PREFIX_BYTES, frame_bytes_for};
 use crate::commands::CollectionKind;
 use crate::node::Serving;
 use crate::types::{Bytes, Identity, Index, Name};
@@ -122,10 +122,7 @@ impl Default for UserLimits {
 impl UserLimits {
     /// Returns the size of a frame with the largest calls, or of one that resumes all follows.
     pub(crate) fn max_frame_bytes(&self) -> usize {
-        let for_calls = FRAME_BYTES as u64 + 4 * u64::from(self.call_bytes);
-        let for_follows = 2 * MAX_PREFIX_BYTES as u64 * u64::from(self.follows);
-        let bytes = usize::try_from(for_calls.max(for_follows)).unwrap_or(usize::MAX);
-        // Adapters recognize a trusted client by the full size.
-        bytes.min(MAX_FRAME_BYTES - 1)
+        let for_follows = (2 * MAX_PREFIX_BYTES).saturating_mul(self.follows as usize);
+        frame_bytes_for(self.call_bytes.into()).max(for_follows.min(MAX_FRAME_BYTES - 1))
     }
 }

@@ -274,7 +274,6 @@ export class Calls {
 
   /** Numbers and sends the first command without a number, or ends it. */
   #sendNextCommand(call: Pending, terms: Terms, moment: Moment): Sending {
-    // A frame that no gateway accepts would end each connection.
     if (call.bytes > terms.maxEntryBytes) {
       this.#finish(call, notExecuted('TooLarge', call.bytes, terms.maxEntryBytes));
       return 'Continues';
@@ -345,9 +344,10 @@ export class Calls {
     assert(!call.isSent, 'one copy of a command is under way at a time');
 
     call.sequence = sequence;
-    call.isSent = true;
     const command = { session: this.#session.id, sequence, answeredBelow };
-    this.#outbox.send(call.message(this.#version, { command }));
+    const tooLarge = this.#outbox.call(call.message(this.#version, { command }));
+    if (tooLarge) this.#finish(call, tooLarge);
+    else call.isSent = true;
   }
 
   /** Sends the other calls that no pending command precedes. */
@@ -366,8 +366,16 @@ export class Calls {
 
   #sendOther(call: Pending, now: number, terms: Terms): void {
     assert(!call.isSent, 'a waiting call is not under way');
-    if (call.bytes > terms.maxReadBytes) {
-      const tooLarge = notExecuted('TooLarge', call.bytes, terms.maxReadBytes);
+
+    // A call without a deadline gets the default timeout of the group.
+    const timeout = Math.floor(Math.max(this.timeOf(call.deadline) - now, 0) / terms.tickInMs);
+    const tooLarge =
+      call.bytes > terms.maxReadBytes
+        ? notExecuted('TooLarge', call.bytes, terms.maxReadBytes)
+        : this.#outbox.call(
+            call.message(this.#version, Number.isSafeInteger(timeout) ? { timeout } : {}),
+          );
+    if (tooLarge) {
       this.#finish(call, tooLarge);
       if (call.lookup) this.#finish(call.lookup.command, tooLarge);
       return;
@@ -377,12 +385,6 @@ export class Calls {
     this.#urgent.delete(call);
     this.#sentOthers += 1;
     call.isSent = true;
-
-    // A call without a deadline gets the default timeout of the group.
-    const timeout = Math.floor(Math.max(this.timeOf(call.deadline) - now, 0) / terms.tickInMs);
-    this.#outbox.send(
-      call.message(this.#version, Number.isSafeInteger(timeout) ? { timeout } : {}),
-    );
   }
 
   /** Opens the session or the lease that a call needs, unless an opening is pending. */

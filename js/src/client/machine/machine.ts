@@ -320,6 +320,7 @@ export class Machine {
     if (!VERSIONS.includes(terms.version)) return variant('Incompatible');
 
     this.#terms = terms;
+    this.outbox.maxCallBytes = terms.maxReadBytes;
     this.outbox.sender.usesPieces = terms.version === VERSION;
     this.#refusals.reset();
     this.#link.enter('Resuming', now);

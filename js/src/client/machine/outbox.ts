@@ -3,13 +3,15 @@
 import { canonical } from '../../cbor/any.js';
 import { Writer } from '../../cbor/format.js';
 import type { Goodbye } from '../protocol/messages.js';
-import type { Outcome } from '../protocol/outcome.js';
+import { type Outcome, notExecuted } from '../protocol/outcome.js';
 import type { WireVariant } from '../protocol/wire.js';
 import type { ClientEvent, ClientOutput, OnReply } from './io.js';
-import { Sender } from './pieces.js';
+import { MAX_FRAME_BYTES, Sender } from './pieces.js';
 
 export class Outbox {
   sender = new Sender();
+  /** From the terms of the connection. */
+  maxCallBytes = 0;
   readonly #outputs: ClientOutput[] = [];
   /** The frame that is being filled. */
   readonly #frame = new Writer();
@@ -29,6 +31,23 @@ export class Outbox {
   send(message: WireVariant): void {
     canonical.write(this.#frame, message);
     if (this.#frame.length >= FRAME_BYTES) this.#endFrame();
+  }
+
+  /** Adds a call, unless it is too large for a frame, and then returns the outcome. Such a frame would end each connection. */
+  call(message: WireVariant): Outcome | undefined {
+    const start = this.#frame.length;
+    canonical.write(this.#frame, message);
+
+    const largest = Math.min(FRAME_BYTES + 4 * this.maxCallBytes, MAX_FRAME_BYTES - 1);
+    if (this.#frame.length > largest) {
+      const frame = takeBytes(this.#frame);
+      const bytes = frame.length - start;
+      if (start > 0) this.sender.push(frame.slice(0, start));
+      if (bytes > largest) return notExecuted('TooLarge', bytes, this.maxCallBytes);
+      this.#frame.append(frame.subarray(start));
+    }
+    if (this.#frame.length >= FRAME_BYTES) this.#endFrame();
+    return undefined;
   }
 
   /** Sends a message before the frames that wait. It stays behind a `Resume` of the same step. */

@@ -175,4 +175,4 @@ const MAX_WINDOW = 16 * 1024 * 1024;
 
 const PIECES_PER_WINDOW = 4;
 const MAX_PIECE_BYTES = 128 * 1024;
-const MAX_FRAME_BYTES = 64 * 1024 * 1024;
+export const MAX_FRAME_BYTES = 64 * 1024 * 1024;

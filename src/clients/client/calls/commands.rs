@@ -104,8 +104,7 @@ impl Calls {
         debug_assert!(!pending.is_sent, "one copy of a command is under way at a time");
 
         pending.call.session = Some(CommandId { session: session.id, sequence, answered_below });
-        pending.is_sent = true;
-        outbox.call(&pending.call);
+        self.transmit(id, outbox);
     }
 
     /// Returns the first pending command without a number, and forgets the ended ones before it.

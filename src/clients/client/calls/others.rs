@@ -66,8 +66,6 @@ impl Calls {
             let time_left = pending.ends_at(self.earliest_default).saturating_sub(now);
             pending.call.timeout = Some(ticks(time_left, Duration::from_nanos(terms.tick_nanos)));
         }
-        pending.is_sent = true;
-        self.sent_others += 1;
-        outbox.call(&pending.call);
+        self.transmit(id, outbox);
     }
 }

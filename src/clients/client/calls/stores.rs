@@ -209,11 +209,8 @@ impl Calls {
             return;
         }
 
-        for id in self.stores.unsent.drain(..) {
-            if let Some(pending) = self.pending.get_mut(&id) {
-                pending.is_sent = true;
-                outbox.call(&pending.call);
-            }
+        for id in core::mem::take(&mut self.stores.unsent) {
+            self.transmit(id, outbox);
         }
     }
 
