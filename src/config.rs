@@ -88,10 +88,10 @@ pub struct Config {
     /// Partial results of a call that was split count, too. A call that reaches the limit ends as
     /// [`Outcome::Partial`](crate::embedding::Outcome::Partial).
     pub max_pending_bytes: u64,
-    /// The maximum number of pending events on this node. A published event is pending until all
-    /// subscribers have acknowledged it or its timeout has passed. Default 4,096.
+    /// The maximum number of published events that one subscriber has not acknowledged, until their timeout.
+    /// As many events can wait until this node has caught up. Default 4,096.
     pub max_pending_events: u64,
-    /// The maximum size of names and payloads of pending events. A larger event is accepted if no
+    /// The maximum size of the names and payloads of those events. A larger event is accepted if no
     /// other is pending. Default 8 MiB.
     pub max_pending_event_bytes: u64,
     /// The maximum number of pending linearizable reads of all nodes on a leader. Default 4,096.
@@ -179,9 +179,9 @@ pub struct Config {
     ///
     /// The group remembers the last 63 members that it removed in this way. When such a member
     /// returns, it joins again by itself in its former role, regardless of `admission`, and its
-    /// subscriptions are active again. A longer time than `demote_after` keeps a demoted member in
-    /// the group for a while, with its metadata and subscriptions. With a shorter one, no voter is
-    /// demoted.
+    /// subscriptions are active again, unless it has restarted. A longer time than `demote_after`
+    /// keeps a demoted member in the group for a while, with its metadata and subscriptions. With a
+    /// shorter one, no voter is demoted.
     ///
     /// To return, the member must reach one of the members that it has stored, or a contact in its
     /// `bootstrap`. A member that was removed before the last 63 must call [`join`](crate::operating::join). If a

@@ -16,5 +16,5 @@ pub use crate::collections::{
 };
 pub use crate::commands::{Change, ScheduleFailure};
 pub use crate::interface::{
-    Diagnostic, DropReason, Emission, Event, ProtocolViolation, VoteRefusal,
+    Diagnostic, DropReason, Emission, Event, LostKeys, ProtocolViolation, VoteRefusal,
 };

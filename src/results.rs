@@ -18,5 +18,5 @@ pub use crate::collections::{
     Results, StoredValue,
 };
 pub use crate::commands::{JobCounts, JobFailure, JobReceipt, JobState, JobTicket, Pusher};
-pub use crate::interface::Denial;
+pub use crate::interface::{Denial, UpdateStall};
 pub use crate::types::NameTooLong;

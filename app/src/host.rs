@@ -93,7 +93,8 @@ pub struct Settings {
     pub stream_bytes: u64,
     /// The most bytes of calls that wait for their turn. A further call fails with
     /// [`NotExecuted::Busy`](hamok::NotExecuted::Busy). Each call counts 128 bytes more than its keys and values.
-    /// Remote maps and published events have separate limits of this size. Default 256 MiB.
+    /// Remote maps, the calls behind an update, and the events for each subscriber have separate limits of this size.
+    /// Default 256 MiB.
     pub waiting_bytes: u64,
 }
 

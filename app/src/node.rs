@@ -497,8 +497,8 @@ impl AppNode {
 impl AppNode {
     /// Returns the changes of a collection from now on.
     ///
-    /// Call it after [`ready`](AppNode::ready): a node that restarts applies its latest entries again,
-    /// and reports their changes again.
+    /// A node that restarts or joins first [replays](hamok::events::Event::ReplayStarted) earlier changes. The stream skips those,
+    /// and returns one [`Missed::Restored`](crate::Missed::Restored) in their place, if there are any.
     pub fn changes<C: Observe>(&self, collection: &C) -> Changes<C> {
         Changes::new(collection.clone(), Arc::clone(self.shared()))
     }
@@ -522,7 +522,7 @@ impl AppNode {
     /// [`catch_up`](Changes::catch_up). A client has no history.
     ///
     /// The history is not stored: after a restart, it begins at the member's snapshot. A server that serves no
-    /// clients needs `Builder::history_bytes` to have one.
+    /// clients needs `Builder::history_bytes` to have one. The stream also gets what the node replays.
     pub fn changes_after<C: Observe>(
         &self,
         collection: &C,
@@ -545,7 +545,8 @@ impl AppNode {
     /// Returns what happens in the group from now on, such as a new leader. Changes of collections
     /// and emitted events have separate streams.
     ///
-    /// A call right after the start of the node also gets the events since that start.
+    /// A call right after the start of the node also gets the events since that start. Like [`changes`](AppNode::changes), it skips
+    /// the messages of the replay.
     #[must_use]
     pub fn events(&self) -> Events {
         Events::new(locked(&self.shared().streams).events())
@@ -685,7 +686,7 @@ impl AppNode {
     ///    returns an error meanwhile returns to its queue, and its attempt does not count. It also waits for the pops
     ///    that are under way, until they have made no progress for `patience`, or for two seconds if that is longer. It then
     ///    waits up to `patience` until [`consume`](AppNode::consume) has handled their values.
-    /// 3. The group releases the locks and the owned entries at once. A job that still runs and a guard
+    /// 3. The group releases the locks, the owned entries and the subscriptions at once. A job that still runs and a guard
     ///    that another task still has are left to their timeout. [Leases](hamok::Leases) stay open.
     ///
     /// **Guards of the calling task are released after half a second**, even if they still exist. A guard
@@ -695,7 +696,7 @@ impl AppNode {
     /// A later call that pops waits, and other calls overtake it. It fails with `Stopped` when the node stops, and
     /// continues if the returned value is dropped first. In a task with a job or a guard, it fails at once.
     ///
-    /// Step 3 waits up to two seconds for the group. Locks and claims without a guard or a worker are left
+    /// Step 3 waits up to two seconds for the group, and is not undone if the returned value is dropped. Locks and claims without a guard or a worker are left
     /// to their timeout. A job that calls this method
     /// waits for itself, until `patience` has passed.
     pub async fn wind_down(&self, patience: Duration) -> WoundDown {

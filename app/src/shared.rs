@@ -126,8 +126,17 @@ impl Shared {
         }
 
         let (caller, reply) = oneshot::channel();
-        let call = Submitted { request, demand, origin, persistence, caller: contained(caller) };
-        let is_posted = !is_rejected && self.calls.post(|inbox| inbox.calls.push(call));
+        let caller = contained(caller);
+        let is_posted = !is_rejected
+            && self.calls.post(|inbox| {
+                let updates_before = self.updates.last_number();
+                let mut call =
+                    Submitted { request, demand, origin, persistence, caller, updates_before };
+                if call.barrier().is_some() {
+                    call.updates_before = self.updates.hold_later_updates();
+                }
+                inbox.calls.push(call);
+            });
 
         async move {
             if !is_posted {

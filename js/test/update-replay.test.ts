@@ -15,7 +15,16 @@ const RUNS = 200;
 type Variant = [string, ...Value[]];
 type Step = [facts: Value[], input: Variant, outputs: Variant[], timer: number | undefined];
 
-const FACTS = ['now', 'first', 'seesQueue', 'standing', 'isLimited'];
+const FACTS = [
+  'now',
+  'first',
+  'last',
+  'lastAwaited',
+  'timeout',
+  'seesQueue',
+  'standing',
+  'isLimited',
+];
 const FIELDS: Record<string, string[]> = {
   Read: ['through', 'isBase'],
   ReadFailed: ['through'],
@@ -28,7 +37,9 @@ const FIELDS: Record<string, string[]> = {
 };
 const OUTPUTS =
   `Read, Run, Commit, Commit None, Commit Yields, Cancel, End Committed, End Read, End Failed, Join, Renew, Lock, Leave,
-  Warn OtherWrites, Warn Limited, Warn LostTurn, Recover`.split(/,\s+/);
+  Warn OtherWrites, Warn Limited, Warn LostTurn, Recover, End OtherWrites, End Limited, End LostTurn, End HoldsUpCalls`.split(
+    /,\s+/,
+  );
 
 function objectOf(names: string[], values: Value[]): Record<string, unknown> {
   return Object.fromEntries(names.map((name, at) => [name, values[at]]));
@@ -53,9 +64,10 @@ test(`${RUNS} lines of updates decide as those of Rust, and make each kind of ou
     const [electionTimeout, isClient, seed] = settings as [number, boolean, number];
     const machine = new Machine({ electionTimeout, isClient, seed });
 
-    for (const [at, [facts, input, expected, timer]] of (steps as Step[]).entries()) {
-      const outputs = machine.step(objectOf(FACTS, facts) as unknown as Facts, inputOf(input));
-      const found = [lines, at, outputs.map(Object.values), machine.timer];
+    for (const [at, [values, input, expected, timer]] of (steps as Step[]).entries()) {
+      const facts = objectOf(FACTS, values) as unknown as Facts;
+      const outputs = machine.step(facts, inputOf(input));
+      const found = [lines, at, outputs.map(Object.values), machine.timer(facts)];
       assert.deepEqual(found, [lines, at, expected, timer]);
       for (const output of expected)
         seen.add(output.filter((it) => typeof it === 'string').join(' '));

@@ -128,7 +128,7 @@ test('a removal does not hide the write before it', async (t) => {
 test('deadlines behave as if each update had its own commit', async (t) => {
   const group = await Group.of(t, 1);
   const counts = countsOn(group.leader);
-  const options = { expiresInMs: 10_000 };
+  const options = { expiresInMs: 10_000, renewUnchanged: true };
   const keys = ['refused', 'kept', 'renewed', 'replaced'];
   await group.run(Promise.all(keys.map((key) => counts.update(key, increment, options))));
   await group.pass(6000);
@@ -312,31 +312,35 @@ test('a backlog of slow functions is split into batches', async (t) => {
   assert.equal(events.length, 4);
 });
 
-test('an update that keeps losing to plain writes pauses, warns and counts', async (t) => {
-  const group = await Group.of(t, 1);
-  const counts = countsOn(group.leader);
+test('an update that keeps losing to plain writes pauses, warns, counts and gives up', async (t) => {
+  const group = await Group.of(t, 3, () => ({ requestTimeoutInMs: 40_000 }));
+  const [rival, counts] = group.each(countsOn);
+  const node = group.followers[0];
+  await group.run(rival.set('key', 0));
   const warn = t.mock.method(console, 'warn', () => {});
-  const patience = new AbortController();
   let runs = 0;
   const overtaken = (count: UpdatedEntry<number>) => (
-    void counts.set('key', ++runs),
+    void rival.set('key', ++runs),
     increment(count)
   );
-  const end = endOf(counts.update('key', overtaken, { signal: patience.signal }));
+  const begun = group.now;
+  const end = counts.update('key', overtaken).catch((error: HamokError) => error);
   await group.pass(30_000);
 
-  const { problem, updateConflicts } = group.leader.status;
+  const { problem, updateConflicts } = node.status;
   assert(runs < 70 && updateConflicts === runs, `${runs} runs, ${updateConflicts} conflicts`);
   assert.equal(problem?.code, 'UpdateConflicts');
-  assert.match(problem.message, /"counts".*other calls.*`signal`/);
+  assert.match(problem.message, /"counts".*other calls/);
   assert.deepEqual(
     warn.mock.calls.map((call) => call.arguments),
     [[`hamok: ${problem.message}`]],
   );
 
-  patience.abort();
-  assert.equal(await group.run(end), 'Aborted');
-  assert.equal(group.leader.status.problem, undefined);
+  const { code, outcome, message } = (await group.run(end)) as HamokError;
+  assert.deepEqual([code, outcome], ['UpdateStalled', 'not-executed']);
+  assert.match(message, /"counts".*other calls/);
+  assert.equal(Math.floor((group.now - begun) / 5000), 8);
+  assert.equal(node.status.problem, undefined);
 });
 
 test('an update that awaits its turn fails when its node stops', async (t) => {

@@ -207,7 +207,8 @@ impl PendingCalls {
             | PendingKind::Command(_)
             | PendingKind::Read(_)
             | PendingKind::RemoteRead(_)
-            | PendingKind::Publish(_) => false,
+            | PendingKind::Publish(_)
+            | PendingKind::Subscribed(_) => false,
         });
     }
 

@@ -4,10 +4,10 @@ use alloc::vec::Vec;
 
 use super::pending::{PendingCommand, PendingKind, RequestKey};
 use super::table::{OwnSession, PendingCalls};
-use crate::commands::Refusal;
+use crate::commands::{CollectionCommand, Operation, Refusal, ScheduleCommand};
 use crate::interface::{CommandId, Outcome, Unknown};
 use crate::replica::{Effect, ReplicatedState};
-use crate::types::{EntryId, Index, SessionId, SortedSet};
+use crate::types::{Bytes, EntryId, Index, Name, Owner, SessionId, SortedSet};
 
 impl PendingCalls {
     /// Handles an applied entry. `effect` is that of its command, if it has one. If only this node can
@@ -88,7 +88,12 @@ impl PendingCalls {
                 self.finish(key, outcome);
             }
             Some(PendingKind::RemoteRead(_)) => self.wait_for_operations(key, applied),
-            Some(PendingKind::Command(_) | PendingKind::Admin(_) | PendingKind::Publish(_))
+            Some(
+                PendingKind::Command(_)
+                | PendingKind::Admin(_)
+                | PendingKind::Publish(_)
+                | PendingKind::Subscribed(_),
+            )
             | None => {}
         }
     }
@@ -126,6 +131,18 @@ impl PendingCalls {
             }
         }
         self.finish_without_result(state);
+    }
+
+    /// Returns the keys that pending commands give to this process, if a loaded snapshot has their results.
+    pub(crate) fn owned_by_executed_commands(&self, state: &ReplicatedState) -> Vec<(Name, Bytes)> {
+        let mut owned = Vec::new();
+        for command in self.pending.iter().filter_map(|(_, pending)| pending.command()) {
+            let outcome = command.command_id.and_then(|id| state.outcome_of(id));
+            if matches!(outcome, Some(Outcome::Done { .. })) {
+                add_owned_keys(&command.operation, self.me.into(), &mut owned);
+            }
+        }
+        owned
     }
 
     fn on_executed(&mut self, command: CommandId, outcome: Outcome) -> Option<u64> {
@@ -218,5 +235,25 @@ impl PendingCalls {
     fn own_key_of(&self, command: CommandId) -> Option<RequestKey> {
         let OwnSession::Open { id, unanswered, .. } = &self.session else { return None };
         unanswered.get(&command.sequence).copied().filter(|_| *id == command.session)
+    }
+}
+
+/// Adds the keys that an operation writes for this owner.
+fn add_owned_keys(operation: &Operation, owner: Owner, owned: &mut Vec<(Name, Bytes)>) {
+    let mut add = |name: &Name, command: &CollectionCommand| {
+        if command.owner() != Some(owner) {
+            return;
+        }
+        if let CollectionCommand::ExpiringMap { command, .. } = command {
+            owned.extend(command.written().iter().map(|entry| (name.clone(), entry.key().into())));
+        } else if let CollectionCommand::Schedule(ScheduleCommand::Set { key, .. }) = command {
+            owned.push((name.clone(), key.clone()));
+        }
+    };
+
+    if let Operation::Collection { name, command } = operation {
+        add(name, command);
+    } else if let Operation::Transaction(transaction) = operation {
+        transaction.commands.iter().for_each(|(name, command)| add(name, command));
     }
 }

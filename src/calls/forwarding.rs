@@ -19,6 +19,12 @@ impl PendingCalls {
         if self.awaits_switch {
             self.check_switch(raft, state, now);
         }
+        if self.former_run.is_some() {
+            self.end_former_subscriptions(raft, state);
+        }
+        if self.subscribing.is_active {
+            self.advance_subscribing(raft, now);
+        }
         if !self.due.is_empty()
             || self.order.holds_commands()
             || self.order.behind_gap.is_some()
@@ -104,7 +110,7 @@ impl PendingCalls {
             Some(PendingKind::RemoteRead(_)) => self.forward_remote_read(key, raft, now),
             Some(PendingKind::Publish(_)) => self.forward_publish(key, raft, state, now),
             None if key == RequestKey::SESSION => self.forward_session_opening(raft, now),
-            None => {}
+            Some(PendingKind::Subscribed(_)) | None => {}
         }
     }
 
@@ -112,8 +118,10 @@ impl PendingCalls {
     pub(crate) fn on_tick(&mut self, now: u64, raft: &Raft) {
         let (ended, retried) = self.take_due(now);
         for key in ended {
-            self.report_if_failing(key, now);
-            self.time_out(key, raft);
+            if !self.extend_publish(key, now) {
+                self.report_if_failing(key, now);
+                self.time_out(key, raft);
+            }
         }
         for key in retried {
             if self.waits_for_link(key, raft) {
@@ -217,7 +225,8 @@ impl PendingCalls {
                 PendingKind::RemoteRead(_)
                 | PendingKind::Command(_)
                 | PendingKind::Admin(_)
-                | PendingKind::Publish(_),
+                | PendingKind::Publish(_)
+                | PendingKind::Subscribed(_),
             )
             | None => return,
         };

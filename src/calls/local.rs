@@ -66,7 +66,7 @@ impl PendingCalls {
 
     fn close(&mut self, name: Name) {
         self.cancel(
-            |all, it| it.kind.uses(&name) && !all.is_of_client(it.id),
+            |all, it| it.kind.uses(&name) && !all.is_of_client(it.id) && !it.is_own_command(),
             CancelReason::Closed,
         );
         if !self.closed.contains(&name) {

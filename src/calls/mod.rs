@@ -35,6 +35,7 @@
 //!   (`forwarding.rs`). Reads of external stores also call the store (`remote_reads.rs`).
 //! - Changes of the members or the leader are executed by the leader (`admin.rs`).
 //! - Events are sent directly to their subscribers (`publishing.rs`).
+//! - A `subscribe` also waits for the other members (`subscribing.rs`), and a restart ends it (`former_run.rs`).
 //! - Bulk calls without items are answered immediately (`empty_calls.rs`).
 //! - Closing a collection, cancelling a request and stopping the node concern only this node
 //!   (`local.rs`).
@@ -47,6 +48,7 @@ mod admin;
 mod applied;
 mod bulk;
 mod empty_calls;
+mod former_run;
 mod forwarding;
 mod local;
 mod of_clients;
@@ -59,6 +61,8 @@ mod remote_reads;
 mod remote_shapes;
 mod replies;
 mod session;
+mod subscribing;
+mod subscriptions;
 mod table;
 mod usage;
 mod versions;

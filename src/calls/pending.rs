@@ -21,7 +21,7 @@ pub(super) struct RequestKey(pub(super) u64);
 /// A request that is not complete.
 #[derive(Debug)]
 pub(super) struct Pending {
-    /// `None` once it was answered: the event of a publish may still be sent to silent subscribers.
+    /// `None` for a command of the node itself, and for an answered publish that is still sent to silent subscribers.
     pub(super) id: Option<RequestId>,
     pub(super) deadline: u64,
     /// When to forward it again.
@@ -36,6 +36,7 @@ pub(super) enum PendingKind {
     RemoteRead(PendingRemoteRead),
     Admin(PendingAdmin),
     Publish(PendingPublish),
+    Subscribed(Box<Subscribed>),
 }
 
 #[derive(Debug)]
@@ -163,6 +164,17 @@ pub(super) struct PendingPublish {
     /// The members that only get the event for their clients. The outcome does not list them.
     pub(super) relays: Vec<Peer>,
     pub(super) received: SortedSet<NodeId>,
+    /// The silent subscribers that had no room for it.
+    pub(super) skipped: Vec<Peer>,
+    /// Whether its timeout begins again with each acknowledgement of a subscriber for which it waits.
+    pub(super) is_patient: bool,
+}
+
+/// A `subscribe` that was executed, and waits for the other members.
+#[derive(Debug)]
+pub(super) struct Subscribed {
+    pub(super) emitter: Name,
+    pub(super) outcome: Outcome,
 }
 
 /// Why requests end before their deadline.
@@ -226,6 +238,12 @@ impl Pending {
         self.command().and_then(|command| command.command_id)
     }
 
+    /// Returns whether it is a command of the node itself, and not of its program.
+    #[inline]
+    pub(super) fn is_own_command(&self) -> bool {
+        self.id.is_none() && self.command().is_some()
+    }
+
     pub(super) fn is_in_own_session(&self) -> bool {
         self.command().is_some_and(|command| command.in_own_session)
     }
@@ -234,6 +252,9 @@ impl Pending {
     pub(super) fn cancelled(&self, reason: CancelReason, applied: Index) -> Outcome {
         if let Some(publish) = self.publish().filter(|publish| publish.is_sent) {
             return publish.outcome(applied);
+        }
+        if let PendingKind::Subscribed(subscribed) = &self.kind {
+            return subscribed.outcome.clone();
         }
         match (self.kind.may_take_effect(), reason) {
             (false, CancelReason::Closed) => Outcome::NotExecuted(NotExecuted::Closed),
@@ -256,6 +277,7 @@ impl PendingKind {
             Self::Read(_) | Self::RemoteRead(_) => false,
             Self::Admin(admin) => admin.number.is_some() || admin.is_uncertain,
             Self::Publish(publish) => publish.is_sent,
+            Self::Subscribed(_) => true,
         }
     }
 
@@ -266,7 +288,7 @@ impl PendingKind {
             Self::Command(_) => !self.may_take_effect(),
             Self::Read(read) => !read.needs_membership,
             Self::RemoteRead(remote) => remote.read.ordered && !remote.stage.waits_for_store(),
-            Self::Admin(_) | Self::Publish(_) => false,
+            Self::Admin(_) | Self::Publish(_) | Self::Subscribed(_) => false,
         }
     }
 
@@ -278,6 +300,7 @@ impl PendingKind {
             Self::RemoteRead(remote) => remote.read.map == *name,
             Self::Admin(_) => false,
             Self::Publish(publish) => publish.publish.emitter == *name,
+            Self::Subscribed(subscribed) => subscribed.emitter == *name,
         }
     }
 
@@ -285,7 +308,9 @@ impl PendingKind {
     pub(super) fn waits_for(&self) -> WaitsFor {
         match self {
             Self::Command(command) if command.operation.is_remote() => WaitsFor::ExternalStore,
-            Self::Command(_) | Self::Read(_) | Self::Admin(_) => WaitsFor::Group,
+            Self::Command(_) | Self::Read(_) | Self::Admin(_) | Self::Subscribed(_) => {
+                WaitsFor::Group
+            }
             Self::RemoteRead(_) => WaitsFor::ExternalStore,
             Self::Publish(_) => WaitsFor::Subscribers,
         }
@@ -302,6 +327,32 @@ impl PendingKind {
             Self::Publish(PendingPublish { publish, .. }) => {
                 publish.emitter.len_u64() + publish.content_size()
             }
+            Self::Subscribed(_) => 0,
+        }
+    }
+}
+
+impl PendingCommand {
+    #[inline(always)]
+    pub(super) fn new(
+        operation: Operation,
+        bytes: u64,
+        statement: Statement,
+        patience: Patience,
+    ) -> Self {
+        Self {
+            operation,
+            statement,
+            bound: None,
+            command_id: None,
+            in_own_session: true,
+            patience,
+            was_busy: false,
+            bytes,
+            proposals: Proposals::default(),
+            proposed_at: None,
+            remote_operation: None,
+            bulk: None,
         }
     }
 }
@@ -359,8 +410,10 @@ impl PendingAdmin {
 }
 
 impl PendingPublish {
-    pub(super) fn new(publish: Publish, shape: Option<Shape>) -> Self {
+    pub(super) fn new(publish: Publish, shape: Option<Shape>, has_default_timeout: bool) -> Self {
         Self {
+            is_patient: has_default_timeout && publish.waiting_bytes > 0,
+            skipped: Vec::new(),
             publish,
             shape,
             is_sent: false,
@@ -374,7 +427,8 @@ impl PendingPublish {
     pub(super) fn outcome(&self, applied: Index) -> Outcome {
         // Two incarnations of one node may be subscribed. One acknowledgement is enough for the
         // node.
-        let subscribers = self.unacknowledged.keys().filter(|peer| !self.relays.contains(peer));
+        let peers = self.unacknowledged.keys().chain(&self.skipped);
+        let subscribers = peers.filter(|peer| !self.relays.contains(peer));
         let unanswered: SortedSet<NodeId> = subscribers.map(|peer| peer.id).collect();
         let content = AnswerData::Delivered {
             received: self.received.iter().copied().collect(),

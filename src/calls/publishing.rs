@@ -4,15 +4,18 @@
 //!
 //! A publish is answered when each subscriber has acknowledged the event or is silent, that is, has
 //! not answered this node for an election timeout. The event is still sent to the silent ones until
-//! the deadline. Until then it counts against the limits for events.
+//! the deadline.
+//!
+//! Each subscriber has its own room for unacknowledged events, so one that is slow or down delays no event for another. If that
+//! room is full, a publish to a subscriber that responds fails with `Busy`. A silent one is left out, since nothing waits for it.
 
 use alloc::vec::Vec;
 
 use super::pending::RequestKey;
 use super::table::PendingCalls;
 use crate::commands::{ALL_SHAPES_FROM_VERSION, Answer, AnswerData, CollectionKind, Refusal};
-use crate::delivery::{PublishedEvent, RELAYS};
-use crate::interface::{Emission, Event, NotExecuted, Outcome, Output, Publish};
+use crate::delivery::{EventLoad, PublishedEvent, RELAYS};
+use crate::interface::{Emission, Event, NotExecuted, Outcome, Output, Publish, WaitsFor};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
 use crate::types::{Peer, Sequence, Shape, SortedMap};
@@ -21,11 +24,6 @@ impl PendingCalls {
     /// The number of outstanding acknowledgements.
     pub(crate) fn unacknowledged_events(&self) -> u64 {
         self.send_windows.len()
-    }
-
-    /// The number of published events that were answered, but are still sent to silent subscribers.
-    pub(crate) fn offered_events(&self) -> u64 {
-        (self.pending.len() - self.keys.len()) as u64
     }
 
     /// Handles the acknowledgement of a subscriber, which may be a duplicate.
@@ -108,6 +106,29 @@ impl PendingCalls {
         raft.is_member() && raft.catch_up_index().is_some_and(|index| self.applied >= index)
     }
 
+    /// Returns whether an event may be added to these.
+    pub(super) fn has_room_for_event(&self, load: EventLoad, publish: &Publish) -> bool {
+        let size = publish.content_size();
+        let memory = load.bytes + size + load.events * EVENT_BYTES;
+        self.usages.of(WaitsFor::Subscribers).with(load.events, load.bytes).has_room(size)
+            || memory < publish.waiting_bytes
+    }
+
+    /// Postpones the deadline of a patient publish while the events before it are acknowledged. Returns whether it has.
+    pub(super) fn extend_publish(&mut self, key: RequestKey, now: u64) -> bool {
+        let publish = self.pending.get(&key).and_then(|pending| pending.publish());
+        let Some(publish) = publish.filter(|publish| publish.is_patient) else { return false };
+
+        let subscribers = publish.unacknowledged.keys();
+        let progress =
+            subscribers.filter_map(|peer| self.send_windows.acknowledged_at(*peer)).max();
+        let deadline = progress.map_or(0, |at| at.saturating_add(self.limits.timeout));
+        if deadline > now {
+            self.set_deadline(key, deadline);
+        }
+        deadline > now
+    }
+
     /// Sends the messages that the windows allow.
     pub(super) fn send_published(&mut self, raft: &mut Raft) {
         if !self.send_windows.has_due() {
@@ -157,15 +178,25 @@ impl PendingCalls {
         state: &ReplicatedState,
         now: u64,
     ) {
-        let Publish { emitter, event, payload, answered } = publish;
-        let subscribers: Vec<Peer> = state.subscribers(&emitter, &event).collect();
-        let name = emitter.as_str().as_bytes().into();
+        let mut subscribers: Vec<Peer> =
+            state.subscribers(&publish.emitter, &publish.event).collect();
+        let me = self.me.peer;
+        if self.may_be_of_former_run(&publish.emitter, &publish.event) {
+            subscribers.retain(|peer| *peer != me);
+        }
+        let name = publish.emitter.as_str().as_bytes().into();
         let relays: Vec<Peer> =
             state.subscribers(&RELAYS, &name).filter(|peer| !subscribers.contains(peer)).collect();
+        let receivers = || subscribers.iter().chain(&relays).copied().filter(|peer| *peer != me);
+        let Some(skipped) = self.skipped_receivers(key, &publish, receivers()) else {
+            self.count_busy(WaitsFor::Subscribers);
+            return self.finish(key, Outcome::NotExecuted(NotExecuted::Busy));
+        };
+
+        let Publish { emitter, event, payload, answered, .. } = publish;
         let event = PublishedEvent { emitter, event, payload, shape, as_of: self.applied };
         self.event_counters.published += 1;
 
-        let me = self.me.peer;
         let is_subscribed = subscribers.contains(&me);
         let emission = event.clone().into_emission(self.me);
         self.pass_to_gateway(&emission);
@@ -175,7 +206,7 @@ impl PendingCalls {
         }
 
         let mut unacknowledged = SortedMap::new();
-        for &peer in subscribers.iter().chain(&relays).filter(|peer| **peer != me) {
+        for peer in receivers().filter(|peer| !skipped.contains(peer)) {
             let event = if relays.contains(&peer) { event.wrapped() } else { event.clone() };
             if answered {
                 unacknowledged.insert(peer, self.send_windows.push(peer, key, event, now));
@@ -190,12 +221,35 @@ impl PendingCalls {
         }
         if let Some(publish) = self.pending.get_mut(&key).and_then(|pending| pending.publish_mut())
         {
+            self.unsent_events.remove(publish.publish.content_size());
             publish.is_sent = true;
+            publish.skipped = skipped;
             publish.relays = relays;
             publish.unacknowledged = unacknowledged;
             publish.received.extend(is_subscribed.then_some(me.id));
         }
         self.answer_publish(key);
+    }
+
+    /// Returns the silent receivers without room for an event, or `None` if one that responds has no room.
+    fn skipped_receivers(
+        &self,
+        key: RequestKey,
+        publish: &Publish,
+        receivers: impl Iterator<Item = Peer>,
+    ) -> Option<Vec<Peer>> {
+        let mut skipped = Vec::new();
+        for peer in receivers {
+            if !publish.answered || self.has_room_for_event(self.send_windows.load(peer), publish) {
+                continue;
+            }
+            if self.send_windows.is_silent(peer) {
+                skipped.push(peer);
+            } else if !self.is_of_client(self.pending.get(&key)?.id) {
+                return None;
+            }
+        }
+        Some(skipped)
     }
 
     /// Sends an event once.
@@ -211,3 +265,6 @@ impl PendingCalls {
         raft.send_event_message(to, notification);
     }
 }
+
+/// About the memory of a pending event, without its name and its payload.
+const EVENT_BYTES: u64 = 512;

@@ -4,13 +4,13 @@ use super::bulk::BulkCall;
 use super::empty_calls::answer_if_empty;
 use super::pending::{
     Pending, PendingAdmin, PendingCommand, PendingKind, PendingPublish, PendingRead,
-    PendingRemoteRead, Proposals, RequestKey,
+    PendingRemoteRead, RequestKey,
 };
 use super::table::{PendingCalls, run_guarded};
-use crate::commands::{CollectionCommand, Operation, PopBound, Statement};
+use crate::commands::{Operation, PopBound, Statement};
 use crate::interface::{
-    CommandId, Diagnostic, Event, NotExecuted, Outcome, Output, Patience, Request, RequestKind,
-    WaitsFor,
+    CommandId, Diagnostic, Event, ExpectedTypes, NotExecuted, Outcome, Output, Patience, Request,
+    RequestKind, WaitsFor,
 };
 use crate::replica::ReplicatedState;
 use crate::types::{KnownShapes, RequestId};
@@ -44,9 +44,7 @@ impl PendingCalls {
 
         let waiting = (deadline, patience);
         if let RequestKind::Subscription { emitter, change, id } = &*requested {
-            let (subscriber, change) = (self.me.peer, change.clone());
-            let command = CollectionCommand::Emitter { subscriber, change };
-            let operation = Operation::Collection { name: emitter.clone(), command };
+            let operation = self.on_subscription(emitter, change);
             *requested = RequestKind::Command { operation, id: *id, bound: None };
         }
         if let RequestKind::Command { operation, id: command_id, bound } = &mut *requested {
@@ -74,7 +72,7 @@ impl PendingCalls {
                 PendingKind::RemoteRead(PendingRemoteRead::new(read, shape, backoff))
             }
             RequestKind::Publish(publish) => {
-                PendingKind::Publish(PendingPublish::new(publish, shape))
+                PendingKind::Publish(PendingPublish::new(publish, shape, timeout.is_none()))
             }
             RequestKind::AdminRequest(request) => PendingKind::Admin(PendingAdmin::new(request)),
         };
@@ -128,29 +126,47 @@ impl PendingCalls {
             self.wait_for_command(key, command);
         }
         let kind = PendingKind::Command(PendingCommand {
-            operation: operation.take(),
-            statement,
             bound,
             command_id,
             in_own_session: command_id.is_none(),
-            patience,
-            was_busy: false,
-            bytes,
-            proposals: Proposals::default(),
-            proposed_at: None,
-            remote_operation: None,
             bulk,
+            ..PendingCommand::new(operation.take(), bytes, statement, patience)
         });
         self.insert(key, Pending { id: Some(id), deadline, retry: None, kind });
+    }
+
+    /// Adds a command of the node itself. It gets no reply, has no timeout, and takes no room from the program.
+    pub(super) fn add_own_command(
+        &mut self,
+        mut operation: Operation,
+        state: &ReplicatedState,
+    ) -> RequestKey {
+        let types = ExpectedTypes::OfHandle(None);
+        let statement = state.statement(&mut operation, types, &mut self.known_shapes, true);
+        let bytes = operation.size();
+        let command = PendingCommand::new(operation, bytes, statement, Patience::UntilKnown);
+
+        let key = self.new_key();
+        let kind = PendingKind::Command(command);
+        self.insert(key, Pending { id: None, deadline: u64::MAX, retry: None, kind });
+        key
     }
 
     /// Adds a request that is not a command.
     fn add(&mut self, id: RequestId, kind: PendingKind, deadline: u64) {
         let is_full = matches!(kind, PendingKind::RemoteRead(_)) && self.has_too_many_calls();
         let (waits_for, bytes) = (kind.waits_for(), kind.bytes());
-        let has_room = !is_full && self.has_room(id, waits_for, bytes);
+        let has_room = if let PendingKind::Publish(it) = &kind {
+            self.has_room_for_event(self.unsent_events, &it.publish) || self.is_of_client(Some(id))
+        } else {
+            !is_full && self.has_room(id, waits_for, bytes)
+        };
         let Some(key) = self.admit(id, waits_for, bytes, has_room) else { return };
+
         let pending = Pending { id: Some(id), deadline, retry: None, kind };
+        if let Some(PendingPublish { publish, .. }) = pending.publish() {
+            self.unsent_events.add(publish.content_size());
+        }
         if let Some(admin) = pending.admin().filter(|admin| admin.request.is_membership_request()) {
             self.latest_membership_request = Some(admin.request.clone());
         }
@@ -176,11 +192,17 @@ impl PendingCalls {
             self.reply(id, Outcome::NotExecuted(NotExecuted::Busy));
             return None;
         }
-        let key = RequestKey(self.next_key);
-        self.next_key += 1;
+        let key = self.new_key();
         self.usages.of_mut(waits_for).add(bytes);
         self.keys.insert(id, key);
-        self.due.push(key);
         Some(key)
+    }
+
+    #[inline(always)]
+    fn new_key(&mut self) -> RequestKey {
+        let key = RequestKey(self.next_key);
+        self.next_key += 1;
+        self.due.push(key);
+        key
     }
 }

@@ -21,7 +21,10 @@ impl PendingCalls {
             }
             Notice::MembersChanged => self.on_members_changed(raft),
             Notice::SnapshotRefused => {}
-            Notice::PeerStarted { peer } => self.send_windows.on_peer_started(peer, now),
+            Notice::PeerStarted { peer } => {
+                self.send_windows.on_peer_started(peer, now);
+                self.subscribing.on_peer_started(peer, now);
+            }
             Notice::AdminAnswered { number, outcome } => {
                 if let Some(key) = self.by_message.remove(&number) {
                     self.on_admin_reply(key, outcome, raft, now);
@@ -56,7 +59,13 @@ impl PendingCalls {
                 return self.on_busy(key, now);
             }
             (Some(PendingKind::Admin(_)), _) => return self.on_admin_read(key, index.is_some()),
-            (Some(PendingKind::Command(_) | PendingKind::Publish(_)) | None, _) => return,
+            (
+                Some(
+                    PendingKind::Command(_) | PendingKind::Publish(_) | PendingKind::Subscribed(_),
+                )
+                | None,
+                _,
+            ) => return,
         };
         self.set_retry(key, None);
         self.reads.insert((index, key), ());
@@ -71,19 +80,26 @@ impl PendingCalls {
     /// part.
     pub(super) fn finish(&mut self, key: RequestKey, mut outcome: Outcome) {
         let Some(pending) = self.pending.get(&key) else { return };
-        if pending.command().is_some_and(|command| command.bulk.is_some()) {
-            let Some(of_all) = self.continue_bulk(key, outcome) else { return };
-            outcome = of_all;
+        if let Some(command) = pending.command() {
+            if command.bulk.is_some() {
+                let Some(of_all) = self.continue_bulk(key, outcome) else { return };
+                outcome = of_all;
+            } else if let Some(emitter) = command.operation.subscribed_emitter()
+                && let Outcome::Done { index, .. } = outcome
+            {
+                return self.await_members(key, emitter.clone(), index, outcome);
+            }
         }
         if let Some(id) = self.remove(key) {
             self.reply(id, outcome);
         }
     }
 
-    /// Answers a request that is not complete.
+    /// Answers a publish that is not complete.
     pub(super) fn answer_early(&mut self, key: RequestKey, outcome: Outcome) {
         if let Some(id) = self.pending.get_mut(&key).and_then(|pending| pending.id.take()) {
             self.keys.remove(&id);
+            self.offered_events += 1;
             self.reply(id, outcome);
         }
     }
@@ -123,6 +139,7 @@ impl PendingCalls {
                 Outcome::NotExecuted(NotExecuted::StoreUnavailable)
             }
             PendingKind::Publish(publish) if publish.is_sent => publish.outcome(self.applied),
+            PendingKind::Subscribed(subscribed) => subscribed.outcome.clone(),
             kind if kind.may_take_effect() => Outcome::Unknown(Unknown::TimedOut),
             PendingKind::Command(command) if command.was_busy && raft.leader().is_some() => {
                 Outcome::NotExecuted(NotExecuted::Busy)
@@ -143,13 +160,15 @@ impl PendingCalls {
     }
 
     /// Removes a request from the table and all indexes. Returns its id, unless it was answered.
-    fn remove(&mut self, key: RequestKey) -> Option<RequestId> {
+    pub(super) fn remove(&mut self, key: RequestKey) -> Option<RequestId> {
         let pending = self.pending.get(&key)?;
         let id = pending.id;
         if let Some(id) = &id {
             self.keys.remove(id);
         }
-        self.usages.of_mut(pending.kind.waits_for()).remove(pending.kind.bytes());
+        if !pending.is_own_command() {
+            self.usages.of_mut(pending.kind.waits_for()).remove(pending.kind.bytes());
+        }
         match &pending.kind {
             PendingKind::Command(command) => {
                 let PendingCommand {
@@ -180,8 +199,13 @@ impl PendingCalls {
             }
             PendingKind::Publish(publish) => {
                 self.deferred_publishes.remove(&key);
+                self.offered_events -= u64::from(id.is_none());
+                if !publish.is_sent {
+                    self.unsent_events.remove(publish.publish.content_size());
+                }
                 publish.abandon(&mut self.send_windows);
             }
+            PendingKind::Subscribed(_) => {}
         }
         self.pending.delete(&key);
         id

@@ -1,13 +1,16 @@
 //! The table of pending requests, its indexes and its timers.
 
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::bulk::BulkLimits;
+use super::former_run::FormerRun;
 use super::pending::{Pending, Proposals, RequestKey};
+use super::subscribing::Subscribing;
 use super::usage::{Usage, Usages};
 use crate::config::Config;
-use crate::delivery::SendWindows;
+use crate::delivery::{EventLoad, SendWindows};
 use crate::interface::{
     AdminRequest, CommandId, Emission, Output, Problem, WaitsFor, move_outputs,
 };
@@ -44,6 +47,12 @@ pub(crate) struct PendingCalls {
     pub(super) remote_reads: RemoteReads,
     /// The events whose acknowledgement is outstanding.
     pub(super) send_windows: SendWindows<RequestKey>,
+    /// The events whose subscribers are not looked up yet.
+    pub(super) unsent_events: EventLoad,
+    /// The number of published events that were answered, but are still sent to silent subscribers.
+    pub(crate) offered_events: u64,
+    pub(super) subscribing: Subscribing,
+    pub(super) former_run: Option<Box<FormerRun>>,
     /// Runs what calls a codec of the application.
     pub(crate) codec_guard: Option<CodecGuard>,
     /// The collections that are closed on this node.
@@ -179,6 +188,10 @@ impl PendingCalls {
             remote_operations: SortedSet::new(),
             remote_reads: RemoteReads::default(),
             send_windows: SendWindows::new(config),
+            unsent_events: EventLoad::default(),
+            offered_events: 0,
+            subscribing: Subscribing::new(config),
+            former_run: Some(Box::default()),
             codec_guard: None,
             closed: Arc::default(),
             is_stopped: false,
@@ -200,6 +213,10 @@ impl PendingCalls {
         }
     }
 
+    pub(crate) fn identity(&self) -> Identity {
+        self.me
+    }
+
     /// Moves the outputs to `outputs`.
     #[inline]
     pub(crate) fn take_outputs(&mut self, outputs: &mut Vec<Output>) {
@@ -213,7 +230,8 @@ impl PendingCalls {
         let has_timers =
             !self.pending.is_empty() || matches!(self.session, OwnSession::Opening { .. });
         let next = if has_timers { self.next_timer } else { u64::MAX };
-        next.min(self.send_windows.next_timer())
+        let next = next.min(self.send_windows.next_timer());
+        if self.subscribing.is_active { next.min(self.subscribing.next_timer()) } else { next }
     }
 
     /// Returns the requests that end by now, and those to forward again.
@@ -279,6 +297,13 @@ impl PendingCalls {
     pub(super) fn insert(&mut self, key: RequestKey, pending: Pending) {
         self.next_timer = self.next_timer.min(pending.deadline);
         self.pending.insert(key, pending);
+    }
+
+    pub(super) fn set_deadline(&mut self, key: RequestKey, deadline: u64) {
+        if let Some(pending) = self.pending.get_mut(&key) {
+            pending.deadline = deadline;
+            self.next_timer = self.next_timer.min(deadline);
+        }
     }
 
     /// Lets a request wait for a command in a session of the application.

@@ -1,7 +1,7 @@
 //! Limits for pending requests.
 //!
 //! Requests that wait for different parties have separate limits. If one party does not respond,
-//! only the requests that need it are refused.
+//! only the requests that need it are refused. The limits for events apply to each subscriber (`publishing.rs`).
 
 use crate::config::Config;
 use crate::interface::WaitsFor;
@@ -63,6 +63,11 @@ impl Usages {
 impl Usage {
     fn new(max_requests: u64, max_bytes: u64) -> Self {
         Self { requests: 0, bytes: 0, max_requests, max_bytes }
+    }
+
+    /// Returns other requests under the same limits.
+    pub(super) fn with(self, requests: u64, bytes: u64) -> Self {
+        Self { requests, bytes, ..self }
     }
 
     /// Whether there is room for a request of this size. A single request may exceed the size

@@ -50,6 +50,9 @@ pub enum EncodeError {
     NeedsWholeMap,
     /// The function of an [update](crate::manual::rules) has added a call that may write the updated key.
     UpdatedKey,
+    /// The handle of an [update](crate::manual::rules) sets a deadline, and lacks [`renews_unchanged`](crate::Map::renews_unchanged).
+    /// Or it renews, and sets no deadline.
+    UnclearRenewal,
 }
 
 /// Why a value would not be read as it was written. See
@@ -191,6 +194,10 @@ impl fmt::Display for EncodeError {
         match self {
             Self::UpdatedKey => f.write_str(
                 "a further call of an update may write the updated key; change the value in the function instead",
+            ),
+            Self::UnclearRenewal => f.write_str(
+                "an update through `expires_after` must state `renews_unchanged(true)` or `renews_unchanged(false)`, \
+                 and no other update can renew an entry",
             ),
             Self::NeedsWholeMap => {
                 f.write_str("this call affects the whole map; make it on the map, not on a prefix")

@@ -5,9 +5,12 @@ use alloc::vec::Vec;
 
 use super::call::Failure;
 use super::codec::{Codec, ValueError};
+use super::shapes::check_data;
 use super::untyped::decoding::Type;
 use crate::commands::{Answer, AnswerData};
+use crate::interface::LostKeys;
 use crate::tables::CollectionRef;
+use crate::types::HandleTypes;
 use crate::types::{Bytes, Index, KeyValue, SessionId, Shape, Ticks};
 
 pub(super) fn nothing(answer: Answer) -> Result<(), Failure> {
@@ -144,6 +147,20 @@ pub(super) fn decode_pair<K, V, C: Codec<K> + Codec<V>>(
 #[inline]
 pub(super) fn decode_key<K, C: Codec<K>>(key: &[u8]) -> Result<K, ValueError> {
     C::decode_exact(key).map_err(|error| at_key(error, key, C::shape))
+}
+
+/// Decodes the keys of a loss, if that is one of this collection.
+pub(super) fn decode_lost<K, C: Codec<K>>(
+    lost: &LostKeys,
+    name: &str,
+    types: HandleTypes,
+) -> Option<Result<Vec<K>, ValueError>> {
+    if lost.collection() != name {
+        return None;
+    }
+    let keys = check_data(name, lost.shape.as_ref(), types)
+        .and_then(|()| lost.keys.iter().map(|key| decode_key::<K, C>(key)).collect());
+    Some(keys.map_err(|error| error.in_collection(name)))
 }
 
 /// Decodes the value of a key. An error names the key.

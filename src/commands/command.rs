@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::collection_command::CollectionCommand;
+use super::emitter::SubscriptionChange;
 use super::map::MapCommand;
 use super::queue::{PopBound, QueueCommand};
 use super::remote_operation::{RemoteCommand, RemoteOutcome, StallStage};
@@ -511,6 +512,16 @@ impl Operation {
             return transaction.commands.iter().any(|(_, command)| is_pop(command));
         }
         matches!(self, Self::Collection { command, .. } if is_pop(command))
+    }
+
+    /// Returns the emitter, if the operation is a `subscribe`.
+    #[inline]
+    pub(crate) fn subscribed_emitter(&self) -> Option<&Name> {
+        let Self::Collection { name, command: CollectionCommand::Emitter { change, .. } } = self
+        else {
+            return None;
+        };
+        matches!(change, SubscriptionChange::Subscribe { .. }).then_some(name)
     }
 
     /// Whether the operation counts among those that wait for an external store. The calls that end such a wait do not,

@@ -24,6 +24,25 @@ pub(super) struct WindowSize {
     pub(super) bytes: u64,
 }
 
+/// The number of some events, and the size of their names and payloads.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct EventLoad {
+    pub(crate) events: u64,
+    pub(crate) bytes: u64,
+}
+
+impl EventLoad {
+    pub(crate) fn add(&mut self, bytes: u64) {
+        self.events += 1;
+        self.bytes += bytes;
+    }
+
+    pub(crate) fn remove(&mut self, bytes: u64) {
+        self.events -= 1;
+        self.bytes -= bytes;
+    }
+}
+
 impl PublishedEvent {
     /// The length of the event and its payload in bytes.
     pub(super) fn size(&self) -> u64 {

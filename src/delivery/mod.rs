@@ -47,7 +47,7 @@ mod receive_windows;
 mod relayed;
 mod send_windows;
 
-pub(crate) use self::event::PublishedEvent;
+pub(crate) use self::event::{EventLoad, PublishedEvent};
 pub(crate) use self::receive_windows::{ReceiveWindows, Received};
 pub(crate) use self::relayed::{RELAYS, unwrapped};
 pub(crate) use self::send_windows::SendWindows;
@@ -222,7 +222,9 @@ mod tests {
                 | EventMessage::PublishReply { .. }
                 | EventMessage::PublishWithShape { .. }
                 | EventMessage::NotifyWithShape { .. }
-                | EventMessage::Notify { .. } => {}
+                | EventMessage::Notify { .. }
+                | EventMessage::AwaitApplied { .. }
+                | EventMessage::Applied { .. } => {}
             }
         }
 

@@ -137,6 +137,7 @@ impl ReceiveWindows {
             EventMessage::PublishReply { sequence, delivered } => {
                 Vec::from([Received::Acknowledgement { sequence, delivered }])
             }
+            EventMessage::AwaitApplied { .. } | EventMessage::Applied { .. } => Vec::new(),
             EventMessage::Notify { emitter, event, payload, number, as_of }
             | EventMessage::NotifyWithShape { emitter, event, payload, number, as_of, .. } => {
                 let event = PublishedEvent { emitter, event, payload, shape, as_of };

@@ -2,14 +2,14 @@
 
 use alloc::vec::Vec;
 
-use super::event::{PublishedEvent, WindowSize};
+use super::event::{EventLoad, PublishedEvent, WindowSize};
 use crate::config::Config;
 use crate::types::{Peer, Sequence, SortedMap, SortedSet};
 use crate::wire::EventMessage;
 
 /// The events that this node has published and whose acknowledgement is outstanding.
 ///
-/// `R` identifies the request of an event. The pending requests bound the number of events.
+/// `R` identifies the request of an event. The pending requests bound the [load](Self::load) of each subscriber.
 ///
 /// A subscriber that does not answer gets only the lowest event, once per retry interval. Its first
 /// answer restores the window, and all events in it are sent again. After an election timeout
@@ -38,6 +38,7 @@ pub(crate) struct SendWindows<R> {
 struct SendWindow<R> {
     next: Sequence,
     unacknowledged: SortedMap<Sequence, (R, PublishedEvent)>,
+    load: EventLoad,
     /// All lower numbers were sent at least once.
     sent_below: Sequence,
     /// Whether to send the lowest number again.
@@ -51,6 +52,7 @@ struct SendWindow<R> {
     contact: Contact,
     /// Above the highest number that was acknowledged.
     acknowledged_below: Sequence,
+    acknowledged_at: Option<u64>,
 }
 
 /// Whether a subscriber answers.
@@ -90,6 +92,7 @@ impl<R: Copy> SendWindows<R> {
         let window = self.windows.entry(to).or_insert_with(new);
         let sequence = window.next;
         window.next = sequence.next();
+        window.load.add(event.size());
         window.unacknowledged.insert(sequence, (request, event));
         self.due.insert(to);
         sequence
@@ -147,11 +150,22 @@ impl<R: Copy> SendWindows<R> {
         self.windows.get(&peer).is_some_and(|window| window.contact == Contact::Silent)
     }
 
+    /// Returns the events that a subscriber has not acknowledged.
+    pub(crate) fn load(&self, peer: Peer) -> EventLoad {
+        self.windows.get(&peer).map_or_else(EventLoad::default, |window| window.load)
+    }
+
+    /// Returns when a subscriber that still owes acknowledgements has last sent one.
+    pub(crate) fn acknowledged_at(&self, peer: Peer) -> Option<u64> {
+        self.windows.get(&peer)?.acknowledged_at
+    }
+
     /// Removes an event that its subscriber has acknowledged. Returns the request that published
     /// it, or `None` if the event was removed before.
     pub(crate) fn acknowledge(&mut self, from: Peer, sequence: Sequence, now: u64) -> Option<R> {
         if let Some(window) = self.windows.get_mut(&from).filter(|window| window.is_new(sequence)) {
             window.acknowledged_below = window.acknowledged_below.max(sequence.next());
+            window.acknowledged_at = Some(now);
             if window.on_answer(now, self.retry) {
                 window.sent_below = window.lowest();
                 self.due.insert(from);
@@ -231,7 +245,8 @@ impl<R: Copy> SendWindows<R> {
     ) -> Option<R> {
         let window = self.windows.get_mut(&to)?;
         let was_lowest = window.lowest() == sequence;
-        let (request, _) = window.unacknowledged.remove(&sequence)?;
+        let (request, event) = window.unacknowledged.remove(&sequence)?;
+        window.load.remove(event.size());
         let lowest = window.lowest();
         if was_lowest && window.contact != Contact::Silent {
             // The receiver may be waiting for a removed event. This message contains the new lowest
@@ -269,6 +284,8 @@ impl<R> SendWindow<R> {
             sent_at: now,
             contact: Contact::Answering,
             acknowledged_below: first,
+            acknowledged_at: None,
+            load: EventLoad::default(),
         }
     }
 
@@ -362,7 +379,9 @@ mod tests {
             EventMessage::PublishReply { .. }
             | EventMessage::Notify { .. }
             | EventMessage::PublishWithShape { .. }
-            | EventMessage::NotifyWithShape { .. } => {
+            | EventMessage::NotifyWithShape { .. }
+            | EventMessage::AwaitApplied { .. }
+            | EventMessage::Applied { .. } => {
                 panic!("unexpected message {message}")
             }
         });

@@ -58,7 +58,8 @@ impl Request {
             RequestKind::NodeRequest(_) => (None, 0),
         };
         let (is_command, timeout) = (self.is_command(), self.timeout());
-        let waits_while_busy = is_command && self.patience >= Patience::WhileBusy;
+        let waits_while_busy = is_command && self.patience >= Patience::WhileBusy
+            || matches!(&*self.kind, RequestKind::Publish(it) if it.waiting_bytes > 0);
         let acquires = matches!(
             &*self.kind,
             RequestKind::Command { operation: Operation::Collection { command, .. }, .. } if matches!(

@@ -2,6 +2,7 @@
 
 use alloc::string::String;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use serde::{Serialize, Serializer};
 
@@ -31,6 +32,7 @@ use crate::wire::JoinRefusal;
 ///   [the disk is not usable](crate::manual::bare_core#persistence).
 /// - After `VersionUnsupported`, upgrade this node. The group uses a later [format version](crate::manual::upgrades) or
 ///   [schema version](crate::manual::changing_types#schema-versions).
+/// - After `OwnershipLost`, write the owned entries again that the process still wants.
 /// - After `RemoteRefused`, the store of a [remote map](crate::manual::remote_maps) rejects operations.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize)]
 #[non_exhaustive]
@@ -62,6 +64,23 @@ pub enum Event {
     LocksUncertain,
     /// The group has confirmed that this process responds. It can use the locks that it still holds.
     LocksConfirmed,
+    /// The group has ended this process, and has removed the [owned](crate::Map::owned) entries of a map, or has executed the
+    /// transactions that a schedule had for [its end](crate::Schedule::when_process_ends). [`Map::lost`](crate::Map::lost) and
+    /// [`Schedule::lost`](crate::Schedule::lost) decode the keys.
+    ///
+    /// It happens if the process was silent for the [lock timeout](crate::Config::lock_timeout), for example during a pause, and
+    /// after [`end_process`](crate::embedding::end_process). The process can own entries again when it gets this event. Another
+    /// process may have taken a key meanwhile, so the node does not write it again by itself.
+    ///
+    /// A node that catches up with a snapshot reports each key that it no longer owns, also if a call has removed it. It may also
+    /// report the key of a pending `insert` that has had no effect. So only restore what the program still needs. A client
+    /// reports [`LeaseLost`](ClientEvent::LeaseLost) instead.
+    OwnershipLost(LostKeys),
+    /// This node begins to apply the past of its group: what it had stored before a restart, and what precedes its joining. Until
+    /// [`Event::ReplayFinished`], it emits changes and messages that an earlier process may have handled.
+    ReplayStarted,
+    /// The replay has ended. A later change is only repeated if a crash has lost it before it was synced.
+    ReplayFinished,
     /// This node founded a group.
     GroupFounded {
         /// The new group.
@@ -266,6 +285,15 @@ pub struct Emission {
     pub(crate) shape: Option<Shape>,
 }
 
+/// The keys that a process has lost in one collection. See [`Event::OwnershipLost`].
+#[derive(Clone, Debug, PartialEq, Hash, Serialize)]
+pub struct LostKeys {
+    pub(crate) collection: Name,
+    pub(crate) keys: Vec<Bytes>,
+    #[serde(skip)]
+    pub(crate) shape: Option<Shape>,
+}
+
 /// The role of a node in its term (Raft §5.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub enum Role {
@@ -290,6 +318,20 @@ impl Emission {
     #[must_use]
     pub fn from(&self) -> Identity {
         self.from
+    }
+}
+
+impl LostKeys {
+    /// Returns the name of the map or the schedule.
+    #[must_use]
+    pub fn collection(&self) -> &str {
+        self.collection.as_str()
+    }
+
+    /// Returns the encoded keys.
+    #[must_use]
+    pub fn keys(&self) -> &[Bytes] {
+        &self.keys
     }
 }
 

@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use super::event::{Emission, Event, Role};
+use super::event::{Emission, Event, LostKeys, Role};
 use crate::commands::RemoteRefusal;
 use crate::types::{GroupVersion, Index, Life, NodeId, Peer, Term, WriteId};
 use crate::wire::JoinRefusal;
@@ -22,6 +22,14 @@ impl fmt::Display for Emission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { emitter, event, payload, from, .. } = self;
         write!(f, "emitter {emitter:?}: {event} {payload} from {from}")
+    }
+}
+
+/// Omits the keys, which may be private.
+impl fmt::Display for LostKeys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { collection, keys, .. } = self;
+        write!(f, "this process has lost its owned entries in {collection:?}: {}", keys.len())
     }
 }
 
@@ -48,6 +56,9 @@ impl fmt::Display for Event {
             Self::Unreported { index, collection } => fmt_unreported(f, collection, *index),
             Self::LocksUncertain => f.write_str("locks uncertain"),
             Self::LocksConfirmed => f.write_str("locks confirmed"),
+            Self::OwnershipLost(lost) => write!(f, "{lost}"),
+            Self::ReplayStarted => f.write_str("replay started"),
+            Self::ReplayFinished => f.write_str("replay finished"),
             Self::Client(event) => write!(f, "{event}"),
             Self::Diagnostic(diagnostic) => write!(f, "{diagnostic}"),
             Self::Stopped => f.write_str("stopped"),

@@ -6,6 +6,7 @@ use core::fmt;
 use serde::Serialize;
 
 use super::problem::REMOVED;
+use super::update_stall::UpdateStall;
 use crate::commands::{Answer, AnswerData, Refusal, RemoteAnswer, RemoteOutcome, StoreError};
 use crate::types::{Index, RequestId};
 use crate::wire::AdminRefusal;
@@ -125,6 +126,8 @@ pub enum NotExecuted {
     /// A codec panicked while the node compared types or values. See
     /// [`Node::guard_codecs`](crate::Node::guard_codecs).
     CodecPanicked,
+    /// An [update](crate::manual::rules) has lost its conflicts, or has held up other calls, for a request timeout.
+    UpdateStalled(UpdateStall),
     /// The request was [cancelled](crate::embedding::cancel).
     Cancelled,
     /// A [client](crate::manual::clients#what-differs-from-a-member) has made a call that needs a member.
@@ -261,6 +264,7 @@ impl fmt::Display for NotExecuted {
             Self::CodecPanicked => {
                 f.write_str("the codec panicked while types or values were compared")
             }
+            Self::UpdateStalled(cause) => write!(f, "the update was given up, since {cause}"),
             Self::Declined(reason) => write!(f, "declined: {reason}"),
             Self::Closed => f.write_str("the collection is closed on this node"),
             Self::Stopped => f.write_str("this node was stopped"),

@@ -195,6 +195,8 @@ pub(crate) struct Publish {
     pub(crate) payload: Bytes,
     /// Whether to retry until the subscribers acknowledge the event.
     pub(crate) answered: bool,
+    /// See [`Request::with_waiting_events`].
+    pub(crate) waiting_bytes: u64,
 }
 
 /// A request that affects only this node.
@@ -302,6 +304,17 @@ impl Request {
     #[must_use]
     pub fn withdrawal_of(id: RequestId) -> Self {
         Self::new(RequestKind::NodeRequest(NodeRequest::Withdraw(id)))
+    }
+
+    /// Lets a published event wait in the node, beyond its limits, until this many bytes wait for one subscriber. Its default
+    /// timeout does not pass while that subscriber acknowledges earlier events. Only for `hamok-app`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_waiting_events(mut self, bytes: u64) -> Self {
+        if let RequestKind::Publish(publish) = &mut *self.kind {
+            publish.waiting_bytes = bytes;
+        }
+        self
     }
 
     /// Lets a command wait while a queue is full, until its timeout. Other requests ignore this method.

@@ -137,12 +137,12 @@ pub struct Load {
     pub pending_remote_requests: u64,
     /// Bytes of names, keys and values in these requests, with the same limit as `pending_bytes`.
     pub pending_remote_bytes: u64,
-    /// Calls that publish an event and have no reply. Limit, together with `offered_events`:
+    /// Calls that publish an event and have no reply. Limit for each subscriber, together with `offered_events`:
     /// [`Config::max_pending_events`](crate::Config).
     pub pending_events: u64,
     /// Events whose call has completed, but which are still sent to silent subscribers.
     pub offered_events: u64,
-    /// Bytes of pending and offered events. Limit:
+    /// Bytes of pending and offered events. Limit for each subscriber:
     /// [`Config::max_pending_event_bytes`](crate::Config).
     pub pending_event_bytes: u64,
     /// On a leader: linearizable reads of all nodes that wait for a round of heartbeats. Limit:

@@ -3,8 +3,9 @@
 
 use alloc::borrow::ToOwned;
 
-use super::engine::Engine;
+use super::engine::{Engine, Replay};
 use super::history::Changes;
+use super::losses::Losses;
 use crate::calls::PendingCalls;
 use crate::interface::{Diagnostic, Event, Output};
 use crate::log::Snapshot;
@@ -16,14 +17,20 @@ impl Engine {
     #[inline(never)]
     pub(super) fn advance_state(&mut self) {
         if let Some(snapshot) = self.raft.take_installed_snapshot() {
+            self.losses.on_loading_started(self.raft.identity(), self.machine.state());
             self.machine.begin_loading(snapshot);
         }
         let mut budget = self.machine.step_budget();
         if !self.machine.can_apply() {
+            self.report_replay();
             self.report_differences();
             self.load_snapshot(&mut budget);
         }
         self.apply_committed(&mut budget);
+        if !self.losses.is_empty() {
+            let events = self.losses.take_events(self.raft.identity(), self.machine.state());
+            events.into_iter().for_each(|event| self.emit(event));
+        }
         if self.machine.state().has_chosen_limit() {
             self.raft.settle_first_command();
         }
@@ -56,6 +63,38 @@ impl Engine {
         }
     }
 
+    /// Reports whether the replay begins or ends before the next entry.
+    #[cold]
+    fn track_replay(&mut self) {
+        let Some(replay) = self.replay.as_mut().filter(|_| self.machine.can_apply()) else {
+            return;
+        };
+        replay.has_joined |= self.machine.state().members().contains(self.raft.identity().peer);
+        let Replay { last, has_joined, is_reported } = *replay;
+        let next = self.machine.applied().next();
+        let is_committed = next <= self.raft.committed();
+        // A later leader may have replaced the end of the stored log, for example by a new command of this process.
+        let is_replaced = is_committed && self.raft.entry_to_apply(next).id().term > last.term;
+
+        if has_joined && (next > last.index || is_replaced) {
+            self.replay = None;
+            if is_reported {
+                self.emit(Event::ReplayFinished);
+            }
+        } else if is_committed && self.machine.applied() > Index::ZERO {
+            // The first entry only founds the group.
+            self.report_replay();
+        }
+    }
+
+    #[cold]
+    fn report_replay(&mut self) {
+        if let Some(replay) = self.replay.as_mut().filter(|replay| !replay.is_reported) {
+            replay.is_reported = true;
+            self.emit(Event::ReplayStarted);
+        }
+    }
+
     #[cold]
     fn load_snapshot(&mut self, budget: &mut u64) {
         let Some(loaded) = self.machine.load(budget) else { return };
@@ -74,6 +113,7 @@ impl Engine {
         self.raft.on_applied(index);
         self.history.iter_mut().for_each(|history| history.restart(index));
         self.emit(Event::SnapshotLoaded { last });
+        self.losses.on_loaded(self.raft.identity(), self.machine.state(), &self.pending);
         self.pending.on_restored(index, self.machine.state());
         self.pending.serve_reads(index, self.machine.state());
         self.report_differences();
@@ -99,10 +139,15 @@ impl Engine {
     fn apply_committed(&mut self, budget: &mut u64) {
         let mut prefetched =
             if self.machine.state().needs_prefetch() { Index::ZERO } else { Index::MAX };
-        while *budget > 0
-            && self.machine.can_apply()
-            && self.machine.applied() < self.raft.committed()
-        {
+        loop {
+            if self.replay.is_some() {
+                self.track_replay();
+            }
+            let has_entry = self.machine.applied() < self.raft.committed();
+            if *budget == 0 || !self.machine.can_apply() || !has_entry {
+                return;
+            }
+
             if Bytes::PREFETCHES && self.machine.applied() >= prefetched {
                 prefetched = self.prefetch();
             }
@@ -124,7 +169,7 @@ impl Engine {
 
     /// Applies the next committed entry. Returns its cost in bytes of the step's budget.
     fn apply_next(&mut self) -> u64 {
-        let Self { machine, raft, pending, applied, history, .. } = self;
+        let Self { machine, raft, pending, applied, history, losses, .. } = self;
         let entry = raft.entry_to_apply(machine.applied().next());
         let (id, size) = (entry.id(), entry.size());
         let index = id.index;
@@ -155,7 +200,7 @@ impl Engine {
             emit(Event::Changed(change));
         }
         let marks = machine.state().marks.at(index).iter();
-        for event in marks.filter_map(|mark| event_of(mark, index, pending)) {
+        for event in marks.filter_map(|mark| on_mark(mark, index, pending, losses)) {
             emit(event);
         }
         if let Some(payload) = applied.message.take() {
@@ -190,11 +235,24 @@ impl Engine {
     }
 }
 
+/// Returns the event for a mark, if it has one at once.
 #[cold]
-fn event_of(mark: &Mark, index: Index, pending: &PendingCalls) -> Option<Event> {
-    let Mark::Replaced(name) = mark else { return None };
-    let collection = name.as_str().to_owned();
-    (!pending.is_closed(name)).then_some(Event::Unreported { index, collection })
+fn on_mark(
+    mark: &Mark,
+    index: Index,
+    pending: &PendingCalls,
+    losses: &mut Losses,
+) -> Option<Event> {
+    match mark {
+        Mark::Replaced(name) if !pending.is_closed(name) => {
+            Some(Event::Unreported { index, collection: name.as_str().to_owned() })
+        }
+        Mark::Lost(process, name, key) if *process == pending.identity() => {
+            losses.add(name.clone(), key.clone());
+            None
+        }
+        Mark::Replaced(_) | Mark::Lost(..) | Mark::Renewed(..) => None,
+    }
 }
 
 /// The cost of a change, besides the bytes of the entry that makes it.

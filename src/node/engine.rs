@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 
 use super::history::History;
+use super::losses::Losses;
 use crate::calls::PendingCalls;
 use crate::commands::Calls;
 use crate::config::Config;
@@ -10,6 +11,7 @@ use crate::delivery::ReceiveWindows;
 use crate::raft::Raft;
 use crate::remote::{RemoteExecutor, StoreAnnouncer};
 use crate::replica::{Applied, StateMachine};
+use crate::types::EntryId;
 
 #[derive(Debug)]
 pub(super) struct Engine {
@@ -24,6 +26,8 @@ pub(super) struct Engine {
     pub(super) receive_windows: ReceiveWindows,
     /// Whether the application was last informed that it can use its locks.
     pub(super) locks_confirmed: bool,
+    pub(super) losses: Losses,
+    pub(super) replay: Option<Replay>,
     pub(super) history: Option<Box<History>>,
     /// Whether the changes that go into the history are also emitted as events.
     pub(super) emits_changes: bool,
@@ -33,6 +37,15 @@ pub(super) struct Engine {
     pub(super) now: u64,
     /// Ticks that were received but not processed yet.
     pub(super) remaining_ticks: u64,
+}
+
+/// A node begins with the past of its group: the log that it has stored, and the entries before it became a member.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Replay {
+    /// The last entry that it had stored.
+    pub(super) last: EntryId,
+    pub(super) has_joined: bool,
+    pub(super) is_reported: bool,
 }
 
 impl Engine {
@@ -48,7 +61,9 @@ impl Engine {
             announcer: StoreAnnouncer::new(config),
             calls: Calls::default(),
             receive_windows: ReceiveWindows::new(config),
+            replay: Some(Replay { last: raft.last(), has_joined: false, is_reported: false }),
             raft,
+            losses: Losses::default(),
             locks_confirmed: false,
             history: None,
             emits_changes: true,

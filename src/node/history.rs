@@ -136,6 +136,7 @@ impl History {
                 (name, self.encode(CollectionKind::Map, Some(key), &|out| message.put(out)))
             }
             Mark::Replaced(name) => (name, self.encode(CollectionKind::Map, None, &|_| {})),
+            Mark::Lost(..) => return,
         };
         self.push(Recorded { index, name: name.clone(), content: Content::Encoded(encoded) });
     }

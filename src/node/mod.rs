@@ -4,8 +4,8 @@
 //! - `step.rs` passes an input to the components in `engine.rs`. `apply.rs` applies what was committed, and
 //!   `status.rs` collects the status.
 //! - `policy.rs` answers the questions of Raft about commands, such as the one with which a new group begins.
-//! - `locks.rs` ends silent processes and leases. `deployment.rs` takes what an embedder has detected about other
-//!   nodes.
+//! - `locks.rs` ends silent processes and leases, and `losses.rs` reports what this process has lost by that.
+//!   `deployment.rs` takes what an embedder has detected about other nodes.
 //! - `source.rs` provides the state for local reads while the node continues, `image.rs` for backups, and
 //!   `observed.rs` for the simulator.
 //! - For clients: `serving.rs` and `for_clients.rs` are what a gateway uses. `history.rs` keeps the latest changes,
@@ -23,6 +23,7 @@ mod for_clients;
 mod history;
 mod image;
 mod locks;
+mod losses;
 mod observed;
 pub(crate) mod policy;
 mod serving;

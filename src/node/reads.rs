@@ -1,14 +1,17 @@
 //! The local reads of a node.
 
 use super::{Node, NodeView};
+use crate::collections::emitter::state::events_of;
 use crate::collections::{
     Collection, Emitter, EmitterView, Jobs, JobsView, Leases, LeasesView, Lock, LockView, Map,
     MapView, Queue, QueueView, Record, RecordView, RemoteMap, RemoteMapView, Schedule,
     ScheduleView,
 };
 use crate::commands::CollectionKind;
+use crate::delivery::RELAYS;
 use crate::interface::{CollectionStatus, Status};
 use crate::tables::CollectionRef;
+use crate::types::Name;
 
 /// # Read collections locally
 impl Node {
@@ -139,5 +142,16 @@ impl Node {
     #[must_use]
     pub fn owns_any(&self, kind: CollectionKind) -> bool {
         self.0.owns_any(kind)
+    }
+
+    /// Returns the emitters in which the program of this member has subscriptions. Only for `hamok-app`.
+    #[doc(hidden)]
+    pub fn subscribed_emitters(&self) -> impl Iterator<Item = &str> {
+        let me = self.0.process().identity.peer;
+        let subscribed = self.0.directory().after(None).filter(move |(_, found)| {
+            found.kind() == CollectionKind::Emitter && events_of(*found, me).next().is_some()
+        });
+        // Its clients need their events for as long as they are connected.
+        subscribed.map(|(name, _)| name).filter(|name| **name != RELAYS).map(Name::as_str)
     }
 }

@@ -76,7 +76,7 @@ impl Engine {
     fn load(&self) -> Load {
         let leader = self.raft.leader_load();
         let (log_entries, log_bytes) = self.raft.log_size();
-        let offered_events = self.pending.offered_events();
+        let offered_events = self.pending.offered_events;
         let [pending, remote, events] =
             [WaitsFor::Group, WaitsFor::ExternalStore, WaitsFor::Subscribers]
                 .map(|waits_for| self.pending.usage(waits_for));

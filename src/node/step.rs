@@ -162,7 +162,13 @@ impl Engine {
             self.pending.on_notice(notice, &self.raft, self.now);
         }
         for (from, message) in self.raft.take_event_messages() {
-            self.receive_event_message(from, message);
+            if let EventMessage::AwaitApplied { index } = message {
+                self.pending.on_await_applied(from, index, &self.raft);
+            } else if let EventMessage::Applied { index } = message {
+                self.pending.on_member_applied(from.peer, index, self.now);
+            } else {
+                self.receive_event_message(from, message);
+            }
         }
     }
 
@@ -175,6 +181,7 @@ impl Engine {
             let mut subscribers = machine.state().subscribers(emitter, event);
             (is_behind || subscribers.any(|peer| peer == me))
                 && !pending.is_closed(emitter)
+                && !pending.may_be_of_former_run(emitter, event)
                 && *emitter != RELAYS
                 && supports_group
         };

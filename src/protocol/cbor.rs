@@ -283,10 +283,10 @@ pub(super) fn put_split_shape(shape: Option<&Shape>, out: &mut Vec<u8>) {
 
 /// Implements [`Wire`] for structs. A last field with `?` is an `Option` that older versions lack. `None` is not sent.
 macro_rules! structs {
-    ($($type:ident { $($field:ident),* $(, ?$added:ident)? })*) => {$(
+    ($($type:ident { $($field:ident),* $(, ?$added:ident)? $(; $local:ident)? })*) => {$(
         impl Wire for $type {
             fn put(&self, out: &mut Vec<u8>) {
-                let Self { $($field,)* $($added)? } = self;
+                let Self { $($field,)* $($added,)? $($local: _)? } = self;
                 begin_array([$(stringify!($field)),*].len() $(+ usize::from($added.is_some()))?, out);
                 $($field.put(out);)*
                 $(if let Some(value) = $added {
@@ -298,7 +298,8 @@ macro_rules! structs {
                 let mut fields = items.begin_array()?;
                 let value = Self {
                     $($field: take_field!(items, fields, $field),)*
-                    $($added: items.added_field(&mut fields)?)?
+                    $($added: items.added_field(&mut fields)?,)?
+                    $($local: Default::default())?
                 };
                 items.end_array(fields).map(|()| value)
             }

@@ -70,7 +70,7 @@ structs! {
     KeyRange { start, end, is_reversed }
     RangeQuery { range, window }
     RemoteRead { map, query, ordered }
-    Publish { emitter, event, payload, answered }
+    Publish { emitter, event, payload, answered; waiting_bytes }
     Emission { emitter, event, payload, from, ?shape }
     HeldRequest { request, value, granted_at }
     HeldClaim { claim, jobs }
@@ -164,7 +164,7 @@ enums! {
         NoGroup, NoLeader, TimedOut, Busy, Halted, Closed, Stopped, TooManyItems { count, limit },
         StoreUnavailable, TooLarge { bytes, limit }, DiskStalled, Removed, GroupTooOld { version, needed },
         CodecPanicked, Cancelled, NotForClients, Denied(reason);
-        except Self::Declined(_) | Self::Replaced | Self::ClientRefused | Self::UserChanged
+        except Self::Declined(_) | Self::Replaced | Self::ClientRefused | Self::UserChanged | Self::UpdateStalled(_)
     }
     Denial { NoRight, WrongType, Full { limit }, NoIndex, TooFast, TooMany }
     Unknown {

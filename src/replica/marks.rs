@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use crate::types::{Bytes, Index, Name};
+use crate::types::{Bytes, Identity, Index, Name};
 
 /// Its meaning does not depend on its order among the changes of its entry.
 #[derive(Clone, Debug, Hash)]
@@ -11,6 +11,8 @@ pub(crate) enum Mark {
     Renewed(Name, Bytes),
     /// The contents have changed in a way that no event describes, for example by an import.
     Replaced(Name),
+    /// The key of a map or a schedule was removed, since this process has ended.
+    Lost(Identity, Name, Bytes),
 }
 
 /// The marks of the last entry that had some. They are not part of the replicated state.

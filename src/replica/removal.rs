@@ -8,15 +8,15 @@
 
 use alloc::vec::Vec;
 
+use super::marks::Mark;
 use super::state::ReplicatedState;
 use crate::collections::jobs::state as jobs;
 use crate::collections::lease::state as lease;
 use crate::collections::lock::state as lock;
 use crate::collections::map::state as map;
-use crate::commands::{Change, CollectionKind};
+use crate::commands::{Change, ChangeKind, CollectionKind};
 use crate::tables::{CollectionMut, CollectionRef, Edit};
-use crate::types::Lifetime;
-use crate::types::{Identity, Index, Lease, Name, Owner, Ticks};
+use crate::types::{Identity, Index, KeyValue, Lease, Lifetime, Name, Owner, Ticks};
 
 impl ReplicatedState {
     /// Advances the committed time, and lets everything expire whose deadline has passed.
@@ -205,6 +205,7 @@ impl ReplicatedState {
             let removed = match (kind, Lifetime::Owned(owner).process()) {
                 (CollectionKind::Schedule, _) => {
                     let due = self.edit(index, &name, changes, |it| it.remove_owned(owner));
+                    self.mark_lost(index, owner, &name, due.iter());
                     self.run_scheduled(index, &name, due, self.time, changes)
                 }
                 (CollectionKind::Lock, Some(process)) => {
@@ -213,12 +214,36 @@ impl ReplicatedState {
                 (CollectionKind::Jobs, Some(process)) => {
                     self.edit(index, &name, changes, |it| jobs::remove_owned(it, process, left))
                 }
-                _ => self.edit(index, &name, changes, |it| map::remove_owned(it, owner, left)),
+                _ => {
+                    let earlier = changes.len();
+                    let removed =
+                        self.edit(index, &name, changes, |it| map::remove_owned(it, owner, left));
+                    self.mark_lost(
+                        index,
+                        owner,
+                        &name,
+                        changes[earlier..].iter().filter_map(expired),
+                    );
+                    removed
+                }
             };
             steps = steps.saturating_add(removed);
             self.remove_free_lock(&name);
         }
         steps
+    }
+
+    fn mark_lost<'a>(
+        &mut self,
+        index: Index,
+        owner: Owner,
+        name: &Name,
+        entries: impl Iterator<Item = &'a KeyValue>,
+    ) {
+        let Owner::Process(process) = owner else { return };
+        for entry in entries {
+            self.marks.add(index, Mark::Lost(process, name.clone(), entry.key().into()));
+        }
     }
 
     /// Returns a collection that contains entries of this owner, schedules last.
@@ -273,6 +298,10 @@ impl ReplicatedState {
     }
 }
 
+fn expired(change: &Change) -> Option<&KeyValue> {
+    if let ChangeKind::Expired(entry) = &change.kind { Some(entry) } else { None }
+}
+
 /// The most ended leases that share the budget at a time. Changing it requires a new format version.
 const MAX_SHARING_LEASES: usize = 64;
 /// The most entries that a log entry removes within one budget. Each command of a scheduled transaction
@@ -283,7 +312,7 @@ const MAX_REMOVED: u64 = 256;
 mod tests {
     use super::*;
     use crate::commands::Expiry;
-    use crate::types::{Incarnation, KeyValue, Life, NodeId, Peer, Versions};
+    use crate::types::{Incarnation, Life, NodeId, Peer, Versions};
 
     fn fill(state: &mut ReplicatedState, name: &str, entries: u64, expiry: Expiry) {
         let (name, changes) = (Name::new(name).expect("it is short"), &mut Vec::new());

@@ -224,7 +224,12 @@ impl Envelope {
     #[must_use]
     pub fn may_overtake(&self) -> bool {
         if let Message::Event(message) = &self.message {
-            return matches!(**message, EventMessage::PublishReply { .. });
+            return matches!(
+                **message,
+                EventMessage::PublishReply { .. }
+                    | EventMessage::AwaitApplied { .. }
+                    | EventMessage::Applied { .. }
+            );
         }
         matches!(
             self.message,

@@ -45,6 +45,10 @@ pub(crate) enum EventMessage {
         as_of: Index,
         shape: Shape,
     },
+    /// Asks the receiver to report its progress until it has applied this index. From format version 9 on.
+    AwaitApplied { index: Index },
+    /// The sender has applied this index.
+    Applied { index: Index },
 }
 
 impl EventMessage {
@@ -53,7 +57,11 @@ impl EventMessage {
             Self::PublishWithShape { shape, .. } | Self::NotifyWithShape { shape, .. } => {
                 Some(shape)
             }
-            Self::Publish { .. } | Self::PublishReply { .. } | Self::Notify { .. } => None,
+            Self::Publish { .. }
+            | Self::PublishReply { .. }
+            | Self::Notify { .. }
+            | Self::AwaitApplied { .. }
+            | Self::Applied { .. } => None,
         }
     }
 
@@ -66,7 +74,7 @@ impl EventMessage {
             | Self::NotifyWithShape { event, payload, .. } => {
                 event.len_u64().saturating_add(payload.len_u64())
             }
-            Self::PublishReply { .. } => 0,
+            Self::PublishReply { .. } | Self::AwaitApplied { .. } | Self::Applied { .. } => 0,
         }
     }
 
@@ -75,6 +83,8 @@ impl EventMessage {
             Self::Publish { .. } | Self::PublishWithShape { .. } => "Publish",
             Self::PublishReply { .. } => "PublishReply",
             Self::Notify { .. } | Self::NotifyWithShape { .. } => "Notify",
+            Self::AwaitApplied { .. } => "AwaitApplied",
+            Self::Applied { .. } => "Applied",
         }
     }
 }
@@ -98,6 +108,7 @@ impl fmt::Display for EventMessage {
             | Self::NotifyWithShape { emitter, event, payload, number, as_of, .. } => {
                 write!(f, "#{number}: {emitter:?} {event} {payload} as of {as_of}")
             }
+            Self::AwaitApplied { index } | Self::Applied { index } => write!(f, "{index}"),
         }
     }
 }

@@ -243,6 +243,8 @@ fn any_event_message() -> BoxedStrategy<EventMessage> {
                 as_of,
             },
         ),
+        index().prop_map(|index| EventMessage::AwaitApplied { index }),
+        index().prop_map(|index| EventMessage::Applied { index }),
         (sequence(), any::<bool>())
             .prop_map(|(sequence, delivered)| EventMessage::PublishReply { sequence, delivered }),
         (content(), sequence()).prop_map(|((emitter, event, payload, as_of), number)| {

@@ -2,8 +2,10 @@
 
 use hamok::embedding::{Sequence, end_process, open_session, remove_owned_entries};
 use hamok::events::Event;
-use hamok::operating::{MemberChange, change_members, transfer_leadership};
+use hamok::operating::{MemberChange, change_members, take_snapshot, transfer_leadership};
 use hamok::{Cluster, Collection, Jobs, Leases, Lock, Map, Schedule, Ticks, Transaction};
+
+use super::group::Group;
 
 // Its name comes first.
 const CROWD: Map<u64, u64> = Map::new("crowd");
@@ -188,4 +190,38 @@ fn the_former_run_of_a_member_that_is_removed_after_its_restart_has_no_timeout()
 
     assert!(is_reached, "the leader has always looked for ended owners before the removal");
     Ok(())
+}
+
+#[test]
+fn a_member_that_was_cut_off_learns_what_it_has_lost_from_the_log_or_from_a_snapshot() {
+    for has_snapshot in [false, true] {
+        let mut group = Group::settled(3, |config| config.trailing_log_bytes = 0);
+        let (leader, silent) = (group.leader(), group.follower());
+        for keys in [0..600, 600..601] {
+            group.call(silent, FEW.owned().set_all(keys.map(|key| (key, 0)))).unwrap();
+        }
+        group.call(silent, LATER.when_process_ends(7, Transaction::new())).unwrap();
+        group.call(silent, FEW.delete(600)).unwrap();
+
+        group.isolate(silent);
+        group.run(200);
+        group.call(leader, FEW.owned().set(0, 1)).unwrap();
+        if has_snapshot {
+            group.call(leader, take_snapshot()).unwrap();
+            group.run(10);
+        }
+        group.take_events(silent);
+        group.heal();
+        group.run(60);
+
+        let events = group.take_events(silent);
+        let is_snapshot = |event: &Event| matches!(event, Event::SnapshotLoaded { .. });
+        assert_eq!(events.iter().any(is_snapshot), has_snapshot);
+        let mut lost = Vec::new();
+        for event in events {
+            let Event::OwnershipLost(keys) = event else { continue };
+            lost.push(FEW.lost(&keys).or_else(|| LATER.lost(&keys)).unwrap().unwrap());
+        }
+        assert_eq!(lost, [Vec::from_iter(0..600), vec![7]]);
+    }
 }

@@ -1,11 +1,11 @@
 //! Published events: a subscriber that does not answer must not block other work.
 
-use hamok::embedding::Bootstrap;
+use hamok::embedding::{Bootstrap, Envelope};
 use hamok::events::Event;
 use hamok::results::Delivered;
 use hamok::{Emitter, Failure, Map, NodeId, NotExecuted, Ticks};
 
-use super::group::{Group, Pending, config};
+use super::group::{Group, Pending, config, ends};
 
 const NEWS: Emitter<u64> = Emitter::new("news");
 const SCORES: Map<u64, u64> = Map::new("scores");
@@ -121,13 +121,14 @@ fn events_and_other_requests_have_separate_limits() {
         let delivered = group.call(publisher, NEWS.publish("score", number));
         assert_eq!(lists(delivered), all_but(crashed, &group));
     }
-    // All three are still offered to the crashed node.
-    assert_eq!(group.call(publisher, NEWS.publish("score", 4)), Err(busy()));
-    assert_eq!(group.call(publisher, NEWS.notify("score", 4)), Err(busy()));
+    // All three are still offered to the crashed node, so it is left out.
+    let delivered = group.call(publisher, NEWS.publish("score", 4));
+    assert_eq!(lists(delivered), all_but(crashed, &group));
+    assert_eq!(group.call(publisher, NEWS.notify("score", 4)), Ok(4));
     assert_eq!(group.call(publisher, SCORES.set(1, 1)), Ok(None));
     let status = group.node(publisher).status();
     assert_eq!((status.load.offered_events, status.load.pending_events), (3, 0));
-    assert_eq!((status.counters.events_refused, status.counters.refused_busy), (2, 2));
+    assert_eq!((status.counters.events_refused, status.counters.refused_busy), (0, 0));
 
     // Without a leader, requests use up their own limit only.
     group.run(60);
@@ -137,7 +138,42 @@ fn events_and_other_requests_have_separate_limits() {
     let (received, unanswered) = lists(group.call(publisher, NEWS.publish("score", 5)));
     assert_eq!((received, unanswered.len()), (vec![publisher], 3));
     assert!(!waiting.iter().any(|pending| group.is_answered(pending)));
-    assert_eq!(group.node(publisher).status().counters.events_refused, 2);
+    assert_eq!(group.node(publisher).status().counters.events_refused, 0);
+}
+
+#[test]
+fn a_subscriber_without_room_only_refuses_its_own_events() {
+    let (mut group, publisher, slow) = subscribed(|config| config.max_pending_events = 3);
+    let leader = group.leader();
+    group.call(slow, NEWS.subscribe("for the slow one", ())).unwrap();
+    group.call(leader, NEWS.subscribe("for the leader", ())).unwrap();
+
+    group.isolate(slow);
+    for number in 1..=3 {
+        group.request(publisher, NEWS.publish("for the slow one", number));
+    }
+    let refused = group.call(publisher, NEWS.publish("for the slow one", 4));
+    assert_eq!(refused, Err(Failure::NotExecuted(NotExecuted::Busy)));
+    let delivered = group.call(publisher, NEWS.publish("for the leader", 5));
+    assert_eq!(lists(delivered), (vec![leader], vec![]));
+    assert_eq!(group.node(publisher).status().counters.events_refused, 1);
+}
+
+#[test]
+fn only_the_first_subscribe_waits_for_a_member_that_is_down() {
+    let (mut group, subscriber, down) = subscribed(|_| {});
+    group.isolate(down);
+
+    let first = group.request(subscriber, NEWS.subscribe("first", ()));
+    let later_command = group.request(subscriber, SCORES.set(1, 1));
+    group.run(5);
+    assert!(!group.is_answered(&first) && group.is_answered(&later_command));
+    group.run(10);
+    assert!(group.is_answered(&first));
+
+    let second = group.request(subscriber, NEWS.subscribe("second", ()));
+    group.run(5);
+    assert!(group.is_answered(&second));
 }
 
 #[test]
@@ -155,4 +191,57 @@ fn an_event_published_before_the_node_joins_is_sent_when_it_has_joined() {
         received.sort_unstable();
         assert_eq!(received, [7, 8], "node {id}");
     }
+}
+
+#[test]
+fn a_restart_ends_all_former_subscriptions_but_none_that_the_new_run_has_made() {
+    const OTHER: Emitter<u64> = Emitter::new("other");
+    let (mut group, publisher, restarted) = subscribed(|_| {});
+    for call in ["a", "b", "c"].map(|event| NEWS.subscribe(event, ())) {
+        group.call(restarted, call).unwrap();
+    }
+    group.call(restarted, OTHER.subscribe("a", ())).unwrap();
+
+    group.kill(restarted);
+    group.start(config(restarted, Bootstrap::Found));
+    let early = ["b", "new"].map(|event| group.request(restarted, NEWS.subscribe(event, ())));
+    group.run(40);
+    assert!(early.iter().all(|pending| group.is_answered(pending)));
+
+    let node = group.node(publisher);
+    let all = node.emitter(&NEWS).subscriptions().map(Result::unwrap);
+    let own: Vec<String> = all.filter(|it| it.1.get() == restarted).map(|it| it.0).collect();
+    assert_eq!(own, ["b", "new"]);
+    assert!(node.emitter(&OTHER).is_empty());
+}
+
+#[test]
+fn subscribe_waits_for_a_member_that_responds_and_is_behind() {
+    let (mut group, subscriber, behind) = subscribed(|config| config.max_message_bytes = 1);
+    let leader = group.leader();
+    let block_entries = move |envelope: &Envelope| {
+        (ends(envelope) != (leader, behind) || envelope.may_overtake()).then_some(0)
+    };
+    let let_one_entry_pass = |group: &mut Group| {
+        let applied = group.status(behind).applied;
+        group.set_link(|_| Some(1));
+        group.run_until(|group| group.status(behind).applied > applied);
+        group.set_link(block_entries);
+    };
+
+    group.set_link(block_entries);
+    for key in 0..200 {
+        group.call(subscriber, SCORES.set(key, 1)).unwrap();
+    }
+    let subscription =
+        group.request(subscriber, NEWS.subscribe("new", ()).with_timeout(Ticks::new(500)));
+    group.run(20);
+    let_one_entry_pass(&mut group);
+    group.run(20);
+    assert_eq!(group.node(behind).emitter(&NEWS).subscribers("new"), []);
+    assert!(!group.is_answered(&subscription));
+
+    // A member that stays behind does not delay it for ever.
+    group.run(50);
+    assert!(group.is_answered(&subscription));
 }

@@ -209,15 +209,22 @@ fn an_update_does_not_store_an_entry_that_its_own_codec_rejects() {
 }
 
 #[test]
-fn an_unchanged_value_gets_the_deadline_of_its_handle_unless_that_is_a_window() {
+fn an_unchanged_value_only_gets_a_new_deadline_if_its_handle_states_that() {
     const SEEN: Map<u8, bool> = Map::new("seen");
+    let expiring = SEEN.expires_after(Ticks::new(100));
     let keep = |value: &mut Option<bool>| Ok::<_, ()>(*value.get_or_insert(true));
     let mut cluster = Cluster::new(1).unwrap();
 
     for _ in 0..2 {
-        cluster.update(&SEEN.expires_after(Ticks::new(100)), 0, keep).unwrap().unwrap();
+        cluster.update(&expiring.clone().renews_unchanged(true), 0, keep).unwrap().unwrap();
+        cluster.update(&expiring.clone().renews_unchanged(false), 2, keep).unwrap().unwrap();
         cluster.update(&SEEN.in_window(Ticks::new(100)), 1, keep).unwrap().unwrap();
         cluster.advance(Ticks::new(60));
     }
     assert_eq!(cluster.node(1).map(&SEEN).keys().collect::<Vec<_>>(), [Ok(0)]);
+
+    for unclear in [expiring, SEEN.owned().renews_unchanged(true)] {
+        let refused = cluster.update(&unclear, 3, keep);
+        assert_eq!(refused, Err(hamok::EncodeError::UnclearRenewal.into()));
+    }
 }

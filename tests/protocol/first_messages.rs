@@ -71,7 +71,7 @@ fn notifications_arrive_in_both_directions_after_a_restart() {
         subscribe(&mut group, 2, 3);
         subscribe(&mut group, 3, 2);
         group.start(config(3, join(1)));
-        group.run_until(|group| group.status(3).ready);
+        subscribe(&mut group, 3, 2);
         notify(&mut group, 2, 2);
         notify(&mut group, 3, 3);
         group.run(20);

@@ -78,7 +78,9 @@ fn a_member_that_returns_receives_events_again() -> Result<(), Box<dyn Error>> {
     assert_eq!(delivered.received, []);
 
     cluster.restart(fourth);
-    assert_eq!(cluster.node(1).emitter(&CHAT).subscribers("message"), [fourth]);
+    cluster.advance(Ticks::new(10));
+    assert_eq!(cluster.node(1).emitter(&CHAT).subscribers("message"), [], "it has restarted");
+    cluster.call_on(fourth, CHAT.subscribe("message", ()))?;
     let delivered = cluster.call(CHAT.publish("message", "hello"))?;
     assert_eq!(delivered.received, [fourth]);
     Ok(())

@@ -9,3 +9,6 @@ s/^(const (NEW_)?UNITS: Map<u8, \w+)>/\1, hamok::codecs::Postcard>/
 
 # If it passes a function for tokens to `HamokProvider`: pass the user as `user`, in place of `key`.
 s/<HamokProvider key=/<HamokProvider user=/
+
+# If it calls `update` through `expires_after`: add `.renews_unchanged(true)` to the handle.
+s/^(const HOLDERS: .*\.expires_after\(.*\));$/\1.renews_unchanged(true);/

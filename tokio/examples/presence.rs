@@ -1,4 +1,4 @@
-//! All servers know who is online. The players of a server that dies go offline by themselves.
+//! All servers know who is online. The players of a server that dies go offline by themselves. One that was only paused restores them.
 //!
 //! The arguments are the address of this server and those of the servers that start the cluster.
 //! Each line of the standard input is the name of a player who comes online here. Start this in three
@@ -10,7 +10,8 @@
 
 use std::error::Error;
 
-use hamok_tokio::events::MapEvent;
+use hamok_tokio::events::{Event, MapEvent};
+use hamok_tokio::hamok::clients::ClientEvent;
 use hamok_tokio::{AppNode, Map, Node};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
@@ -36,10 +37,32 @@ pub(crate) async fn run(node: &AppNode, address: &str) -> Result<()> {
     println!("ready");
     tokio::spawn(report(node.clone()));
     let mut lines = BufReader::new(stdin()).lines();
-    while let Some(player) = lines.next_line().await? {
-        node.retry(ONLINE.set(player, address)).await?;
+    let mut events = node.events();
+    let mut players = Vec::new();
+    loop {
+        tokio::select! {
+            line = lines.next_line() => {
+                let Some(player) = line? else { return Ok(()) };
+                node.retry(ONLINE.set(&player, address)).await?;
+                players.push(player);
+            }
+            Some(Ok(event)) = events.next() => {
+                for player in lost_players(&event, &players)? {
+                    // `insert` leaves a player alone who has moved to another server.
+                    node.retry(ONLINE.insert(player, address)).await?;
+                }
+            }
+        }
     }
-    Ok(())
+}
+
+/// The group removes the entries of a process that is silent for too long, for example in a pause.
+fn lost_players(event: &Event, players: &[String]) -> Result<Vec<String>> {
+    if let Event::OwnershipLost(lost) = event {
+        return Ok(ONLINE.lost(lost).transpose()?.unwrap_or_default());
+    }
+    let has_lost_all = *event == Event::Client(ClientEvent::LeaseLost);
+    Ok(if has_lost_all { players.to_vec() } else { Vec::new() })
 }
 
 /// Prints who comes and goes.

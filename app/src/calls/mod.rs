@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `scheduler.rs` | decides when a call is sent, waits for its turn, is repeated, is withdrawn or times out |
 //! | `pending.rs` | one call without a result |
-//! | `waiting.rs` | the calls that wait for their turn |
+//! | `lane.rs`, `waiting.rs` | the calls that wait for their turn |
+//! | `order.rs` | the calls that wait for an earlier update |
 //! | `retry.rs` | which failures are temporary, and the pause after them; the scheduler has the exceptions |
 //! | `interruption.rs` | the events of a client that fail all waiting work: a refusal, or another user |
 //! | `state.rs` | what callers share with the scheduler |
@@ -15,7 +16,9 @@
 pub(crate) mod acquisitions;
 pub(crate) mod inbox;
 pub(crate) mod interruption;
-mod pending;
+mod lane;
+mod order;
+pub(crate) mod pending;
 pub(crate) mod pops;
 pub(crate) mod retry;
 pub(crate) mod scheduler;

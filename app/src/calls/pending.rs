@@ -36,11 +36,32 @@ pub(super) struct Pending {
     pub(super) may_have_run: bool,
     /// Identifies it among the [acquisitions](crate::calls::acquisitions).
     pub(super) acquisition: Option<u64>,
+    /// Whether it is a command of the application that has a place in the [order](super::order).
+    pub(super) is_ordered_command: bool,
+    pub(super) held: Option<Box<Held>>,
+}
+
+/// Why a call waits for [earlier ones](super::order).
+pub(super) struct Held {
+    pub(super) lane: usize,
+    pub(super) obstacles: Vec<Box<dyn Obstacle>>,
+    /// The number of the last update before it.
+    pub(super) updates_before: u64,
+}
+
+/// Some updates of one key, for which a call waits.
+pub(crate) trait Obstacle: Send + Sync {
+    fn has_ended(&self) -> bool;
 }
 
 pub(super) const GROUP_LANE: usize = 0;
+pub(super) const EVENT_LANE: usize = 2;
 /// For the pops that begin during a shutdown. It admits none.
 pub(super) const HELD_LANE: usize = 4;
+/// For the commands that wait for an update, and for all calls behind them. It admits none.
+pub(super) const BEHIND_COMMANDS: usize = 6;
+/// For the reads that only wait for updates. It admits none.
+pub(super) const BEHIND_UPDATES: usize = 7;
 /// What a waiting call counts besides its keys and values.
 const CALL_BYTES: u64 = 128;
 const MAX_DOUBLINGS: u32 = 8;
@@ -53,6 +74,11 @@ impl Pending {
     /// Returns whether the call need not be sent.
     pub(super) fn is_unwanted(&self) -> bool {
         self.caller.is_canceled() || self.is_withdrawn()
+    }
+
+    /// Returns whether no update holds it up.
+    pub(super) fn is_free(&self) -> bool {
+        self.held.as_ref().is_none_or(|held| held.obstacles.iter().all(|it| it.has_ended()))
     }
 
     pub(super) fn waiting_bytes(&self) -> u64 {
@@ -78,12 +104,15 @@ impl Pending {
     }
 
     pub(super) fn lane(&self) -> usize {
+        if let Some(held) = &self.held {
+            return held.lane;
+        }
         match self.demand.waits_for {
             _ if self.demand.pops && self.permit.is_none() => HELD_LANE,
             _ if self.is_repeated_read => 5,
             Some(WaitsFor::Group) => GROUP_LANE,
             Some(WaitsFor::ExternalStore) => 1,
-            Some(WaitsFor::Subscribers) => 2,
+            Some(WaitsFor::Subscribers) => EVENT_LANE,
             None => 3,
         }
     }

@@ -12,17 +12,17 @@ use hamok::{Failure, NotExecuted, Ticks, Unknown};
 
 use super::inbox::{Origin, Submitted};
 use super::interruption::Interruption;
-use super::pending::{GROUP_LANE, HELD_LANE, Pending};
+use super::lane::Lane;
+use super::pending::{EVENT_LANE, GROUP_LANE, HELD_LANE, Pending};
 use super::retry::{Persistence, delay, is_temporary};
-use super::waiting::Waiting;
 use crate::shared::Shared;
 
 pub(crate) struct Calls {
-    shared: Arc<Shared>,
-    now: Duration,
+    pub(super) shared: Arc<Shared>,
+    pub(super) now: Duration,
     /// A copy of that of the process, which saves a lock for each call.
     pub(crate) is_client: bool,
-    lanes: [Lane; 6],
+    pub(super) lanes: [Lane; 8],
     /// The requests for the next step of the node.
     pub(crate) outgoing: Vec<(RequestId, Request)>,
     sent: RecentMap<RequestId, Pending>,
@@ -39,48 +39,14 @@ pub(crate) struct Calls {
     last_pop: Option<Duration>,
 }
 
-/// The calls that wait for the same party. If it does not respond, the other lanes continue.
-#[derive(Default)]
-struct Lane {
-    waiting: Waiting,
-    /// The number and the size of the calls whose turn it is.
-    calls: u64,
-    bytes: u64,
-    max_calls: u64,
-    max_bytes: u64,
-    /// When a call last succeeded.
-    progress: Duration,
-}
-
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-
-impl Lane {
-    /// Returns the first call if the node has room for it.
-    fn admit(&mut self) -> Option<Pending> {
-        let bytes = self.bytes + self.waiting.iter().next()?.demand.bytes;
-        if self.calls >= self.max_calls || self.calls > 0 && bytes > self.max_bytes {
-            return None;
-        }
-        (self.calls, self.bytes) = (self.calls + 1, bytes);
-        self.waiting.pop()
-    }
-}
 
 impl Calls {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
-        let config = &shared.settings.config;
-        let requests = (config.max_pending_requests, config.max_pending_bytes);
-        let events = (config.max_pending_events, config.max_pending_event_bytes);
-        let repeated_reads = (requests.0.div_ceil(2), requests.1.div_ceil(2));
-        let limits = [requests, requests, events, (u64::MAX, u64::MAX), (0, 0), repeated_reads];
         Self {
             now: Duration::ZERO,
             is_client: false,
-            lanes: limits.map(|(max_calls, max_bytes)| Lane {
-                max_calls,
-                max_bytes,
-                ..Lane::default()
-            }),
+            lanes: Lane::all(&shared.settings.config),
             outgoing: Vec::new(),
             sent: RecentMap::new(),
             paused: SortedMap::new(),
@@ -97,7 +63,10 @@ impl Calls {
     pub(crate) fn advance(&mut self, now: Duration, new: impl Iterator<Item = Submitted>) {
         self.now = now;
         self.resume_pops();
-        new.for_each(|call| self.add(call));
+        let mut new = new.peekable();
+        let may_hold =
+            new.peek().is_some() && (self.holds_commands() || self.shared.updates.has_lines());
+        new.for_each(|call| self.add(call, may_hold));
         while let Some((_, pending)) = self.paused.pop_first_if(|(end, _)| *end <= now) {
             if pending.caller.is_canceled() {
                 self.finish(pending, Err(Failure::Unknown(Unknown::TimedOut)));
@@ -114,14 +83,34 @@ impl Calls {
             self.withdraw();
         }
         let must_check = self.next_check.take_if(|at| *at <= now).is_some();
-        if must_check && self.is_connected_client() {
-            // The group answers its pings, so the earlier calls only wait for a slow link or for their rate.
-            self.lanes[GROUP_LANE].progress = now;
+        if must_check {
+            self.check_timeouts();
         }
+        self.release(must_check);
+        self.send_admitted();
+
+        #[cfg(debug_assertions)]
+        self.assert_sums();
+    }
+
+    fn check_timeouts(&mut self) {
+        if self.is_connected_client() {
+            // The group answers its pings, so the earlier calls only wait for a slow link or for their rate.
+            self.lanes[GROUP_LANE].progress = self.now;
+        }
+        self.excuse_held_calls();
         for lane in 0..self.lanes.len() {
-            if must_check {
-                self.end_late(lane);
-            }
+            self.end_late(lane);
+        }
+    }
+
+    fn send_admitted(&mut self) {
+        let now = self.now;
+        if !self.is_client {
+            self.lanes[EVENT_LANE].open_for_events(&self.shared.settings.config);
+        }
+
+        for lane in 0..self.lanes.len() {
             while let Some(mut pending) = self.lanes[lane].admit() {
                 // The search for dropped calls may not have reached it.
                 if now >= pending.since + CHECK_INTERVAL && pending.is_unwanted() {
@@ -138,8 +127,9 @@ impl Calls {
             }
         }
 
-        #[cfg(debug_assertions)]
-        self.assert_sums();
+        if !self.is_client && !self.lanes[EVENT_LANE].waiting.is_empty() {
+            self.shared.wake_backend();
+        }
     }
 
     /// Checks that each counter equals the sum of what it counts.
@@ -173,14 +163,16 @@ impl Calls {
             .min()
     }
 
-    fn add(&mut self, Submitted { request, demand, origin, persistence, caller }: Submitted) {
-        let Origin { permit, is_result, withdrawal } = origin;
+    fn add(&mut self, call: Submitted, may_hold: bool) {
+        let (is_ordered, is_ordered_command) = (call.is_ordered(), call.barrier().is_some());
+        let Submitted { request, demand, origin, persistence, caller, updates_before } = call;
+        let Origin { permit, is_result, withdrawal, .. } = origin;
         if permit.is_some() {
             self.last_pop = Some(self.now);
         }
 
         let timeout = demand.timeout.filter(|_| persistence == Persistence::Once);
-        let pending = Pending {
+        let mut pending = Pending {
             demand,
             deadline: timeout.map(|it| self.now.saturating_add(self.shared.settings.duration(it))),
             permit,
@@ -196,8 +188,14 @@ impl Calls {
             is_repeated_read: false,
             may_have_run: false,
             acquisition: None,
+            is_ordered_command,
+            held: None,
         };
-        let Lane { waiting, max_bytes, bytes, .. } = &mut self.lanes[pending.lane()];
+        if may_hold && is_ordered && pending.lane() != HELD_LANE {
+            pending.held = self.hold(&pending, updates_before);
+        }
+
+        let Lane { waiting, max_bytes, bytes, .. } = &self.lanes[pending.lane()];
         let is_urgent = is_result || pending.persistence == Persistence::Always;
         // Those for which the node has room do not wait.
         let limit =
@@ -205,7 +203,14 @@ impl Calls {
         if !is_urgent && waiting.bytes > 0 && waiting.bytes + pending.waiting_bytes() > limit {
             return drop(pending.caller.send(Err(Failure::NotExecuted(NotExecuted::Busy))));
         }
-        waiting.push(pending);
+        self.enqueue(pending);
+    }
+
+    pub(super) fn enqueue(&mut self, pending: Pending) {
+        if pending.is_ordered_command && pending.held.is_none() {
+            self.shared.updates.count_command();
+        }
+        self.lanes[pending.lane()].waiting.push(pending);
     }
 
     /// Lets the read of a remote map wait for another turn. Its key may fail for good, so such reads have their own lane.
@@ -259,7 +264,10 @@ impl Calls {
     fn send(&mut self, mut pending: Pending) {
         let is_command = pending.demand.is_command;
         let request = if is_command { pending.request.take() } else { pending.request.clone() };
-        let request = request.expect("a command is not repeated");
+        let mut request = request.expect("a command is not repeated");
+        if self.waits_in_node(&pending) {
+            request = request.with_waiting_events(self.shared.settings.waiting_bytes);
+        }
         let id = self.request(match self.time_left(&pending) {
             Some(left) if self.keeps_default_timeout(&pending, left) => request.while_busy(),
             Some(left) => request.with_timeout(left).while_busy(),
@@ -276,12 +284,17 @@ impl Calls {
         self.sent.insert(id, pending);
     }
 
-    /// Returns whether a request gets no timeout. A client extends only the default one during a slow transfer.
+    /// Returns whether a call is an event, for which [the node](Lane::open_for_events) has the queue.
+    fn waits_in_node(&self, pending: &Pending) -> bool {
+        !self.is_client && pending.lane() == EVENT_LANE
+    }
+
+    /// Returns whether a request gets no timeout. Only the default one is extended: by a client during a slow transfer, and by a
+    /// member for an event.
     fn keeps_default_timeout(&self, pending: &Pending, left: Ticks) -> bool {
         let has_waited = left < self.shared.settings.config.request_timeout;
-        self.is_client
-            && pending.demand.timeout.is_none()
-            && (!has_waited || self.is_connected_client())
+        let is_extended = self.is_client && (!has_waited || self.is_connected_client());
+        pending.demand.timeout.is_none() && (is_extended || self.waits_in_node(pending))
     }
 
     fn is_connected_client(&self) -> bool {
@@ -404,6 +417,7 @@ impl Calls {
         let is_removed = is_temporary && reason != NotExecuted::Busy && self.shared.is_removed();
         let pause = self.shared.settings.ticks(delay(pending.pauses));
         let repeats = match pending.persistence {
+            _ if reason == NotExecuted::Busy && self.waits_in_node(&pending) => false,
             Persistence::Once => {
                 reason == NotExecuted::Busy && self.time_left(&pending) > Some(pause)
             }

@@ -28,8 +28,13 @@ impl Waiting {
         self.calls.is_empty()
     }
 
+    #[cfg(debug_assertions)]
     pub(super) fn iter(&self) -> impl Iterator<Item = &Pending> {
         self.calls.values()
+    }
+
+    pub(super) fn first(&self) -> Option<&Pending> {
+        self.calls.values().next()
     }
 
     pub(super) fn push(&mut self, call: Pending) {
@@ -90,6 +95,13 @@ impl Waiting {
         for place in dropped {
             self.remove(place);
         }
+    }
+
+    /// Removes the calls that match, in their order.
+    pub(super) fn remove_if(&mut self, matches: impl Fn(&Pending) -> bool) -> Vec<Pending> {
+        let found = self.calls.iter().filter(|(_, call)| matches(call));
+        let places: Vec<u64> = found.map(|(place, _)| *place).collect();
+        places.into_iter().map(|place| self.remove(place)).collect()
     }
 
     fn remove(&mut self, place: u64) -> Pending {

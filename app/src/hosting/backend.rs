@@ -129,7 +129,20 @@ impl Backend {
             locked(&self.shared.streams).first_events = None;
         }
         self.calls.advance(now, self.arrived.drain(..));
+        if self.shared.updates.has_barrier() {
+            self.move_barrier();
+        }
         self.calls.outgoing.drain(..)
+    }
+
+    /// Lets the updates begin that no held or new command precedes.
+    fn move_barrier(&self) {
+        // The inbox stays locked, so no command lowers the barrier in between.
+        let inbox = locked(&self.shared.calls.inbox);
+        let first_new = || inbox.calls.iter().find_map(Submitted::barrier);
+        self.shared.updates.set_barrier(self.calls.barrier().or_else(first_new));
+        drop(inbox);
+        self.shared.updates.wake_lines_before_barrier();
     }
 
     /// Whether a task has been woken since the last [`advance`](Backend::advance). It may pass a reply on to its caller.
@@ -163,6 +176,14 @@ impl Backend {
         // This comes first, since the calls with which the application reacts to the event must not fail.
         if let Event::Client(event) = event {
             self.on_client_event(event);
+        }
+
+        if let Event::OwnershipLost(lost) = event {
+            // A process that shuts down has given them up on purpose.
+            if !self.shared.holdings.process.get().is_open() {
+                return;
+            }
+            contain(|| tracing::warn!("{lost}"));
         }
 
         locked(&self.shared.streams).publish(event);

@@ -2,15 +2,15 @@
 //!
 //! The order is always the same. First, guards and fences become invalid. Then each request is removed
 //! once the application no longer uses it. Last, the group removes the rest of what the process owns,
-//! and the session of a client.
+//! its subscriptions, and the session of a client.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join3;
-use hamok::Failure;
+use futures_util::future::{join, join_all, join3};
 use hamok::embedding::{end_process, remove_owned_entries};
 use hamok::operating::CollectionKind;
+use hamok::{Emitter, Failure};
 
 use crate::calls::retry::Persistence::{Always, Retry};
 use crate::holdings::holding::{End, Holding};
@@ -62,7 +62,7 @@ pub(crate) async fn wind_down(shared: &Arc<Shared>, patience: Duration) -> Wound
         let name = holding.subject.name();
         tracing::warn!(target: LOG_TARGET, "{name:?} is still in use after {patience:?}, and is left to its timeout");
     }
-    shared.timeout(RELEASE_TIME, release(shared)).await;
+    shared.timeout(RELEASE_TIME, join(end_subscriptions(shared), release(shared))).await;
     wound_down
 }
 
@@ -97,6 +97,18 @@ async fn unused(holdings: &[Arc<Holding>]) {
     for holding in holdings {
         holding.state.wait_for(|state| state.end.is_some()).await;
     }
+}
+
+/// If this fails, the node ends them after its next start. Those of a client end with its connection.
+async fn end_subscriptions(shared: &Shared) {
+    if shared.holdings.process.get().is_client {
+        return;
+    }
+
+    let names: Vec<String> =
+        shared.inspect(|node| node.subscribed_emitters().map(str::to_owned).collect());
+    let emitters = names.into_iter().filter_map(|name| Emitter::<()>::named(name).ok());
+    join_all(emitters.map(|emitter| shared.call(emitter.clear(), Always))).await;
 }
 
 async fn release(shared: &Arc<Shared>) {

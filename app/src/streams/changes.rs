@@ -92,8 +92,8 @@ pub enum Missed {
         /// The number of items.
         items: u64,
     },
-    /// The collection was replaced by its state in a snapshot, because this node was too far behind
-    /// or has restarted. Or a client has received its contents, or the collection was reopened, or it has changed
+    /// The collection was replaced by its state in a snapshot, because this node was too far behind.
+    /// Or the stream has skipped the replay after a start. Or a client has received its contents, or the collection was reopened, or it has changed
     /// [without events](Event::Unreported). The individual changes are not known.
     Restored,
     /// One item could not be decoded: it was encoded by another codec or from another type.
@@ -157,6 +157,7 @@ impl<C> Changes<C> {
     where
         C: Observe,
     {
+        self.feed.include_replay();
         let name = self.collection.name();
         let (earlier, applied) =
             self.shared.inspect(|node| (node.changes_after(name, index), node.status().applied));

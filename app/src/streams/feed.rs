@@ -57,6 +57,8 @@ struct Queue<T> {
     /// The gaps that discard nothing. No two are equal.
     notices: VecDeque<Notice>,
     wants_reconnects: bool,
+    wants_replay: bool,
+    has_skipped: bool,
     is_read: bool,
     is_closed: bool,
     reader: Option<Contained<Waker>>,
@@ -95,6 +97,8 @@ impl<T> Feed<T> {
             gap: None,
             notices: VecDeque::new(),
             wants_reconnects: false,
+            wants_replay: false,
+            has_skipped: false,
             is_read: false,
             is_closed: false,
             reader: None,
@@ -123,6 +127,26 @@ impl<T> Feed<T> {
 
     pub(crate) fn report_reconnects(&self) {
         self.lock().wants_reconnects = true;
+    }
+
+    /// Lets the subscriber also get what a node applies in its replay.
+    pub(crate) fn include_replay(&self) {
+        self.lock().wants_replay = true;
+    }
+
+    /// Returns whether the subscriber skips an item of the replay, and records that.
+    pub(crate) fn skips_replayed(&self) -> bool {
+        let mut queue = self.lock();
+        queue.has_skipped = !queue.wants_replay;
+        queue.has_skipped
+    }
+
+    /// Adds one gap for all that was skipped. A reader that caught up after an earlier gap would miss the rest of the replay.
+    pub(crate) fn finish_replay(&self) {
+        let has_skipped = std::mem::take(&mut self.lock().has_skipped);
+        if has_skipped {
+            self.push_gap(Gap::Restored);
+        }
     }
 
     /// Adds a gap after the waiting items. It replaces an equal one that still waits.

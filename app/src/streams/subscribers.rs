@@ -25,6 +25,8 @@ pub(crate) struct Subscribers {
     refusal: Option<Goodbye>,
     /// The collections that are closed on this member.
     closed: SortedSet<String>,
+    /// Whether the node applies [the past](Event::ReplayStarted), which an earlier process may have handled.
+    is_replaying: bool,
 }
 
 impl Subscribers {
@@ -70,7 +72,13 @@ impl Subscribers {
         }
 
         self.report_gaps(event);
-        self.events.for_each_of("", |feed| feed.push(event.clone(), None));
+        let is_replayed =
+            self.is_replaying && matches!(event, Event::Message { .. } | Event::Difference(_));
+        self.events.for_each_of("", |feed| {
+            if !(is_replayed && feed.skips_replayed()) {
+                feed.push(event.clone(), None);
+            }
+        });
     }
 
     pub(crate) fn on_coverage(&mut self, coverage: &Coverage) {
@@ -100,9 +108,12 @@ impl Subscribers {
     }
 
     fn on_change(&mut self, change: &Change) {
+        let gets_it = self.audience();
         if let Some(subscribers) = self.changes.get(change.collection()) {
             subscribers.for_each_affected(change, &mut |_, subscriber| {
-                subscriber.feed.push(change.clone(), Some(change.index()));
+                if gets_it(&subscriber.feed) {
+                    subscriber.feed.push(change.clone(), Some(change.index()));
+                }
             });
         }
 
@@ -116,15 +127,30 @@ impl Subscribers {
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "most events concern no collection")]
     fn report_gaps(&mut self, event: &Event) {
+        let gets_it = self.audience();
         match event {
+            Event::ReplayStarted => self.is_replaying = true,
+            Event::ReplayFinished => {
+                self.is_replaying = false;
+                self.changes.for_each(Feed::finish_replay);
+                self.events.for_each(Feed::finish_replay);
+            }
             // `Event::Restored` lacks the collections that were created and dropped meanwhile. A client reports
             // which keys are restored; see `on_coverage`.
             Event::SnapshotLoaded { .. } => {
-                self.changes.for_each(Feed::restore);
+                self.changes.for_each(|feed| {
+                    if gets_it(feed) {
+                        feed.restore();
+                    }
+                });
                 self.job_ends.for_each(Feed::restore);
             }
             Event::Unreported { collection, .. } => {
-                self.changes.for_each_of(collection, |feed| feed.push_gap(Gap::Restored));
+                self.changes.for_each_of(collection, |feed| {
+                    if gets_it(feed) {
+                        feed.push_gap(Gap::Restored);
+                    }
+                });
             }
             Event::Closed { collection } => {
                 self.closed.insert(collection.clone());
@@ -148,6 +174,12 @@ impl Subscribers {
             Event::Client(event) => self.on_client_event(event),
             _ => {}
         }
+    }
+
+    /// Returns a function that decides whether a feed gets what the node applies now.
+    fn audience(&self) -> impl Fn(&Feed<Change>) -> bool + use<> {
+        let is_replaying = self.is_replaying;
+        move |feed| !(is_replaying && feed.skips_replayed())
     }
 
     fn on_client_event(&mut self, event: &ClientEvent) {

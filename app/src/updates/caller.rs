@@ -62,14 +62,13 @@ impl AppNode {
     ///
     /// # Results
     /// - Each result is linearizable, also an error of the function. After an error, nothing is stored, emitted or renewed.
-    /// - A change takes effect at most once. Like [`retry`](AppNode::retry), the call has no limit of time.
-    /// - A value that the function leaves unchanged keeps its stored bytes. A changed one loses the fields that its type lacks.
-    /// - **On a map, `Ok` writes, as [`set`](hamok::Map::set) does, also if the value is unchanged.** The entry then gets the deadline
-    ///   and the owner of the handle, as with [`expires_after`](hamok::Map::expires_after). To leave it alone, return an error, as
-    ///   [a claim](hamok::manual::rules#claims-and-rate-limits) does. A plain handle changes neither deadline nor owner, and
-    ///   [`in_window`](hamok::Map::in_window) only gives a deadline to a new entry.
-    /// - The updates of one key in one process take effect in the order in which their futures are first polled. Until an update
-    ///   returns, it has no order with other calls.
+    /// - A change takes effect at most once. Like [`retry`](AppNode::retry), the call waits for the group without a limit of time,
+    ///   unless it [stalls](#stalls).
+    /// - An entry that the function changes gets the deadline or the owner of the handle, as with [`set`](hamok::Map::set). A plain handle
+    ///   changes neither, and [`in_window`](hamok::Map::in_window) only gives a deadline to a new entry.
+    /// - An entry that it leaves unchanged is not written, emits no event, and keeps its owner. A handle with a deadline must state whether it
+    ///   [renews](hamok::Map::renews_unchanged) such an entry.
+    /// - An update has its place in the [order of calls](hamok::manual::guarantees#order-of-calls) from its first poll on.
     /// - If the future is dropped before its change is sent, the update has no effect. Later it may still take effect. A commit that
     ///   waits for a connection is only withdrawn once all futures of its batch are dropped.
     ///
@@ -94,9 +93,14 @@ impl AppNode {
     ///
     /// Turns do not help against plain writes, against the updates of limited clients, or if the function takes longer than a turn.
     /// A limited client gets no turn. An update that keeps losing for one of these reasons pauses for up to 3.2 s between its
-    /// attempts, and **may never end**. After a few seconds, the process logs a warning, and its [status](AppNode::status) has the
-    /// problem [`UpdateConflicts`](hamok::operating::ProblemKind::UpdateConflicts). Use [`timeout`](AppNode::timeout) to give up.
+    /// attempts. After two seconds, the process logs a warning, and its [status](AppNode::status) has the
+    /// problem [`UpdateConflicts`](hamok::operating::ProblemKind::UpdateConflicts).
     /// [`Counters::update_conflicts`](hamok::operating::Counters::update_conflicts) counts all conflicts.
+    ///
+    /// # Stalls
+    /// An update fails with [`UpdateStalled`](NotExecuted::UpdateStalled) once it has kept losing for a request timeout. So does one that has
+    /// held up other calls for that long, for example because its future is not polled. The [handle](hamok::Map::with_timeout) can set another
+    /// timeout. Neither the wait for a turn nor that for a commit counts, and the time begins again when an earlier update of the key ends.
     ///
     /// # Errors
     /// Like [`retry`](AppNode::retry). [`Failure::Unknown`] ends the whole batch. These failures have no effect:
@@ -105,6 +109,7 @@ impl AppNode {
     /// |---|---|
     /// | [`Failure::View`] | The stored value cannot be decoded. |
     /// | [`Failure::Encode`] | The new value cannot be encoded, or its type could not read it. |
+    /// | [`UnclearRenewal`](hamok::EncodeError::UnclearRenewal) | The handle sets a deadline, and lacks `renews_unchanged`. |
     /// | [`TooLarge`](NotExecuted::TooLarge) | The new value takes more than about half of a command, so it could not be updated again. |
     /// | [`Busy`](NotExecuted::Busy) | 16,384 updates wait for this key, or 65,536 in the process. |
     ///
@@ -127,7 +132,8 @@ impl AppNode {
     /// Like [`update`](AppNode::update), but the function can add calls and conditions, which are committed with its change.
     ///
     /// Each run of the function gets an empty [`Transaction`]. Only add to it, since the update commits it. If the function
-    /// returns an error, none of its calls is made. Their results are not available, so they cannot include a `pop`.
+    /// returns an error, none of its calls is made. Their results are not available, so they cannot include a `pop`. Later calls only wait for the
+    /// updated key, and not for the keys of these calls.
     ///
     /// ```
     /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
@@ -259,7 +265,9 @@ async fn refused(reason: NotExecuted) -> Ending {
 
 fn run_functions(shared: &Shared, line: &Line, Run { batch, most_updates, done }: Run) {
     let mut functions = Vec::new();
-    for (number, update) in line.queue.get().first_with(batch.subject()).take(most_updates) {
+    for (number, update) in
+        line.queue.get().first_with(batch.subject(), &shared.updates.order).take(most_updates)
+    {
         functions.extend(update.function.upgrade().map(|function| (*number, function)));
     }
 

@@ -3,6 +3,7 @@
 use std::future::{pending, poll_fn};
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -34,6 +35,8 @@ pub(super) struct Committer {
     subject: Arc<Subject>,
     machine: line::Line,
     turns: Turns,
+    /// The commands of the application that have preceded its last request for a turn.
+    commands_before_place: u64,
     /// The read, the run or the commit that is under way.
     work: Option<BoxFuture<'static, Work>>,
     /// The result of the last read.
@@ -71,6 +74,7 @@ impl Committer {
             line,
             subject,
             machine: line::Line::new(settings),
+            commands_before_place: 0,
             work: None,
             reading: None,
             base: State::default(),
@@ -96,19 +100,36 @@ impl Committer {
             if has_ended_updates {
                 input = Input::Look;
             } else if facts.first.is_some() {
-                input = self.next_input(changed).await;
+                input = self.next_input(self.machine.timer(&facts), changed).await;
             } else if self.shared.updates.remove_if_empty(&self.line, self.turns.queue.name()) {
                 return;
             } else {
+                if self.shared.updates.awaits_barrier(&self.line) {
+                    changed.await;
+                }
                 input = Input::Look;
             }
         }
     }
 
     fn facts(&mut self) -> Facts {
+        let queue = self.line.queue.get();
+        let mut begun = queue.begun(&self.shared.updates.order);
+        let first = begun.next().map(|(number, update)| (*number, update.subject.timeout()));
+        let last = begun.next_back().map(|(number, _)| *number).or(first.map(|(number, _)| number));
+        let last_awaited = queue.awaited.keys().next_back().copied();
+        drop(begun);
+        drop(queue);
+
+        let settings = &self.shared.settings;
+        let timeout = first.and_then(|(_, timeout)| timeout);
+        let first = first.map(|(number, _)| number);
         let mut facts = Facts {
             now: millis(self.shared.host.now()),
-            first: self.line.queue.get().updates.keys().next().copied(),
+            first,
+            last,
+            last_awaited: last_awaited.min(last).filter(|awaited| first <= Some(*awaited)),
+            timeout: millis(settings.duration(timeout.unwrap_or(settings.config.request_timeout))),
             is_limited: self.shared.host.may_be_limited(),
             ..Facts::default()
         };
@@ -116,9 +137,8 @@ impl Committer {
         facts
     }
 
-    async fn next_input(&mut self, changed: impl Future) -> Input {
+    async fn next_input(&mut self, timer: Option<u64>, changed: impl Future) -> Input {
         let shared = Arc::clone(&self.shared);
-        let timer = self.machine.timer();
         let mut changed = pin!(changed);
         let mut is_due = pin!(async move {
             let Some(timer) = timer else { return pending().await };
@@ -157,6 +177,7 @@ impl Committer {
             Output::End { through, ending } => self.end(through, ending),
             Output::Join { place, lifetime } => {
                 self.shared.updates.watch(self.turns.queue.name(), &self.line);
+                self.commands_before_place = self.commands();
                 self.turns.join(place, lifetime);
             }
             Output::Renew { place, lifetime } => self.turns.renew(place, lifetime),
@@ -175,12 +196,21 @@ impl Committer {
 
     fn read(&mut self, is_in_turn: bool) {
         let subject = self.first_subject();
-        let last = self.line.queue.get().first_with(&subject).last().map(|(number, _)| *number);
+        let order = &self.shared.updates.order;
+        let last =
+            self.line.queue.get().first_with(&subject, order).last().map(|(number, _)| *number);
         let through = last.unwrap_or(0);
 
-        let read = if is_in_turn { subject.read_in_turn() } else { subject.read() };
+        // A command that the application has made since the request for the turn may still be on its way, and an update that
+        // has begun after it must see it.
+        let overtakes = is_in_turn && self.commands() == self.commands_before_place;
+        let read = if overtakes { subject.read_in_turn() } else { subject.read() };
         let read = send(Arc::clone(&self.shared), read, false);
         self.work = Some(read.map(move |result| Work::Read(through, result)).boxed());
+    }
+
+    fn commands(&self) -> u64 {
+        self.shared.updates.order.commands.load(Relaxed)
     }
 
     /// Lets a caller run the functions.
@@ -291,13 +321,20 @@ impl Committer {
         input
     }
 
-    fn end(&mut self, through: u64, ending: line::Ending) {
+    fn end(&mut self, mut through: u64, ending: line::Ending) {
         let ending = match ending {
             line::Ending::Read => {
                 self.reading.as_ref().map(|(_, outcome)| Ending::Confirmed(outcome.clone()))
             }
             line::Ending::Committed | line::Ending::Failed => self.ending.take(),
+            line::Ending::Stalled(cause) => {
+                through = self.line.queue.get().last_with_first_timeout(through);
+                Some(Ending::Failed(Failure::NotExecuted(NotExecuted::UpdateStalled(cause))))
+            }
         };
+        if !self.line.queue.get().awaited.is_empty() {
+            self.shared.updates.order.has_progress.store(true, Relaxed);
+        }
         self.line.end(through, &ending.expect("the call has ended"));
     }
 
@@ -336,7 +373,7 @@ async fn send_once<R>(
     is_result: bool,
 ) -> Result<(R, Outcome), Failure> {
     let (request, ticket) = call.into_parts()?;
-    let origin = Origin { is_result, ..Origin::default() };
+    let origin = Origin { is_result, is_of_update: true, ..Origin::default() };
     let reply = shared.request_with(request, Retry, origin).await?;
 
     let outcome = reply.outcome().clone();

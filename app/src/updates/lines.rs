@@ -1,12 +1,14 @@
 //! The updates that wait for each key.
 
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 use event_listener::Event;
 use futures_channel::oneshot;
+use hamok::codecs::Bytes;
 use hamok::embedding::Outcome;
 use hamok::internal::update_parts::{Batch, LineId, Queue as Turns, Subject};
-use hamok::internal::{SentResult, SortedMap};
+use hamok::internal::{SentResult, SortedMap, SortedSet};
 use hamok::{Failure, NotExecuted, Unknown};
 
 use super::warnings::{Key, Warnings};
@@ -17,13 +19,28 @@ use crate::support::watch::{Watch, locked};
 /// The lines of a process. A line is listed for as long as its committer runs.
 #[derive(Default)]
 pub(crate) struct Updates {
-    listed: Mutex<Listed>,
+    pub(super) listed: Mutex<Listed>,
     pub(crate) warnings: Mutex<Warnings>,
+    pub(super) order: Order,
+}
+
+/// What the lines share with the [scheduler](crate::calls).
+pub(super) struct Order {
+    /// That of the last update in any line.
+    pub(super) last_number: AtomicU64,
+    /// The updates after this number wait for an earlier command. It never falls below a number that it has admitted.
+    pub(super) barrier: AtomicU64,
+    /// Counts the commands of the application that are on their way to the node.
+    pub(super) commands: AtomicU64,
+    /// Whether an update has ended for which a call waits.
+    pub(super) has_progress: AtomicBool,
 }
 
 #[derive(Default)]
-struct Listed {
-    lines: SortedMap<Key, Arc<Line>>,
+pub(super) struct Listed {
+    pub(super) lines: SortedMap<Key, Arc<Line>>,
+    /// The lines whose first update waits for the barrier, by its number.
+    pub(super) behind_barrier: SortedMap<u64, Arc<Line>>,
     /// The lines that have asked for a turn, by the name of their queue.
     watching: SortedMap<String, SortedMap<Key, Arc<Line>>>,
     last_id: Option<LineId>,
@@ -44,7 +61,10 @@ pub(super) struct Line {
 pub(super) struct Queue {
     /// The updates without an ending, by their numbers.
     pub(super) updates: SortedMap<u64, Waiting>,
-    pub(super) last_number: u64,
+    /// The fields that its updates have used, if it is the line of a record.
+    pub(super) fields: SortedSet<Bytes>,
+    /// How many calls wait for the updates up to each of these numbers.
+    pub(super) awaited: SortedMap<u64, usize>,
     /// The updates up to this number may have an effect.
     pub(super) sent_through: u64,
     pub(super) run: Option<Run>,
@@ -95,6 +115,23 @@ pub(super) struct Place<'a> {
     pub(super) is_first: bool,
 }
 
+impl Default for Order {
+    fn default() -> Self {
+        Self {
+            last_number: AtomicU64::new(0),
+            barrier: AtomicU64::new(u64::MAX),
+            commands: AtomicU64::new(0),
+            has_progress: AtomicBool::new(false),
+        }
+    }
+}
+
+impl Order {
+    pub(super) fn barrier(&self) -> u64 {
+        self.barrier.load(Ordering::SeqCst)
+    }
+}
+
 impl Updates {
     pub(super) fn join(
         &self,
@@ -118,8 +155,12 @@ impl Updates {
         if queue.updates.len() >= MAX_WAITING_FOR_KEY {
             return Err(NotExecuted::Busy);
         }
-        queue.last_number += 1;
-        let number = queue.last_number;
+        let previous = queue.updates.values().next_back();
+        if key.1.is_empty() && previous.is_none_or(|it| !it.subject.has_equal_handle(subject)) {
+            queue.fields.extend(subject.keys().cloned());
+        }
+
+        let number = self.order.last_number.fetch_add(1, Ordering::SeqCst) + 1;
         let (sender, ending) = oneshot::channel();
         let waiting = Waiting { subject: Arc::clone(subject), function, ending: contained(sender) };
         queue.updates.insert(number, waiting);
@@ -202,6 +243,7 @@ impl Updates {
         self.end_all(&not_executed, &Failure::Unknown(Unknown::Stopped));
         locked(&self.listed).lines.clear();
         locked(&self.listed).watching.clear();
+        locked(&self.listed).behind_barrier.clear();
     }
 }
 
@@ -227,12 +269,29 @@ impl Queue {
         first.is_none_or(|first| (1..*first).contains(&self.sent_through))
     }
 
-    /// Returns the first updates, for as long as they have this handle.
+    /// Returns the last update up to a number that shares the timeout of the first one, as do all between them.
+    pub(super) fn last_with_first_timeout(&self, through: u64) -> u64 {
+        let timeout = self.updates.values().next().map(|first| first.subject.timeout());
+        let updates = self.updates.range(..=through);
+        let same = updates.take_while(|(_, update)| Some(update.subject.timeout()) == timeout);
+        same.last().map_or(0, |(number, _)| *number)
+    }
+
+    /// Returns the updates that no held command precedes.
+    pub(super) fn begun(
+        &self,
+        order: &Order,
+    ) -> impl DoubleEndedIterator<Item = (&u64, &Waiting)> + use<'_> {
+        self.updates.range(..=order.barrier())
+    }
+
+    /// Returns the first of those, for as long as they have this handle.
     pub(super) fn first_with<'a>(
         &'a self,
         subject: &'a Subject,
-    ) -> impl Iterator<Item = (&'a u64, &'a Waiting)> {
-        self.updates.iter().take_while(|(_, update)| update.subject.has_equal_handle(subject))
+        order: &Order,
+    ) -> impl Iterator<Item = (&'a u64, &'a Waiting)> + use<'a> {
+        self.begun(order).take_while(|(_, update)| update.subject.has_equal_handle(subject))
     }
 }
 
@@ -242,7 +301,9 @@ impl Drop for Place<'_> {
 
         let mut queue = self.line.queue.get();
         let withdrawn = queue.updates.remove(&self.number);
-        let is_deserted = withdrawn.is_some() && queue.is_deserted();
+        // The remaining ones may all be behind the barrier.
+        let has_begun = queue.begun(&self.updates.order).next().is_some();
+        let is_deserted = withdrawn.is_some() && (queue.is_deserted() || !has_begun);
         drop(queue);
 
         if is_deserted {

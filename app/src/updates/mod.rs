@@ -6,10 +6,12 @@
 //!   runs no code of the application. `turns.rs` makes its calls for the turns, and `warnings.rs` reports its conflicts.
 //! - Whichever caller is polled first runs the functions of the next batch, also those of other callers (`caller.rs`).
 //!
-//! `lines.rs` has what they share. [`Batch`](hamok::internal::update_parts::Batch) has the rules for the results.
+//! `lines.rs` has what they share, and `obstacles.rs` lets other calls wait for them.
+//! [`Batch`](hamok::internal::update_parts::Batch) has the rules for the results.
 
 mod caller;
 mod committer;
 pub(crate) mod lines;
+mod obstacles;
 mod turns;
 mod warnings;

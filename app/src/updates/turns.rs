@@ -15,6 +15,7 @@ use hamok::internal::update_parts::{LineId, Queue, Subject};
 use hamok::results::LockRequest;
 use hamok::{Call, Cbor, Collection, Failure, Lock, Ticks};
 
+use crate::calls::inbox::Origin;
 use crate::calls::retry::Persistence::{self, Once, Retry};
 use crate::holdings::holding::{self, End};
 use crate::holdings::keeper::Held;
@@ -99,7 +100,7 @@ impl Turns {
         if let Ahead::Requested(key) | Ahead::Followed(key) =
             std::mem::replace(&mut self.ahead, ahead)
         {
-            self.shared.spawn(self.submit(self.queue.follow(key, false), Retry).map(drop));
+            self.shared.spawn(submit(&self.shared, self.queue.follow(key, false), Retry).map(drop));
         }
     }
 
@@ -130,7 +131,7 @@ impl Turns {
         self.place = Some(place);
         self.set_ahead(Ahead::Unknown);
 
-        let joined = self.submit(self.queue.join(place, self.ticks(lifetime)), Once);
+        let joined = submit(&self.shared, self.queue.join(place, self.ticks(lifetime)), Once);
         self.await_answer(joined.map(move |result| match result {
             Ok(previous) => Answer::Joined(place, previous),
             Err(_) => Answer::Other(Input::Lapsed(place)),
@@ -139,7 +140,7 @@ impl Turns {
 
     fn follow(&mut self, place: u32, previous: Option<Bytes>) {
         let Some(key) = previous else { return self.set_ahead(Ahead::Gone) };
-        let followed = self.submit(self.queue.follow(key.clone(), true), Retry);
+        let followed = submit(&self.shared, self.queue.follow(key.clone(), true), Retry);
         self.set_ahead(Ahead::Requested(key));
         self.await_answer(followed.map(move |result| match result {
             Ok(()) => Answer::Followed(place),
@@ -148,7 +149,7 @@ impl Turns {
     }
 
     pub(super) fn renew(&mut self, place: u32, lifetime: u64) {
-        let renewed = self.submit(self.queue.renew(place, self.ticks(lifetime)), Once);
+        let renewed = submit(&self.shared, self.queue.renew(place, self.ticks(lifetime)), Once);
         self.await_answer(renewed.map(move |result| match result {
             Ok(Ok(_)) => Answer::Other(Input::Kept(place)),
             Ok(Err(_)) => Answer::Other(Input::Lapsed(place)),
@@ -162,7 +163,7 @@ impl Turns {
         self.set_ahead(Ahead::Unknown);
         // The task of the lock leaves the queue once it has released the lock.
         if self.lock_request.take().is_none() {
-            self.shared.spawn(self.submit(self.queue.leave(place), Retry).map(drop));
+            self.shared.spawn(submit(&self.shared, self.queue.leave(place), Retry).map(drop));
         }
     }
 
@@ -176,7 +177,7 @@ impl Turns {
         let leave = self.queue.leave(place);
         self.shared.spawn(async move {
             hold(&shared, &lock, grant, has_ended).await;
-            drop(shared.call(leave, Retry).await);
+            drop(submit(&shared, leave, Retry).await);
         });
         self.await_answer(is_granted.map(move |_| Answer::Other(Input::LockAnswered(place))));
     }
@@ -185,20 +186,21 @@ impl Turns {
         self.answers.push(answer.boxed());
     }
 
-    /// Submits a call at once, so that the calls keep their order.
-    fn submit<R: Send + 'static>(
-        &self,
-        call: Call<R>,
-        persistence: Persistence,
-    ) -> impl Future<Output = Result<R, Failure>> + use<R> {
-        let (request, ticket) = call.into_parts().expect("it encodes nothing");
-        let reply = self.shared.request(request, persistence);
-        async move { ticket.redeem(reply.await?) }
-    }
-
     fn ticks(&self, milliseconds: u64) -> Ticks {
         self.shared.settings.ticks(Duration::from_millis(milliseconds)).max(Ticks::new(1))
     }
+}
+
+/// Submits a call at once, so that the calls keep their order.
+fn submit<R: Send + 'static>(
+    shared: &Shared,
+    call: Call<R>,
+    persistence: Persistence,
+) -> impl Future<Output = Result<R, Failure>> + use<R> {
+    let (request, ticket) = call.into_parts().expect("it encodes nothing");
+    let origin = Origin { is_of_update: true, ..Origin::default() };
+    let reply = shared.request_with(request, persistence, origin);
+    async move { ticket.redeem(reply.await?) }
 }
 
 /// Requests the lock, and releases it once `has_ended` completes. Drops `grant` when the request is granted, or has failed.

@@ -148,15 +148,16 @@ fn an_update_that_is_dropped_while_it_waits_leaves_the_queue() {
 #[test]
 fn the_problem_of_a_losing_update_ends_with_that_update() {
     let mut group = Group::new(0);
-    let node = group.member.clone();
+    let (node, rival) = (group.member.clone(), group.connect(trusted()));
+    group.call(&rival, COUNTS.set(0, 0));
     let problem = || node.status().problem.map(|it| it.kind());
 
     // Each run of the function is overtaken, until the process has warned.
     let own = node.clone();
-    let update = node.update(&COUNTS, 0, move |count| {
+    let update = node.update(&COUNTS.with_timeout(Ticks::new(1_000)), 0, move |count| {
         let seen = own.status().problem.map(|it| it.kind());
         if seen.is_none() {
-            own.call(COUNTS.set(0, count.unwrap_or(0) + 1)).now_or_never();
+            rival.call(COUNTS.set(0, count.unwrap_or(0) + 1)).now_or_never();
         }
         increment(count).map(|_| seen)
     });

@@ -11,9 +11,10 @@ use futures_util::{FutureExt, StreamExt};
 use hamok::clients::{AtMost, Rights};
 use hamok::codecs::Postcard;
 use hamok::operating::set_state_limit;
+use hamok::results::UpdateStall;
 use hamok::{
-    Cbor, EncodeError, Failure, Field, Jobs, Map, NotExecuted, Queue, Record, Refusal, Ticks,
-    Transaction, Unknown,
+    Cbor, Collection, EncodeError, Failure, Field, Jobs, Map, NotExecuted, Queue, Record, Refusal,
+    Ticks, Transaction, Unknown,
 };
 use hamok_app::AppNode;
 use serde::{Deserialize, Serialize};
@@ -86,7 +87,7 @@ fn an_error_or_a_panic_halfway_leaves_nothing_and_harms_no_other_call() {
 #[test]
 fn deadlines_behave_as_if_each_call_had_its_own_commit() {
     on_both(|group, node| {
-        let expiring = COUNTS.expires_after(Ticks::new(100));
+        let expiring = COUNTS.expires_after(Ticks::new(100)).renews_unchanged(true);
         for key in 0..4 {
             assert_eq!(group.wait(node.update(&expiring, key, increment)), Ok(Ok(1)));
         }
@@ -480,4 +481,111 @@ fn a_stop_ends_the_batch_as_unknown_and_the_later_updates_as_not_executed() {
     drop(group);
     assert_eq!(sent.now_or_never(), Some(Err(Failure::Unknown(Unknown::Stopped))));
     assert_eq!(later.now_or_never(), Some(Err(Failure::NotExecuted(NotExecuted::Stopped))));
+}
+
+#[test]
+fn an_update_with_a_deadline_must_state_whether_it_renews() {
+    on_both(|group, node| {
+        let unclear = node.update(&COUNTS.expires_after(Ticks::new(100)), 0, increment);
+        assert_eq!(group.wait(unclear), Err(EncodeError::UnclearRenewal.into()));
+        assert_eq!(count(group, 0), None);
+    });
+}
+
+#[test]
+fn only_the_calls_on_its_key_wait_for_an_update_that_nobody_polls() {
+    on_both(|group, node| {
+        let mut update = pin!(node.update(&COUNTS, 0, increment));
+        let mut read = pin!(node.call(COUNTS.read(0)));
+        assert!(update.as_mut().now_or_never().is_none() && read.as_mut().now_or_never().is_none());
+
+        let begun = node.uptime();
+        assert_eq!(group.wait(node.call(COUNTS.set_all([(1, 1), (2, 2)]))), Ok(vec![]));
+        assert_eq!(group.wait(node.update(&COUNTS, 1, increment)), Ok(Ok(2)));
+        assert!((node.uptime() - begun).as_secs() < 1);
+
+        let impatient = node.call(COUNTS.set(0, 7).with_timeout(Ticks::new(10)));
+        assert_eq!(group.wait(impatient), Err(Failure::NotExecuted(NotExecuted::TimedOut)));
+
+        let calls = join(node.call(COUNTS.clear()), node.call(COUNTS.set(1, 9)));
+        assert_eq!(group.wait(calls), (Ok(2), Ok(None)));
+        assert_eq!((node.uptime() - begun).as_secs(), 2);
+        let stalled = NotExecuted::UpdateStalled(UpdateStall::HoldsUpCalls);
+        assert_eq!(group.wait(join(update, read)), (Err(Failure::NotExecuted(stalled)), Ok(None)));
+    });
+}
+
+#[test]
+fn a_call_on_a_record_only_waits_for_an_update_of_its_field() {
+    #[derive(Default, Serialize, Deserialize)]
+    struct Game {
+        level: u64,
+    }
+    const GAME: Record<Game> = Record::new("game");
+    const ANY: Record<()> = Record::new("game");
+    const LEVEL: Field<u64> = Field::new("level");
+
+    on_both(|group, node| {
+        let mut update = pin!(node.update(&GAME, (), |game| {
+            game.get_or_insert_default().level += 1;
+            Ok::<_, ()>(())
+        }));
+        assert!(update.as_mut().now_or_never().is_none());
+        group.call(&node, ANY.set(&Field::<u64>::new("cursor"), 3));
+
+        let calls = join(node.call(GAME.delete(&LEVEL)), update);
+        assert_eq!(group.wait(calls), (Ok(true), Ok(Ok(()))));
+    });
+}
+
+#[test]
+fn a_thousand_pairs_of_an_update_and_a_delete_leave_nothing() {
+    on_both(|group, node| {
+        let pairs = (0..1_000).map(|pair| {
+            let key = (pair % 7) as u8;
+            join(node.update(&COUNTS, key, increment), node.retry(COUNTS.remove(key)))
+        });
+        let mut results = Vec::new();
+        let mut pairs: futures_util::stream::FuturesOrdered<_> = pairs.collect();
+        while let Some(result) = group.wait(pairs.next()) {
+            results.push(result);
+        }
+        assert_eq!(results, vec![(Ok(Ok(1)), Ok(Some(1))); 1_000]);
+    });
+}
+
+#[test]
+fn a_follow_that_fits_into_no_frame_is_refused_and_other_calls_continue() {
+    const NAMES: Map<String, u8> = Map::new("names");
+    let mut group = Group::new(0);
+    let node = group.connect(Rights::user("ada").read(&NAMES));
+
+    let long = "x".repeat(200_000);
+    let refused = group.wait(node.retry(NAMES.only(&long[..]).follow()));
+    assert!(
+        matches!(refused, Err(Failure::NotExecuted(NotExecuted::TooLarge { .. }))),
+        "{refused:?}"
+    );
+
+    // Each of these fits, but no frame has room for two.
+    let follows = (0..3).map(|_| node.retry(NAMES.only(&long[..100_000]).follow()));
+    let mut events = node.events();
+    assert!(group.wait(join_all(follows)).iter().all(Result::is_err));
+    assert_eq!(group.call(&node, NAMES.read("ada")), None);
+    let mut seen = std::iter::from_fn(|| events.try_take());
+    assert!(!seen.any(|event| format!("{event:?}").contains("Disconnected")));
+}
+
+#[test]
+fn each_kind_of_condition_waits_for_an_update() {
+    on_both(|group, node| {
+        for condition in [COUNTS.exists(), COUNTS.has_contents(), COUNTS.has(0, 1)] {
+            let mut transaction = Transaction::new();
+            transaction.require(condition);
+            transaction.add(LOG.push(1));
+            let calls = join(node.update(&COUNTS, 0, increment), node.retry(transaction.commit()));
+            assert!(matches!(group.wait(calls), (Ok(Ok(1)), Ok(Ok(_)))));
+            group.call(&node, COUNTS.drop_collection());
+        }
+    });
 }

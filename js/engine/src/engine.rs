@@ -1,6 +1,6 @@
 //! Passes commands to the node, and returns its outputs.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::application::Application;
 use crate::clock::Clock;
 use crate::config::config_of;
 use crate::error::Error;
-use crate::events::output_of;
+use crate::events::Listeners;
 use crate::handles::Data;
 use crate::list;
 use crate::machine::Machine;
@@ -34,8 +34,7 @@ pub struct Engine {
     pub(crate) remote_calls: RemoteCalls,
     /// The writes that wait for the storage. `None` if there is no storage.
     pub(crate) writes: Option<VecDeque<WriteId>>,
-    /// The collections whose changes are reported.
-    watched: BTreeSet<String>,
+    listeners: Listeners,
     pub(crate) inputs: Vec<Input>,
     outputs: Vec<Output>,
 }
@@ -79,7 +78,7 @@ impl Engine {
                 (Machine::Node(Box::new(runner)), Some(Application::new(node, tasks.mail.clone())))
             }
         };
-        let (remote_calls, watched, inputs, outputs, wait) = Default::default();
+        let (remote_calls, listeners, inputs, outputs, wait) = Default::default();
         Ok(Self {
             id,
             clock,
@@ -89,7 +88,7 @@ impl Engine {
             application,
             remote_calls,
             writes,
-            watched,
+            listeners,
             inputs,
             outputs,
         })
@@ -138,8 +137,8 @@ impl Engine {
             }
             "peerEnded" => self.inputs.push(Input::PeerEnded(from.node()?)),
             "remote" => self.inputs.extend(self.remote_calls.end(&mut from)?),
-            "watch" => drop(self.watched.insert(from.text()?)),
-            "unwatch" => drop(self.watched.remove(&from.text()?)),
+            "watch" => drop(self.listeners.watched.insert(from.text()?)),
+            "unwatch" => drop(self.listeners.watched.remove(&from.text()?)),
             "cancel" => self.tasks.remove(from.number()?),
             "end" => self.tasks.mail.signal(from.number()?, Signal::End, Value::Nothing),
             "jobEnded" => self.tasks.mail.signal(from.number()?, Signal::JobEnded, from.value()),
@@ -208,8 +207,7 @@ impl Engine {
             }
             Output::Reply(_) => return,
             Output::Event(event) => {
-                let Some(output) = output_of(&event, &self.watched) else { return };
-                output
+                return self.listeners.on_event(&event, |output| self.tasks.mail.send(&output));
             }
             Output::Remote(call) => self.remote_calls.begin(&call, self.clock.get()),
         };

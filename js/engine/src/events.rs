@@ -17,8 +17,39 @@ use crate::list;
 use crate::reads::role;
 use crate::value::Value;
 
-/// Returns the output for an event, if TypeScript needs it. It has listeners on `watched`.
-pub(crate) fn output_of(event: &Event, watched: &BTreeSet<String>) -> Option<Value> {
+/// Selects the events that TypeScript needs.
+#[derive(Default)]
+pub(crate) struct Listeners {
+    /// The collections that have listeners.
+    pub(crate) watched: BTreeSet<String>,
+    /// Is set during the replay, which streams in Rust skip, too. It has the collections that have changed.
+    skipped: Option<BTreeSet<String>>,
+}
+
+impl Listeners {
+    pub(crate) fn on_event(&mut self, event: &Event, mut send: impl FnMut(Value)) {
+        match (event, &mut self.skipped) {
+            (Event::ReplayStarted, skipped) => *skipped = Some(BTreeSet::new()),
+            (Event::ReplayFinished, skipped) => {
+                for name in skipped.take().unwrap_or_default().intersection(&self.watched) {
+                    send(list!["event", name.as_str(), list!["restored"]]);
+                }
+            }
+            (Event::Changed(change) | Event::Difference(change), Some(skipped)) => {
+                skipped.insert(change.collection().to_owned());
+            }
+            (
+                Event::Restored { collection, .. } | Event::Unreported { collection, .. },
+                Some(skipped),
+            ) => {
+                skipped.insert(collection.clone());
+            }
+            _ => output_of(event, &self.watched).into_iter().for_each(send),
+        }
+    }
+}
+
+fn output_of(event: &Event, watched: &BTreeSet<String>) -> Option<Value> {
     let of_group = |event: Value| Some(list!["group", event]);
     let of_collection = |name: &str, event: Result<Value, Error>| {
         Some(list!["event", name, event.unwrap_or_else(|error| list!["error", error])])
@@ -42,6 +73,10 @@ pub(crate) fn output_of(event: &Event, watched: &BTreeSet<String>) -> Option<Val
                 name,
                 emitted.map(|it| list!["emitted", it.event, it.payload]).map_err(Error::from),
             )
+        }
+        Event::OwnershipLost(lost) => {
+            let keys = lost.keys().iter().map(|key| Value::Bytes(key.to_vec()));
+            of_collection(lost.collection(), Ok(list!["lost", Value::List(keys.collect())]))
         }
         Event::RemoteRefused { collection, reason, .. } => {
             of_collection(collection, Err(Error::fatal("StoreRefused", reason)))

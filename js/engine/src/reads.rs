@@ -18,11 +18,6 @@ pub(crate) fn read(node: &Node, from: &mut Arguments) -> Result<Value, Error> {
     Ok(match (kind.as_str(), method.as_str()) {
         (_, "applied") => node.status().applied.into(),
         ("range", _) => ranges::read(node, name, &method, from)?,
-        ("map", "owns") => {
-            let (map, process) = (map(name)?, Some(node.status().identity));
-            let owns = |key| Ok::<_, Error>(map.owner(key)? == process);
-            from.each(Arguments::data)?.into_iter().map(owns).collect::<Result<Vec<_>, _>>()?.into()
-        }
         ("map", "get") => map(name)?.get(from.data()?)?.into(),
         ("map", "has") => map(name)?.contains_key(from.data()?)?.into(),
         ("map", "size") => map(name)?.len().into(),

@@ -56,7 +56,7 @@ export class Connection {
   #isClosed = false;
 
   constructor(endpoints: Endpoints, onReport: (report: Report) => void) {
-    this.machine = new Machine(endpoints, DEFAULT_TIMEOUT, drawBelow);
+    this.machine = new Machine(endpoints, DEFAULT_TIMEOUT_IN_MS, drawBelow);
     this.#transport = new Transport(endpoints, (input) => this.#accept(input));
     this.#watchers = new Watchers(this.machine);
     this.#onReport = onReport;
@@ -351,7 +351,7 @@ function drawBelow(bound: number): number {
 /** Only a trusted client has a larger window. */
 const LIMITED_WINDOW = 16;
 
-const DEFAULT_TIMEOUT = 5000;
+export const DEFAULT_TIMEOUT_IN_MS = 5000;
 const LASTING_OUTAGE = 5000;
 
 /** The pause before a call is repeated. It doubles up to the longest one. */

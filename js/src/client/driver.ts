@@ -3,6 +3,7 @@
 import { utf8 } from '../bytes.js';
 import { nothing } from '../collections/collection.js';
 import { Consumers } from '../collections/consumers.js';
+import { Order } from '../updates/order.js';
 import { finishUpdates } from '../updates/update.js';
 import { aborted } from '../collections/waiting.js';
 import type { ExpectedValue, Host, Receiver } from '../engine/driver.js';
@@ -11,7 +12,7 @@ import type { Value } from '../engine/values.js';
 import { type HamokError, requireTime } from '../error.js';
 import { Places } from '../places.js';
 import { pops } from '../run.js';
-import { Connection, type Report } from './connection.js';
+import { Connection, DEFAULT_TIMEOUT_IN_MS, type Report } from './connection.js';
 import { closed, errorOf, notForClients } from './errors.js';
 import { Follows, StoreUser, type Subject } from './follows.js';
 import { Holding, type JobResult } from './holdings/holding.js';
@@ -54,6 +55,7 @@ export class ClientDriver implements Host, Recipients {
   readonly receivers = new Map<string, Receiver>();
   readonly turnListeners = new Map<string, Set<() => void>>();
   readonly consumers = new Consumers();
+  readonly order = new Order(() => this.connection.isReady);
   readonly connection: Connection;
   readonly follows: Follows;
   readonly unsaved: UnsavedChanges;
@@ -107,6 +109,10 @@ export class ClientDriver implements Host, Recipients {
 
     const time = requireTime('requestTimeoutInMs', milliseconds);
     return time > 0 && time < Infinity ? time : undefined;
+  }
+
+  timeInMs(timeout: number | undefined): number {
+    return timeout === DEFAULT_TIMEOUT ? DEFAULT_TIMEOUT_IN_MS : (timeout ?? Infinity);
   }
 
   bindToUser(): () => void {
@@ -188,7 +194,11 @@ export class ClientDriver implements Host, Recipients {
     if (holding) holding.claimNext = claim;
   }
 
-  afterWaiting(action: () => void, after?: Promise<void>, failed?: Task['failed']): void {
+  afterWaiting(action: () => void): void {
+    this.order.afterHeld(() => this.#afterContents(action));
+  }
+
+  #afterContents(action: () => void, after?: Promise<void>, failed?: Task['failed']): void {
     if (!after && !this.#lastWaiting) {
       action();
       return;
@@ -285,7 +295,7 @@ export class ClientDriver implements Host, Recipients {
       signal?.removeEventListener('abort', onAbort);
       start().then((result) => task.done(result as Value), task.failed);
     };
-    this.afterWaiting(run, task.after, task.failed);
+    this.#afterContents(run, task.after, task.failed);
   }
 
   /** Returns a task that records its end for `#awaitPops`. */

@@ -48,7 +48,7 @@ export interface CollectionEvents {
   /** This object was closed. */
   close: [];
   /**
-   * Some changes have had no events, so read the collection again. This follows a snapshot, the reload of a client, an
+   * Some changes have had no events, so read the collection again. This follows a restart, a snapshot, the reload of a client, an
    * import without events, and a result of a remote map that is too large for the log.
    */
   missed: [];
@@ -77,7 +77,7 @@ export const nothing = (): void => {};
  *
  * A listener is not called for changes that local reads already showed when you added it. It gets all later changes.
  * A node that is far behind gets a snapshot, and its listeners then see the differences instead of each change. A node
- * that restarts from its storage emits its latest changes again. The event `missed` reports changes that have had no
+ * that restarts from its storage emits no event for what it had stored. The event `missed` reports changes that have had no
  * events. If you cache the entries of a remote map, empty the cache after `missed`.
  *
  * Calls on several keys take an iterable object, and their results have the keys that you passed.
@@ -100,6 +100,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   readonly #declared: Declared;
   readonly #onUndecodable: OnUndecodable | undefined;
   #isClosed = false;
+  #isContinuing = false;
   #isWatched = false;
   #needsChanges = false;
   #ready: Promise<unknown> | undefined;
@@ -160,7 +161,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     return `the ${KINDS[this.kind].noun} "${this.id}"`;
   }
 
-  /** Emits `close` and removes all listeners. The group keeps the contents, and calls continue. */
+  /** Emits `close` and removes all listeners. The group keeps the contents, and the calls and updates that have begun continue. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -219,6 +220,9 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     this.listenersChanged(true);
   }
 
+  /** @internal Receives the keys that this node has owned, until the group ended its process. */
+  protected onLost(_keys: Uint8Array[]): void {}
+
   /** @internal Receives a published event. */
   protected onEmitted(_event: string, _payload: Value): void {}
 
@@ -250,8 +254,24 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
 
   /** @internal Returns {@link run} for a method with several calls. Closing the node waits for all. */
   protected series(): <R>(make: () => Call<R>) => Promise<R> {
+    this.requireOpen();
     const origin = this.driver.nextTask;
-    return (make) => run(this.driver, this.timeout, make, { origin });
+    return (make) => run(this.driver, this.timeout, this.continuing(make), { origin });
+  }
+
+  /** @internal Wraps a later step of a method that has begun. It still works after this object is closed. */
+  protected continuing<Args extends unknown[], R>(
+    step: (...args: Args) => R,
+  ): (...args: Args) => R {
+    return (...args) => {
+      const wasContinuing = this.#isContinuing;
+      this.#isContinuing = true;
+      try {
+        return step(...args);
+      } finally {
+        this.#isContinuing = wasContinuing;
+      }
+    };
   }
 
   /** @internal Executes one call for each `limit` items, and returns their results. */
@@ -307,7 +327,8 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
 
   /** @internal */
   protected requireOpen(): void {
-    if (this.#isClosed) throw new HamokError('Closed', `the collection "${this.id}" is closed`);
+    if (this.#isClosed && !this.#isContinuing)
+      throw new HamokError('Closed', `the collection "${this.id}" is closed`);
   }
 
   /** @internal */
@@ -344,6 +365,10 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     if (type === 'error') return this.report(type, errorOf(args[0]));
     try {
       if (type === 'emitted') return this.onEmitted(args[0] as string, args[1]);
+      if (type === 'lost') {
+        if (!this.driver.isWindingDown) this.onLost(args[0] as Uint8Array[]);
+        return;
+      }
       if (type === 'restored') this.onChanged(type, []);
       if (type === 'restored' || type === 'missed') return this.report('missed');
       const [index, [change, ...parts]] = args as [number, [string, ...Value[]]];

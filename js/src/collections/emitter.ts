@@ -300,6 +300,8 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
     while (this.#mayLack && this.#own.size > 0) {
       try {
         await this.driver.perform('rejoined', [], true);
+        // A node that closes has ended them on purpose.
+        if (this.driver.isWindingDown) break;
         this.#mayLack = false;
         const stored = this.#storedEvents();
         const lacking = [...this.#own].filter(([event]) => !stored.includes(event));

@@ -9,6 +9,7 @@ import { type ReadConfig, nothing, same } from './collection.js';
 import { type Amount, type Limits, additionOf, sumOf } from './counters.js';
 import { MapKey } from './key.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
+import { ownershipLost } from './owned.js';
 import { type Bounds, MapPrefix, type MapRange, type RangeSource, rangeOf } from './range.js';
 import type { Change, FurtherCalls, Subject } from '../updates/subject.js';
 import { encodeUpdated, synchronous, update } from '../updates/update.js';
@@ -38,14 +39,26 @@ export interface WriteOptions {
 }
 
 const WRITE_OPTIONS = ['expiresInMs', 'owned', 'lease', 'keepExpiry'];
-const UPDATE_OPTIONS = [...WRITE_OPTIONS, 'windowInMs', 'signal'];
+const UPDATE_OPTIONS = [...WRITE_OPTIONS, 'windowInMs', 'renewUnchanged', 'signal'];
 
-/** The options of {@link HamokMap.update}. Without any, an entry keeps its deadline and its owner. */
+/** The options of {@link HamokMap.update}. Without any, or if the function leaves it unchanged, an entry keeps its deadline and its owner. */
 export interface UpdateOptions extends WriteOptions {
+  /**
+   * Whether an entry that the function leaves unchanged gets a new deadline, too. `expiresInMs` needs it, and `true` needs `expiresInMs`.
+   * No default is right, since the caller may be a holder that extends its claim, or a rival that has found the entry taken.
+   */
+  renewUnchanged?: boolean | undefined;
   /** A new entry expires after this time, and later updates keep that deadline, as a rate limit needs. */
   windowInMs?: number | undefined;
   /** Ends the wait, with the code `Aborted`. An update that has not been sent then has no effect. */
   signal?: AbortSignal | undefined;
+}
+
+/** The modifiers with which an update writes a new entry, and an existing one. */
+interface ExpiryOfUpdate {
+  readonly ofNew: Value[];
+  readonly ofExisting: Value[];
+  readonly renewsUnchanged: boolean;
 }
 
 /** What the function of an update gets. */
@@ -141,13 +154,6 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
 
   readonly #keyCodec: unknown;
   readonly #valueCodec: unknown;
-  readonly #owned = this.driver.ownedKeys?.({
-    driver: this.driver,
-    key: this.key,
-    loss: `removed its entries from ${this.description}`,
-    owns: (keys) => (this.closed ? [] : this.local<boolean[]>('owns', keys)),
-    report: (error) => this.report('error', error),
-  });
 
   /** @internal */
   constructor(driver: Host, config: HamokMapConfig<K, V>) {
@@ -253,16 +259,17 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
    * ```
    *
    * The group stores `value` of the entry, and not what the function returns. If the function throws, nothing is stored, and the
-   * update rejects with that error. Each result is linearizable, also such an error. A change takes effect at most once. The
-   * updates of one key keep their order, but an update has no order with other calls until it returns.
+   * update rejects with that error. Each result is linearizable, also such an error. A change takes effect at most once. An
+   * entry that the function leaves unchanged is not written, except with `renewUnchanged`.
    *
-   * The waiting updates of one key share a commit and an event if their options are equal. An unknown outcome ends all of them.
-   * `requestTimeoutInMs` limits each read and each commit, and `signal` the whole update. A function that returns
-   * writes the entry with these options, as `set` does, also if the value is unchanged. Throw to leave the entry alone.
+   * The updates of one key keep their order, and follow all earlier commands. A later command or linearizable read of the key waits for the
+   * update, and later commands wait behind such a command. The waiting updates of one key share a commit and an event if their options
+   * are equal. An unknown outcome ends all of them. `requestTimeoutInMs` limits each read and each commit, and `signal` the whole update.
    *
    * Members and trusted clients take turns, in which a function has 3 s, so none starves. An update that keeps losing to plain writes, or on a
-   * limited client, **may never end** without `signal`. It then pauses between its attempts, logs a warning, and causes the `problem`
-   * `UpdateConflicts`.
+   * limited client, pauses between its attempts, logs a warning, and causes the `problem` `UpdateConflicts`. After `requestTimeoutInMs`,
+   * it fails with `UpdateStalled`, and has had no effect. So does one that holds up other calls for that long. Neither the wait for
+   * a turn nor that for a commit counts.
    *
    * It fails with `Undecodable` for a stored value that it cannot read, and with `TooLarge` if the new one takes more than about
    * half of a command. It fails with `Busy` if 16,384 updates wait for the key, or 65,536 in all.
@@ -273,19 +280,8 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
     options?: UpdateOptions,
   ): Promise<R> {
     const checked = synchronous(change);
-    const { signal, windowInMs, ...write } = optionsOf('options', options, UPDATE_OPTIONS);
-    const chosen = this.modifiers(write);
-    const ofExisting = chosen[0] === undefined ? ['unchanged'] : chosen;
-    if (windowInMs !== undefined && chosen[0] !== undefined) {
-      throw new HamokError(
-        'InvalidArgument',
-        'use windowInMs without another option for the expiry',
-      );
-    }
-    const ofNew =
-      windowInMs === undefined
-        ? ofExisting
-        : ['after', this.driver.ticks('windowInMs', windowInMs)];
+    const { signal, ...expiry } = optionsOf('options', options, UPDATE_OPTIONS);
+    const { ofNew, ofExisting, renewsUnchanged } = this.#expiryOfUpdate(expiry);
     const encodedKey = this.key.encode(key);
     this.requireOpen();
 
@@ -293,17 +289,20 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       kind: 'map',
       id: this.id,
       keys: [encodedKey],
-      options: [...ofNew, ...ofExisting].join(),
+      options: [...ofNew, ...ofExisting, renewsUnchanged].join(),
       collection: this,
+      renewsUnchanged,
       timeout: this.timeout,
-      local: (key) => this.local('get', key),
-      read: () =>
+      local: this.continuing((key) => this.local('get', key)),
+      read: this.continuing(() =>
         this.call('read', [undefined, encodedKey], (value: Uint8Array | undefined) => [value]),
+      ),
       expect: (key, value) => this.condition(value ? 'equals' : 'lacks', key, value),
-      write: (key, value, isNew) =>
+      write: this.continuing((key, value, isNew) =>
         value
           ? this.call('set', [...(isNew ? ofNew : ofExisting), key, value], nothing)
           : this.call('delete', [undefined, key], nothing),
+      ),
     };
     const encoded: Change<R> = ([stored], also) => {
       const before = this.value.decodeOptional(stored);
@@ -312,7 +311,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       this.value.inherit(before, entry.value);
       return { state: [encodeUpdated(this.value, stored, before, entry.value)], result };
     };
-    return update(this.driver, subject, encoded, signal);
+    return update(this.driver, subject, this.continuing(encoded), signal);
   }
 
   /** @internal */
@@ -358,9 +357,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   /** Changes when an entry ends, and keeps its value. Returns whether it exists. */
   renew(key: K, options: WriteOptions): Promise<boolean> {
     const args = () => [...this.modifiers(requireObject('options', options)), this.key.encode(key)];
-    // The entry may no longer be owned, and a renewal causes no event.
-    const decode = (exists: boolean) => (this.#owned?.check(this.key.encode(key), false), exists);
-    return this.run(() => this.call('renew', args(), decode));
+    return this.run(() => this.call('renew', args(), same<boolean>));
   }
 
   /** Returns about how long an entry that expires still lasts. */
@@ -408,22 +405,11 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   }
 
   /** @internal */
-  protected override call<R>(
-    method: string,
-    args: Value[],
-    decode: (result: never) => R,
-    kind?: string,
-  ): Call<R> {
-    if (args[0] !== 'owned') return super.call(method, args, decode, kind);
-    this.needChanges();
-    const given = args[1] as Uint8Array | Uint8Array[];
-    const keys = Array.isArray(given) ? given.filter((_, i) => i % 2 === 0) : [given];
-    return super.call(method, args, (result) => (this.#owned?.add(keys), decode(result)), kind);
-  }
-
-  /** @internal */
-  protected override onChanged(type: string, [key]: Value[]): void {
-    this.#owned?.check(key as Uint8Array | undefined, type === 'expire' || type === 'restored');
+  protected override onLost(keys: Uint8Array[]): void {
+    this.report(
+      'error',
+      ownershipLost(`removed its entries from ${this.description}`, this.key, keys),
+    );
   }
 
   /** @internal */
@@ -443,6 +429,30 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       );
     }
     return chosen[0] ?? [undefined];
+  }
+
+  #expiryOfUpdate({ windowInMs, renewUnchanged, ...write }: UpdateOptions): ExpiryOfUpdate {
+    const chosen = this.modifiers(write);
+    if (windowInMs !== undefined && chosen[0] !== undefined) {
+      throw new HamokError(
+        'InvalidArgument',
+        'use windowInMs without another option for the expiry',
+      );
+    }
+
+    const renewsUnchanged = optionalFlag('renewUnchanged', renewUnchanged) ?? false;
+    if (chosen[0] === 'after' ? renewUnchanged === undefined : renewsUnchanged) {
+      const message =
+        'an update with expiresInMs must set renewUnchanged to true or false, and no other update can renew an entry';
+      throw new HamokError('InvalidArgument', message);
+    }
+
+    const ofExisting = chosen[0] === undefined ? ['unchanged'] : chosen;
+    const ofNew =
+      windowInMs === undefined
+        ? ofExisting
+        : ['after', this.driver.ticks('windowInMs', windowInMs)];
+    return { ofNew, ofExisting, renewsUnchanged };
   }
 
   #add(method: string, key: K, rest: Value[], options?: WriteOptions): Call<V | undefined> {

@@ -190,16 +190,19 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
       keys: names,
       options: JSON.stringify(names),
       collection: this,
+      renewsUnchanged: false,
       timeout: this.timeout,
-      local: (key) => this.local('get', key),
-      read: () => {
+      local: this.continuing((key) => this.local('get', key)),
+      read: this.continuing(() => {
         const fields = names.map(utf8);
         const decode = (found: [Uint8Array, Uint8Array][]): State =>
           fields.map((field) => found.find(([name]) => isEqual(name, field))?.[1]);
         return this.call('readAll', [fields], decode);
-      },
+      }),
       expect: (key, value) => this.condition(value ? 'equals' : 'lacks', key, value),
-      write: (key, value) => this.call(value ? 'set' : 'delete', [key, value], nothing),
+      write: this.continuing((key, value) =>
+        this.call(value ? 'set' : 'delete', [key, value], nothing),
+      ),
     };
     const encoded: Change<R> = (stored, also) => {
       const before = coders.map((coder, at) => coder.decodeOptional(stored[at]));
@@ -215,7 +218,7 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
       if (other !== undefined) throw invalid('each changed field', 'one of the keys', other);
       return { state, result };
     };
-    return update(this.driver, subject, encoded, signal);
+    return update(this.driver, subject, this.continuing(encoded), signal);
   }
 
   /** Sets the value of a field if it equals `oldValue`. Returns whether it did. */

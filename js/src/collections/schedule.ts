@@ -4,8 +4,8 @@ import type { Value } from '../engine/values.js';
 import { traceMethods } from '../traces.js';
 import { Call, type Transaction, partsOf, prepareOf } from '../transaction.js';
 import { requireToken } from './arguments.js';
-import { Collection, type CollectionConfig } from './collection.js';
-import type { OwnedKeys } from './owned.js';
+import { Collection, type CollectionConfig, same } from './collection.js';
+import { ownershipLost } from './owned.js';
 
 /** The options of {@link Hamok.createSchedule}. */
 export interface HamokScheduleConfig<K> extends CollectionConfig {
@@ -41,19 +41,11 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
   }
 
   readonly #key: Coder<K>;
-  readonly #owned: OwnedKeys | undefined;
 
   /** @internal */
   constructor(driver: Host, config: HamokScheduleConfig<K>) {
     super(driver, 'schedule', config);
     this.#key = new Coder(config.keyCodec, `a key of "${this.id}"`, 'Key');
-    this.#owned = driver.ownedKeys?.({
-      driver,
-      key: this.#key,
-      loss: `executed what it had set with whenProcessEnds in ${this.description}`,
-      owns: (keys) => keys.map((key) => !this.closed && this.local<boolean>('has', key)),
-      report: (error) => this.report('error', error),
-    });
     this.register();
   }
 
@@ -101,8 +93,9 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
   }
 
   /** @internal */
-  protected override onChanged(_: string, [key]: Value[]): void {
-    this.#owned?.check(key as Uint8Array | undefined, true);
+  protected override onLost(keys: Uint8Array[]): void {
+    const loss = `executed what it had set with whenProcessEnds in ${this.description}`;
+    this.report('error', ownershipLost(loss, this.#key, keys));
   }
 
   #set(method: string, key: K, when: Value[], transaction: Transaction): Promise<boolean> {
@@ -114,12 +107,6 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
   }
 
   #change(method: string, key: Uint8Array, args: Value[]): Call<boolean> {
-    const isOwned = method === 'whenProcessEnds';
-    if (isOwned) this.needChanges();
-    return this.call(method, [key, ...args], (existed: boolean) => {
-      if (isOwned) this.#owned?.add([key]);
-      else this.#owned?.delete(key);
-      return existed;
-    });
+    return this.call(method, [key, ...args], same<boolean>);
   }
 }

@@ -220,9 +220,10 @@ export class Backlog {
   }
 
   #hasRoom(lane: Lane): boolean {
-    return (
-      this.#isRunning && !this.#isHeld && lane.calls < WINDOW.calls && lane.bytes < WINDOW.bytes
-    );
+    // The engine has separate room for the events of each subscriber. Here, those for a slow one would delay all others.
+    const isOfEvents = lane === this.#lanes[2];
+    const fits = isOfEvents || (lane.calls < WINDOW.calls && lane.bytes < WINDOW.bytes);
+    return this.#isRunning && !this.#isHeld && fits;
   }
 
   #count(call: Call): void {

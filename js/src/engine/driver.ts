@@ -4,11 +4,11 @@
 
 import { ByteWriter } from '../bytes.js';
 import { Consumers } from '../collections/consumers.js';
-import { OwnedKeys, type Source } from '../collections/owned.js';
 import { type DriverSettings, explained } from '../config.js';
 import { failureOf, HamokError, requireTime } from '../error.js';
 import type { Places } from '../places.js';
 import { statusOf } from '../status.js';
+import { Order } from '../updates/order.js';
 import { Backlog } from './backlog.js';
 import { type Accepts, Instance, errorOf } from './instance.js';
 import { engineModule } from './module.js';
@@ -61,8 +61,6 @@ export interface Host extends Readonly<Pick<Driver, HostFields | HostMethods>> {
   readonly unsaved?: { track(task: Task): Task };
   /** Returns a function that throws if the user of a client has changed since this call. */
   bindToUser?(): () => void;
-  /** The data of a client has no owners. Its driver reports the end of its lease instead. */
-  ownedKeys?(source: Source): OwnedKeys;
   /** Lets a client read the stored form of a value before it sends a command with these bytes. */
   expectUnfollowed?(value: ExpectedValue): void;
   /** Lets a client begin or end the follow of a queue for its consumers. */
@@ -98,6 +96,7 @@ type HostFields =
   | 'receivers'
   | 'turnListeners'
   | 'consumers'
+  | 'order'
   | 'nextTask'
   | 'isRunning'
   | 'isClosing'
@@ -107,6 +106,7 @@ type HostMethods =
   | 'withCompletion'
   | 'ticks'
   | 'timeout'
+  | 'timeInMs'
   | 'ask'
   | 'command'
   | 'begin'
@@ -124,6 +124,7 @@ export class Driver {
   /** Are called after each change of the queue with this name, in which updates await their turns. */
   readonly turnListeners = new Map<string, Set<() => void>>();
   readonly consumers = new Consumers();
+  readonly order = new Order(() => false);
   owner: Owner | undefined;
   adapter: Adapter | undefined;
   /** Whether `close` was called. Earlier calls may still wait for their turn. */
@@ -223,7 +224,7 @@ export class Driver {
 
   /** Runs an action once the engine has the calls that were made so far, or they have failed. */
   afterWaiting(action: () => void): void {
-    this.#backlog.afterWaiting(this.#lastTask, action);
+    this.order.afterHeld(() => this.#backlog.afterWaiting(this.#lastTask, action));
   }
 
   /** Lets the next claim of a worker share a commit with the completion that its task has just got. */
@@ -300,10 +301,6 @@ export class Driver {
     );
   }
 
-  ownedKeys(source: Source): OwnedKeys {
-    return new OwnedKeys(source);
-  }
-
   /** Converts a duration of the application. It is rounded up. */
   ticks(name: string, milliseconds: unknown): number {
     return Math.ceil(requireTime(name, milliseconds) / this.tickInMs);
@@ -313,6 +310,11 @@ export class Driver {
   timeout(milliseconds = this.requestTimeoutInMs): number | undefined {
     const ticks = this.ticks('requestTimeoutInMs', milliseconds);
     return ticks === Infinity || ticks === 0 ? undefined : ticks;
+  }
+
+  /** Returns the duration of such a timeout. */
+  timeInMs(timeout: number | undefined): number {
+    return (timeout ?? Infinity) * this.tickInMs;
   }
 
   #run(): void {

@@ -15,6 +15,8 @@ export interface Task extends TaskOptions {
 export interface TaskOptions {
   /** If one method makes several calls in turn: the id of its first call. */
   origin?: number | undefined;
+  /** Whether an update makes the call. Held calls may wait for that update, so it must pass them. */
+  isOfUpdate?: boolean;
   /** On a client: withdraws the call. */
   signal?: AbortSignal | undefined;
   /** On a client: lets a call that is under way continue after the abort, and gets its result. */

@@ -5,7 +5,7 @@ import { compareBytes, utf8 } from '../bytes.js';
 import { HamokError } from '../error.js';
 import { pops } from '../run.js';
 import { type Call, type Condition, partsOf } from '../transaction.js';
-import { mayChange, mayWrite } from './overlap.js';
+import { bytesOfKey, mayChange, mayWrite } from './overlap.js';
 import type { Change, FurtherCalls, Key, State, Subject } from './subject.js';
 
 /** What a call returns or throws once its batch is committed. */
@@ -19,7 +19,7 @@ export class Batch {
   readonly #base: State;
   readonly #maxEntryBytes: number;
   #current: State;
-  /** A map writes also an equal value, which renews its deadline. */
+  /** Whether any function has changed or renewed the value. A later one may have restored it. */
   #isWritten = false;
   #calls = 0;
   #work = 0;
@@ -87,8 +87,8 @@ export class Batch {
     const endsLease = also.calls.some(({ request: [kind] }) => kind === 'leases');
     this.#hasEnded = isRemoved || endsLease;
 
-    const hasEntry = this.#subject.kind === 'map' && !isEmpty(state);
-    this.#isWritten ||= hasEntry || state.some((value, at) => !isEqual(value, this.#current[at]));
+    const isRenewed = this.#subject.renewsUnchanged && !isEmpty(state);
+    this.#isWritten ||= isRenewed || state.some((value, at) => !isEqual(value, this.#current[at]));
     this.#current = state;
     this.further.calls.push(...also.calls);
     this.further.conditions.push(...also.conditions);
@@ -134,10 +134,6 @@ export class Batch {
 
     return this.further.calls.some((call) => mayChange(call.request, request));
   }
-}
-
-export function bytesOfKey(key: Key): Uint8Array {
-  return typeof key === 'string' ? utf8(key) : key;
 }
 
 function isEmpty(state: State): boolean {

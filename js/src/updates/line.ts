@@ -9,11 +9,13 @@ import type { SentResult } from '../collections/storing.js';
 import { aborted } from '../collections/waiting.js';
 import { Batch, type Ending, isEqual } from './batch.js';
 import { type Failure, commitOf, verdictOf } from './commit.js';
-import type { Guard, Input, Output } from './machine/io.js';
+import type { Ending as End, Facts, Guard, Input, Output } from './machine/io.js';
 import { BATCH_TIME, Machine } from './machine/rounds.js';
+import type { OrderedLine } from './order.js';
+import { bytesOfKey } from './overlap.js';
 import { TurnQueue } from './queue.js';
-import type { Change, State, Subject } from './subject.js';
-import { warningsOf } from './warnings.js';
+import type { Change, Key, State, Subject } from './subject.js';
+import { CAUSES, warningsOf } from './warnings.js';
 
 export interface Waiting {
   readonly number: number;
@@ -33,7 +35,13 @@ interface Proposal {
   readonly endings: Map<Waiting, Ending>;
 }
 
-export class Line {
+/** A call that waits for the updates up to a number. */
+interface Awaiting {
+  readonly through: number;
+  readonly onEnded: () => void;
+}
+
+export class Line implements OrderedLine {
   readonly updates = new Set<Waiting>();
   lastNumber = 0;
   readonly #driver: Host;
@@ -52,6 +60,11 @@ export class Line {
   #failure: Failure | undefined;
   #timer: { readonly at: number; readonly task: number } | undefined;
   #afterStep: () => void = nothing;
+  readonly #keys = new Set<Key>();
+  readonly #awaiting = new Set<Awaiting>();
+  #lastAwaited = 0;
+  /** The commands of the application that have preceded its last request for a turn. */
+  #commandsBeforePlace = 0;
 
   /** Calls `onIdle` at the moment at which the line has no update. */
   constructor(driver: Host, id: string, key: Uint8Array, onIdle: () => void) {
@@ -66,7 +79,33 @@ export class Line {
     });
   }
 
+  get keys(): Uint8Array[] {
+    return Array.from(this.#keys, bytesOfKey);
+  }
+
+  add(update: Waiting): void {
+    const { kind, keys } = update.subject;
+    const isFirst = this.lastNumber === 0;
+    if (isFirst || kind === 'record') keys.forEach((key) => this.#keys.add(key));
+
+    this.lastNumber = update.number;
+    this.updates.add(update);
+    if (isFirst) this.step(LOOK);
+  }
+
+  awaitUpdates(onEnded: () => void): (() => void) | undefined {
+    if (this.updates.size === 0) return undefined;
+
+    const awaiting = { through: this.lastNumber, onEnded };
+    // A step may run functions, so it must not happen within the call.
+    if (this.#awaiting.size === 0) queueMicrotask(() => this.step(LOOK));
+    this.#awaiting.add(awaiting);
+    this.#lastAwaited = awaiting.through;
+    return () => void this.#awaiting.delete(awaiting);
+  }
+
   step(input: Input): void {
+    if (RESPONSES.includes(input.type)) this.#driver.order.onResponse();
     this.#inputs.push(input);
     if (this.#isStepping) return;
 
@@ -74,6 +113,12 @@ export class Line {
     while (this.#inputs.length > 0 && !this.#isIdle) this.#stepOnce(this.#inputs.shift()!);
     this.#isStepping = false;
     this.#afterStep();
+
+    for (const awaiting of this.#awaiting) {
+      if ((this.#first?.number ?? Infinity) <= awaiting.through) break;
+      this.#awaiting.delete(awaiting);
+      awaiting.onEnded();
+    }
   }
 
   /** Resolves once the updates that wait now have ended, and their turn, too. */
@@ -99,20 +144,32 @@ export class Line {
   }
 
   #stepOnce(input: Input): void {
-    const first = this.#first?.number;
-    const isLimited = this.#driver.connection?.mayBeLimited ?? false;
-    const facts = { now: now(), first, isLimited, ...this.#queue.look() };
+    const facts = this.#facts();
     const outputs = this.#machine.step(facts, input);
     for (const output of outputs) this.#carryOut(output);
 
     if (outputs.some((output) => output.type === 'End')) {
       this.#inputs.unshift(LOOK);
-    } else if (first === undefined) {
+    } else if (facts.first === undefined) {
       this.#isIdle = true;
       this.#queue.close();
       this.#onIdle();
     }
-    this.#setTimer(this.#machine.timer);
+    this.#setTimer(this.#machine.timer(facts));
+  }
+
+  #facts(): Facts {
+    const first = this.#first;
+    const isAwaited = first && this.#awaiting.size > 0 && first.number <= this.#lastAwaited;
+    return {
+      now: now(),
+      first: first?.number,
+      last: first && this.lastNumber,
+      lastAwaited: isAwaited ? this.#lastAwaited : undefined,
+      timeout: this.#driver.timeInMs(first?.subject.timeout),
+      isLimited: this.#driver.connection?.mayBeLimited ?? false,
+      ...this.#queue.look(),
+    };
   }
 
   #carryOut(output: Output): void {
@@ -128,8 +185,9 @@ export class Line {
         this.#round += 1;
         return;
       case 'End':
-        return this.#end(output.through, output.ending === 'Failed' ? this.#failure : undefined);
+        return this.#end(output.through, this.#failureOf(output.ending));
       case 'Join':
+        this.#commandsBeforePlace = this.#driver.order.commands;
         return this.#queue.join(output.place, output.lifetime);
       case 'Renew':
         return this.#queue.renew(output.place, output.lifetime);
@@ -160,8 +218,10 @@ export class Line {
       this.#failure = { error };
       return { type: 'ReadFailed', through };
     };
+    // An update that has begun after a command must see it, and that may have been made since the request for the turn.
+    const overtakes = isInTurn && this.#driver.order.commands === this.#commandsBeforePlace;
     this.#await(
-      send(this.#driver, first, () => first.subject.read(), isInTurn),
+      send(this.#driver, first, () => first.subject.read(), overtakes),
       onRead,
       onFailed,
     );
@@ -215,6 +275,14 @@ export class Line {
     for (const update of updates) update.isSent = true;
     const sent = send(this.#driver, updates[0]!, () => commitOf(batch, forTurns), false);
     this.#await(sent, onReply, onReply);
+  }
+
+  #failureOf(ending: End): Failure | undefined {
+    if (ending === 'Committed' || ending === 'Read') return undefined;
+    if (ending === 'Failed') return this.#failure;
+
+    const message = `not executed: the update of "${this.#id}" was given up, since ${CAUSES[ending]}`;
+    return { error: new HamokError('UpdateStalled', message) };
   }
 
   #end(through: number, failure: Failure | undefined): void {
@@ -288,7 +356,12 @@ function send<R>(
   make: () => Call<R>,
   overtakes: boolean,
 ): Promise<R> {
-  return run(driver, subject.timeout, make, { origin, overtakes, waitsForRate: true });
+  return run(driver, subject.timeout, make, {
+    origin,
+    overtakes,
+    waitsForRate: true,
+    isOfUpdate: true,
+  });
 }
 
 function now(): number {
@@ -296,4 +369,5 @@ function now(): number {
 }
 
 const LOOK: Input = { type: 'Look' };
+const RESPONSES = ['Read', 'Committed', 'Conflict', 'Yielded', 'Shorten', 'Rejected', 'Kept'];
 const REPLACED = new HamokError('Cancelled', 'the timer has changed');

@@ -222,7 +222,10 @@ export class TurnQueue {
   #commit(conditions: Value[][], calls: Value[][]): Promise<Value> {
     const request = ['group', '', 'transaction', conditions, calls];
     const timeout = this.#driver.timeout(CALL_TIMEOUT);
-    return run(this.#driver, timeout, () => new Call(request, same<Value>), { isAutomatic: true });
+    return run(this.#driver, timeout, () => new Call(request, same<Value>), {
+      isAutomatic: true,
+      isOfUpdate: true,
+    });
   }
 
   #key(place: number): Uint8Array {

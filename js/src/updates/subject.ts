@@ -25,6 +25,8 @@ export interface Subject {
   /** Updates share a batch if they have the same collection object, and this is equal. */
   readonly options: string;
   readonly collection: object;
+  /** Whether the update also writes an entry that it leaves unchanged. */
+  readonly renewsUnchanged: boolean;
   /** As the driver takes it. */
   readonly timeout: number | undefined;
   /** Returns the value of a key on a member. */

@@ -8,22 +8,16 @@ import { optionalSignal, requireFunction } from '../collections/arguments.js';
 import { nothing } from '../collections/collection.js';
 import type { SentResult } from '../collections/storing.js';
 import { aborted, waitAtMost } from '../collections/waiting.js';
-import { type Ending, bytesOfKey, isEqual } from './batch.js';
+import { type Ending, isEqual } from './batch.js';
 import { Line, type Waiting } from './line.js';
+import { type Held, type OrderedLine, nameOfKey } from './order.js';
+import { bytesOfKey } from './overlap.js';
 import type { Change, FurtherCalls, Subject } from './subject.js';
-
-/** The lines of a node or a client, by collection and key. A line is listed until it is idle. */
-interface Lines {
-  readonly byKey: Map<string, Line>;
-  waiting: number;
-}
 
 interface Outcome {
   readonly ending: Ending;
   readonly lacksRoom?: SentResult | undefined;
 }
-
-const linesOf = new WeakMap<Host, Lines>();
 
 export async function update<R>(
   driver: Host,
@@ -39,7 +33,7 @@ export async function update<R>(
     return context(() => change(state, also));
   };
 
-  const send = (): Promise<Outcome> => waitInLine(driver, subject, bound, signal);
+  const send = (): Promise<Outcome> => waitInOrder(driver, subject, bound, signal);
   const unsaved = driver.unsaved?.track({ done: nothing, failed: nothing });
   try {
     return (await withRoom(send)) as R;
@@ -48,11 +42,12 @@ export async function update<R>(
   }
 }
 
-/** Waits for the updates that have begun. Between its read and its commit, an update has no call that `close` would wait for. */
+/** Waits for the updates that have begun, and the calls behind them. They may have no call that `close` would wait for. */
 export async function finishUpdates(driver: Host, patienceInMs: number): Promise<void> {
-  const lines = [...(linesOf.get(driver)?.byKey.values() ?? [])];
-  if (lines.length === 0) return;
-  await waitAtMost(driver, patienceInMs, Promise.all(lines.map((line) => line.finish())));
+  const { lines, unfinished } = driver.order;
+  const all = [...lines.values()].flatMap((ofCollection) => [...ofCollection.values()]);
+  const ends = [...all.map((line) => line.finish()), ...unfinished];
+  if (ends.length > 0) await waitAtMost(driver, patienceInMs, Promise.allSettled(ends));
 }
 
 /** While the result of a job waits for room, its update is outside the line. So it delays no other user. */
@@ -119,51 +114,99 @@ function resultOf({ ending }: Outcome): unknown {
   return ending.result;
 }
 
-function waitInLine(
+function waitInOrder(
   driver: Host,
   subject: Subject,
   change: Change,
   signal: AbortSignal | undefined,
 ): Promise<Outcome> {
   if (signal?.aborted) throw aborted(signal, 'not-executed');
+  const { order } = driver;
+  if (order.updates >= MAX_WAITING) throw busy();
 
-  const lines = linesOf.get(driver) ?? { byKey: new Map<string, Line>(), waiting: 0 };
-  linesOf.set(driver, lines);
+  const origin = driver.nextTask;
+  const join = (): Promise<Outcome> => waitInLine(driver, { subject, change, origin }, signal);
+  if (!order.holdsCommands) return join();
 
-  const key = bytesOfKey(subject.kind === 'map' ? subject.keys[0]! : '');
-  const name = `${key.join()} ${subject.id}`;
-  const listed = lines.byKey.get(name);
-  const line = listed ?? new Line(driver, subject.id, key, () => lines.byKey.delete(name));
-  if (lines.waiting >= MAX_WAITING || line.updates.size >= MAX_WAITING_FOR_KEY) {
-    throw new HamokError('Busy', 'too many updates are waiting');
-  }
+  const result = new Promise<Outcome>((resolve, reject) => {
+    const onAbort = (): void => order.withdraw(held, aborted(signal, 'not-executed'));
+    const leave = (): void => {
+      order.updates -= 1;
+      signal?.removeEventListener('abort', onAbort);
+    };
+    const held: Held = {
+      footprint: [],
+      isCommand: false,
+      timeoutInMs: driver.timeInMs(subject.timeout),
+      start: () => {
+        leave();
+        resolve(join());
+      },
+      fail: (error) => {
+        leave();
+        reject(error);
+      },
+    };
 
+    order.updates += 1;
+    signal?.addEventListener('abort', onAbort);
+    order.add(held);
+  });
+  order.track(result);
+  return result;
+}
+
+function waitInLine(
+  driver: Host,
+  update: Pick<Waiting, 'subject' | 'change' | 'origin'>,
+  signal: AbortSignal | undefined,
+): Promise<Outcome> {
   return new Promise((resolve) => {
+    if (signal?.aborted) throw aborted(signal, 'not-executed');
+    const line = lineOf(driver, update.subject);
+    if (line.updates.size >= MAX_WAITING_FOR_KEY) throw busy();
+
     const onAbort = (): void => line.abort(waiting, signal!);
     const end: Waiting['end'] = (ending, lacksRoom) => {
       if (!line.updates.delete(waiting)) return;
-      lines.waiting -= 1;
+      driver.order.updates -= 1;
       signal?.removeEventListener('abort', onAbort);
       resolve({ ending, lacksRoom });
     };
 
-    const number = (line.lastNumber += 1);
+    const { subject, change, origin } = update;
     const waiting: Waiting = {
-      number,
+      number: line.lastNumber + 1,
       subject,
       change,
+      origin,
       end,
-      origin: driver.nextTask,
       isSent: false,
     };
-    line.updates.add(waiting);
-    lines.waiting += 1;
+    driver.order.updates += 1;
     signal?.addEventListener('abort', onAbort);
-
-    if (listed) return;
-    lines.byKey.set(name, line);
-    line.step({ type: 'Look' });
+    line.add(waiting);
   });
+}
+
+function lineOf(driver: Host, { kind, id, keys }: Subject): Line {
+  const { lines } = driver.order;
+  const ofCollection = lines.get(id) ?? new Map<string, OrderedLine>();
+  const key = bytesOfKey(kind === 'map' ? keys[0]! : '');
+  const name = nameOfKey(key);
+  const listed = ofCollection.get(name);
+  if (listed instanceof Line) return listed;
+
+  const line = new Line(driver, id, key, () => {
+    ofCollection.delete(name);
+    if (ofCollection.size === 0) lines.delete(id);
+  });
+  lines.set(id, ofCollection.set(name, line));
+  return line;
+}
+
+function busy(): HamokError {
+  return new HamokError('Busy', 'too many updates are waiting');
 }
 
 const MAX_WAITING = 65_536;

@@ -20,7 +20,7 @@ export class Warnings {
   }
 
   add(line: object, collection: string, cause: Cause): void {
-    const message = `an update of "${collection}" keeps being repeated, ${CAUSES[cause]}; its option \`signal\` ends the wait`;
+    const message = `an update of "${collection}" keeps being repeated, since ${CAUSES[cause]}`;
     this.#current.set(line, { code: 'UpdateConflicts', message });
     warnOnce(message);
   }
@@ -38,11 +38,12 @@ export function warningsOf(driver: Host): Warnings {
   return warnings;
 }
 
-const CAUSES: Record<Cause, string> = {
+export const CAUSES: Record<Cause, string> = {
   OtherWrites:
-    'since other calls change its value even during its turn; make all writes of that value with `update` on trusted processes, or move what changes often to another key or field',
+    'other calls change its value even during its turn; make all writes of that value with `update` on trusted processes, or move what changes often to another key or field',
   Limited:
-    'since others change its value, and a limited client gets no turn; let the client make a request, and update the value on a server',
+    'others change its value, and a limited client gets no turn; let the client make a request, and update the value on a server',
   LostTurn:
-    'since it cannot commit within its turn of 3 s; make its function faster and its value smaller; on a slow or unsteady connection, let a nearer process make the update',
+    'it cannot commit within its turn of 3 s; make its function faster and its value smaller; on a slow or unsteady connection, let a nearer process make the update',
+  HoldsUpCalls: 'later calls have waited for it, and the group has not answered its read',
 };

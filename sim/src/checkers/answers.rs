@@ -86,10 +86,7 @@ impl Rule for Answers {
                 return Err(format!("{reply}, at tick {} to {asked:?}", node.ticks));
             }
         }
-        for id in replies(step).map(hamok::embedding::Reply::id) {
-            let Some(asked) = process.calls.pending.swap_remove(&id) else { continue };
-            process.deadlines.remove(&(asked.deadline.1, id));
-        }
+        process.remove_answered(step);
         process.calls.update_disk(step, || earliest_tick(cluster, step));
         if let Some((deadline, id)) = process.deadlines.first()
             && after.idle_ticks > Ticks::new(deadline.saturating_sub(node.ticks).max(1))
@@ -112,6 +109,14 @@ impl Rule for Answers {
 }
 
 impl Process {
+    fn remove_answered(&mut self, step: &Step<'_>) {
+        for reply in replies(step) {
+            self.calls.on_reply(reply);
+            let Some(asked) = self.calls.pending.swap_remove(&reply.id()) else { continue };
+            self.deadlines.remove(&(asked.deadline.1, reply.id()));
+        }
+    }
+
     fn add_calls(&mut self, cluster: &Cluster<'_>, step: &Step<'_>, committed: Index) {
         let node = cluster.node(step.node);
         for (id, request) in requests(step) {

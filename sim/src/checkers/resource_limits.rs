@@ -14,10 +14,11 @@
 use std::borrow::Cow;
 
 use hamok::clients::Gateway;
-use hamok::embedding::{MAX_ENVELOPE_BYTES, Output, RequestId};
-use hamok::internal::SortedMap;
+use hamok::embedding::{Demand, MAX_ENVELOPE_BYTES, Output, RequestId};
+use hamok::internal::{SortedMap, SortedSet};
 use hamok::operating::Load;
 use hamok::{Config, NodeId};
+use hamok_app::Settings;
 
 use super::rule::Rule;
 use super::steps::{replies, requests, stays_leader};
@@ -29,6 +30,7 @@ pub(super) struct ResourceLimits {
     hostile: bool,
     /// The size of each pending request that a gateway has made.
     of_clients: SortedMap<NodeId, SortedMap<RequestId, u64>>,
+    with_waiting_events: SortedSet<NodeId>,
     logs: SortedMap<NodeId, LogSize>,
 }
 
@@ -60,6 +62,7 @@ impl Rule for ResourceLimits {
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let mut config = with_room_for_waiting(&cluster.node(step.node).config, step);
         self.add_room_for_clients(&mut config, step);
+        self.add_room_for_waiting_events(&mut config, step);
         self.add_room_for_restored_log(&mut config, step);
         let config = &*config;
         let before = &step.before.load;
@@ -90,6 +93,18 @@ impl ResourceLimits {
         config.max_pending_bytes = config.max_pending_bytes.saturating_add(pending.values().sum());
         for reply in replies(step) {
             pending.remove(&reply.id());
+        }
+    }
+
+    /// A server lets events wait in its node, within `waiting_bytes`.
+    fn add_room_for_waiting_events(&mut self, config: &mut Cow<'_, Config>, step: &Step<'_>) {
+        let waits = |demand: Demand| demand.waits_while_busy && !demand.is_command;
+        if requests(step).any(|(_, request)| waits(request.demand())) {
+            self.with_waiting_events.insert(step.node);
+        }
+        if self.with_waiting_events.contains(&step.node) {
+            config.to_mut().max_pending_events = Settings::WAITING_BYTES / 512;
+            config.to_mut().max_pending_event_bytes = Settings::WAITING_BYTES;
         }
     }
 
@@ -129,6 +144,11 @@ fn with_room_for_waiting<'a>(config: &'a Config, step: &Step<'_>) -> Cow<'a, Con
     config
 }
 
+/// Each other member has its own room for events, and so have those that wait until the node has caught up.
+fn for_all_subscribers(limit: u64) -> u64 {
+    limit.saturating_mul(MAX_MEMBERS)
+}
+
 /// A name, its value and its limit.
 type Excess = (&'static str, u64, u64);
 
@@ -140,7 +160,8 @@ fn within(what: &'static str, value: u64, limit: u64) -> Result<(), Excess> {
 fn check_limits(config: &Config, load: &Load) -> Result<(), Excess> {
     within("pending requests", load.pending_requests, config.max_pending_requests)?;
     within("pending remote requests", load.pending_remote_requests, config.max_pending_requests)?;
-    within("pending events", load.pending_events + load.offered_events, config.max_pending_events)?;
+    let events = load.pending_events + load.offered_events;
+    within("pending events", events, for_all_subscribers(config.max_pending_events))?;
     within("pending reads", load.pending_reads, config.max_pending_reads)?;
     within("messages in flight", load.inflight_messages, config.max_inflight_messages)?;
     let (incoming, of_all) =
@@ -209,7 +230,8 @@ fn check_growth(config: &Config, before: &Load, after: &Load) -> Result<(), Exce
     };
     check("pending bytes", |it| it.pending_bytes, config.max_pending_bytes)?;
     check("pending remote bytes", |it| it.pending_remote_bytes, config.max_pending_bytes)?;
-    check("bytes of pending events", |it| it.pending_event_bytes, config.max_pending_event_bytes)?;
+    let event_bytes = for_all_subscribers(config.max_pending_event_bytes);
+    check("bytes of pending events", |it| it.pending_event_bytes, event_bytes)?;
     check("uncommitted bytes", |it| it.uncommitted_bytes, config.max_uncommitted_bytes)?;
     // The load is the sum over all followers. One of them may get a single entry or snapshot
     // part of any size while others get several messages.
@@ -292,8 +314,8 @@ mod tests {
         check("pending remote requests: 9, the limit is 8", |config, load| {
             (config.max_pending_requests, load.pending_remote_requests) = (8, 9);
         });
-        check("pending events: 9, the limit is 8", |config, load| {
-            (config.max_pending_events, load.pending_events, load.offered_events) = (8, 4, 5);
+        check("pending events: 127, the limit is 126", |config, load| {
+            (config.max_pending_events, load.pending_events, load.offered_events) = (2, 63, 64);
         });
         check("pending reads: 9, the limit is 8", |config, load| {
             (config.max_pending_reads, load.pending_reads) = (8, 9);
@@ -374,10 +396,10 @@ mod tests {
                 step.after.load.pending_remote_requests = 2;
                 step.after.load.pending_remote_bytes = 101;
             }),
-            ("bytes of pending events: 101, the limit is 100", |step, before| {
-                step.node_state().config.max_pending_event_bytes = 100;
+            ("bytes of pending events: 127, the limit is 126", |step, before| {
+                step.node_state().config.max_pending_event_bytes = 2;
                 step.before.load.pending_event_bytes = before;
-                (step.after.load.pending_events, step.after.load.pending_event_bytes) = (2, 101);
+                (step.after.load.pending_events, step.after.load.pending_event_bytes) = (2, 127);
             }),
             ("uncommitted bytes: 101, the limit is 100", |step, before| {
                 step.node_state().config.max_uncommitted_bytes = 100;

@@ -106,7 +106,7 @@ impl Subject {
             "Heartbeat" => Self::HEARTBEAT,
             "HeartbeatReply" | "AppendEntries" | "AppendEntriesReply" | "Commit" | "Propose"
             | "ProposeReply" | "ReadIndex" | "ReadIndexReply" | "Publish" | "PublishReply"
-            | "Notify" | "Stored" => Self::NOTHING,
+            | "Notify" | "Stored" | "AwaitApplied" | "Applied" => Self::NOTHING,
             _ => Self::UNUSUAL,
         }
     }

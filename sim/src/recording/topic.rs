@@ -64,7 +64,9 @@ impl Topic {
             "ReadIndex" | "ReadIndexReply" => Self::Reads,
             "InstallSnapshot" | "InstallSnapshotReply" => Self::Snapshots,
             "Hello" | "HelloReply" => Self::Discovery,
-            "Publish" | "PublishReply" | "Notify" => Self::PublishedEvents,
+            "Publish" | "PublishReply" | "Notify" | "AwaitApplied" | "Applied" => {
+                Self::PublishedEvents
+            }
             _ => Self::Members,
         }
     }

@@ -26,8 +26,8 @@ use crate::types::{Bytes, NodeId};
 /// refer to the same emitter. The first command on an emitter creates it.
 ///
 /// **Subscriptions** are replicated. A node subscribes itself; all nodes have the same list. A
-/// subscription lasts until the node unsubscribes, is no longer a member, or is replaced by a new
-/// incarnation. It survives restarts. Every node emits an [`Event::Changed`](crate::events::Event) per
+/// subscription lasts until the node unsubscribes, restarts, or is no longer a member. A server also ends
+/// its subscriptions when it shuts down. Every node emits an [`Event::Changed`](crate::events::Event) per
 /// changed subscription. [`event`](Emitter::event) decodes it.
 ///
 /// **Events** are sent from node to node and are not stored. A subscriber emits each one as an
@@ -39,9 +39,8 @@ use crate::types::{Bytes, NodeId};
 /// - [`notify`](Emitter::notify) sends the event once.
 /// - Events of different publishers are not ordered.
 ///
-/// The publisher uses the subscriptions that it has applied, which may lag behind the group. Call
-/// [`sync`](crate::sync) first if a recent subscription matters. After a restart, a node sends no
-/// events until it has caught up with the group.
+/// Once [`subscribe`](Emitter::subscribe) has returned, each member that responds sends to the subscriber. After a restart, a node
+/// sends no events until it has caught up with the group.
 ///
 /// A **client** is not listed as a subscriber. It does not count in [`has_subscribers`](Emitter::has_subscribers), or in
 /// the results of `publish` and `notify`. Its subscriptions do not depend on those of its member's program. The member
@@ -183,7 +182,8 @@ impl<E, M, C> Emitter<E, M, C> {
     ) -> Call<R> {
         let request = payload.map(|payload| {
             let (emitter, event) = (self.handle.to_name(), named(event));
-            self.handle.request(RequestKind::Publish(Publish { emitter, event, payload, answered }))
+            let publish = Publish { emitter, event, payload, answered, waiting_bytes: 0 };
+            self.handle.request(RequestKind::Publish(publish))
         });
         Call::encoded(request, decode)
     }
@@ -197,6 +197,11 @@ impl<E, M, C: Codec<M>> Emitter<E, M, C> {
     /// metadata. Any event name is accepted, within the size of a command
     /// ([`Config::max_entry_bytes`](crate::Config)). A node that is not a member gets
     /// [`Refusal::NotAMember`](crate::Refusal).
+    ///
+    /// The call returns once each other member has applied the subscription, which takes one more round trip. It does not wait
+    /// for a member that has not answered for an election timeout, or has made no progress for a request timeout.
+    /// It also returns at its timeout if the group has the subscription
+    /// by then, and at once in a group of format version 8.
     ///
     /// Emits one [`EmitterEvent::Subscribed`] for a new subscription, which is added at the end, or
     /// one [`EmitterEvent::MetadataUpdated`]. O(log n).
@@ -252,18 +257,19 @@ impl<E, M, C: Codec<E>> Emitter<E, M, C> {
     /// ([`Config::election_timeout`](crate::Config)). It may still receive the event later: the event
     /// is sent again until the timeout of the call has passed, even if the call has completed.
     ///
-    /// Without subscribers the call completes at once, with two empty lists. It never fails because
-    /// of a subscriber. A subscriber receives the event at most once per process run, after all
+    /// Without subscribers the call completes at once, with two empty lists.
+    /// A subscriber receives the event at most once per process run, after all
     /// earlier events of this publisher that have not timed out. If the publisher has subscribed
     /// itself, it receives the event at once.
     ///
     /// - The call waits until this node is a member of a group and has caught up.
     /// - The event name and the payload together may have
     ///   [`Config::max_entry_bytes`](crate::Config).
-    /// - An event is pending until all subscribers have acknowledged it or its timeout has passed. At
-    ///   most [`Config::max_pending_events`](crate::Config) events of
-    ///   [`Config::max_pending_event_bytes`](crate::Config) are pending. Further calls fail with
-    ///   [`NotExecuted::Busy`](crate::NotExecuted).
+    /// - Each subscriber has room for [`Config::max_pending_events`](crate::Config) events of
+    ///   [`Config::max_pending_event_bytes`](crate::Config) that it has not acknowledged. If that room is full, the call
+    ///   fails with [`NotExecuted::Busy`](crate::NotExecuted). A silent subscriber without room is left out instead.
+    /// - On a server, that room has 256 MiB (`waiting_bytes`), and each event counts 512 bytes more. The default timeout does not pass
+    ///   while the subscriber acknowledges earlier events.
     /// - At most [`Config::max_inflight_messages`](crate::Config) events, of at most
     ///   [`Config::max_inflight_bytes`](crate::Config), are on their way to one subscriber. A
     ///   larger event is sent if no other is on its way. A subscriber buffers as many events per publisher that arrive out of
@@ -285,7 +291,7 @@ impl<E, M, C: Codec<E>> Emitter<E, M, C> {
     ///
     /// The event may be lost. A subscriber receives it at most once, and never after a later
     /// notification of this node. Notifications are not ordered relative to
-    /// [published](Emitter::publish) events. The limits are the same. O(m log n), and one message
+    /// [published](Emitter::publish) events. It has the same limit of size, and takes no room. O(m log n), and one message
     /// per subscriber.
     ///
     /// An event is missing only if the network has lost or reordered messages, or if the subscriber was down or has

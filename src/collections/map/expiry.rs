@@ -1,11 +1,16 @@
 //! Map entries that end by themselves.
 
+use alloc::vec::Vec;
+
 use super::handle::Map;
 use crate::collections::call::Call;
-use crate::collections::codec::Codec;
+use crate::collections::codec::{Codec, ValueError};
+use crate::collections::collection::Collection;
 use crate::collections::encode_as::{EncodeAs, to_find};
-use crate::collections::results::flag;
+use crate::collections::results::{decode_lost, flag};
+use crate::collections::shapes::types_of_map;
 use crate::commands::{Expiry, MapCommand};
+use crate::interface::LostKeys;
 use crate::types::{Lease, Owner, Ticks};
 
 impl<K, V, C> Map<K, V, C> {
@@ -13,7 +18,8 @@ impl<K, V, C> Map<K, V, C> {
     ///
     /// The group removes an expired entry on all nodes at once, and emits
     /// [`MapEvent::Expired`](crate::events::MapEvent::Expired). Until then, all reads and conditions see it.
-    /// Each further write through the handle, or [`renew`](Map::renew), starts the time again.
+    /// Each further write through the handle, or [`renew`](Map::renew), starts the time again. For an
+    /// [update](crate::manual::rules), the handle also needs [`renews_unchanged`](Map::renews_unchanged).
     ///
     /// The leader measures the time in its ticks, and the next leader continues. So an entry never
     /// expires early, except by as much as the ticks of the leaders are too fast. It may expire
@@ -42,12 +48,45 @@ impl<K, V, C> Map<K, V, C> {
         self
     }
 
+    /// Returns a handle that states whether an [update](crate::manual::rules) renews an entry that it leaves unchanged.
+    ///
+    /// An update through [`expires_after`](Map::expires_after) needs this, since no default is right. If its function returns
+    /// `Ok` and changes nothing, the caller may be a holder that extends its claim, or a rival that has found the entry taken.
+    ///
+    /// - With `true`, the update writes the entry, which gets a new deadline. Return an error to leave the entry alone.
+    /// - With `false`, the update has no effect on the entry.
+    ///
+    /// Without it, such an update fails with [`UnclearRenewal`](crate::EncodeError::UnclearRenewal). So does an update with
+    /// `true` through any other handle.
+    ///
+    /// ```
+    /// use hamok::{Cluster, Map, Ticks};
+    ///
+    /// const VISITS: Map<String, u64> = Map::new("visits").expires_after(Ticks::new(50)).renews_unchanged(true);
+    ///
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let mut cluster = Cluster::new(3)?;
+    /// for _ in 0..3 {
+    ///     cluster.update(&VISITS, "ada", |first_page| Ok::<_, String>(*first_page.get_or_insert(7)))??;
+    ///     cluster.advance(Ticks::new(40));
+    ///     assert!(cluster.node(1).map(&VISITS).contains_key("ada")?);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[must_use]
+    pub const fn renews_unchanged(mut self, renews: bool) -> Self {
+        self.renews_unchanged = Some(renews);
+        self
+    }
+
     /// Returns a handle whose calls let the entries that they write end with the process that
     /// executes them.
     ///
     /// The group removes them when that process has not responded for
     /// [`Config::lock_timeout`](crate::Config::lock_timeout), or when it has restarted, and emits
-    /// [`MapEvent::Expired`](crate::events::MapEvent::Expired) for each. They need no renewal. The entries
+    /// [`MapEvent::Expired`](crate::events::MapEvent::Expired) for each. They need no renewal. A process that
+    /// continues after such a silence learns which entries it has [lost](Map::lost). The entries
     /// of a client end with [its lease](crate::manual::clients#what-a-client-owns) instead.
     ///
     /// Before a process exits, [`remove_owned_entries`](crate::embedding::remove_owned_entries) removes its entries without
@@ -105,6 +144,17 @@ impl<K, V, C> Map<K, V, C> {
 }
 
 impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
+    /// Decodes the keys of the [owned](Map::owned) entries that this process has lost. Returns `None` if they belong to another
+    /// collection.
+    ///
+    /// [`Event::OwnershipLost`](crate::events::Event::OwnershipLost) has the exact rules.
+    ///
+    /// # Errors
+    /// If a key cannot be decoded.
+    pub fn lost(&self, lost: &LostKeys) -> Option<Result<Vec<K>, ValueError>> {
+        decode_lost::<K, C>(lost, self.name(), types_of_map::<K, V, C>())
+    }
+
     /// Starts the time again after which `key` expires, and keeps its value. Returns whether it has
     /// one.
     ///

@@ -65,6 +65,8 @@ pub struct Map<K, V, C = DefaultCodec> {
     handle: Handle,
     /// When written entries expire. `None`: depends on the operation.
     pub(crate) expiry: Option<Expiry>,
+    /// See [`Map::renews_unchanged`].
+    pub(crate) renews_unchanged: Option<bool>,
     types: Types<K, V, C>,
 }
 
@@ -109,7 +111,7 @@ pub enum MapEvent<K, V> {
     Dropped,
 }
 
-handle_basics!(Map<K, V, C>, "map", expiry: None);
+handle_basics!(Map<K, V, C>, "map", expiry: None, renews_unchanged: None);
 
 impl<K, V, C> Map<K, V, C> {
     /// Removes all entries. Returns how many there were.

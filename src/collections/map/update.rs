@@ -14,21 +14,39 @@ use crate::collections::view_error::ViewError;
 use crate::commands::{CollectionKind, Expiry};
 use crate::types::KeyValue;
 
-impl<K: 'static, V: 'static, C: Codec<K> + Codec<V> + 'static> Updatable for Map<K, V, C> {
-    type Key = K;
-    type Value = V;
-    type Codec = C;
+impl<K: 'static, V: 'static, C: Codec<K> + Codec<V> + 'static> Map<K, V, C> {
+    pub(super) fn subject_with(
+        &self,
+        key: impl EncodeAs<K, C>,
+        expiry_of_existing: Expiry,
+    ) -> Result<Subject, EncodeError> {
+        let sets_deadline = matches!(expiry_of_existing, Expiry::After(_));
+        let renews_unchanged = match self.renews_unchanged {
+            None if sets_deadline => return Err(EncodeError::UnclearRenewal),
+            Some(true) if !sets_deadline => return Err(EncodeError::UnclearRenewal),
+            stated => stated.unwrap_or(false),
+        };
 
-    fn subject(&self, key: impl EncodeAs<K, C>) -> Result<Subject, EncodeError> {
         Ok(Subject {
             handle: self.handle().clone(),
             handle_type: TypeId::of::<Self>(),
             kind: CollectionKind::Map,
             keys: [encode::<K, C>(key)?].into(),
             expiry_of_new: self.expiry.unwrap_or(Expiry::Unchanged),
-            expiry_of_existing: self.expiry.unwrap_or(Expiry::Unchanged),
+            expiry_of_existing,
+            renews_unchanged,
             types: types_of_map::<K, V, C>(),
         })
+    }
+}
+
+impl<K: 'static, V: 'static, C: Codec<K> + Codec<V> + 'static> Updatable for Map<K, V, C> {
+    type Key = K;
+    type Value = V;
+    type Codec = C;
+
+    fn subject(&self, key: impl EncodeAs<K, C>) -> Result<Subject, EncodeError> {
+        self.subject_with(key, self.expiry.unwrap_or(Expiry::Unchanged))
     }
 
     fn decode_state(subject: &Subject, state: &State) -> Result<V, ViewError> {

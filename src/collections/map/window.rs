@@ -58,7 +58,7 @@ impl<K: 'static, V: 'static, C: Codec<K> + Codec<V> + 'static> Updatable for Map
     type Codec = C;
 
     fn subject(&self, key: impl EncodeAs<K, C>) -> Result<Subject, EncodeError> {
-        Ok(Subject { expiry_of_existing: Expiry::Unchanged, ..self.0.subject(key)? })
+        self.0.subject_with(key, Expiry::Unchanged)
     }
 
     fn decode_state(subject: &Subject, state: &State) -> Result<V, ViewError> {

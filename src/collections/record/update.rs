@@ -33,6 +33,7 @@ impl<T: Serialize + DeserializeOwned + 'static, C: RecordCodec> Updatable for Re
             keys: names.iter().map(|name| name.as_bytes().into()).collect(),
             expiry_of_new: Expiry::Unchanged,
             expiry_of_existing: Expiry::Unchanged,
+            renews_unchanged: false,
             types: types_of_struct::<T, C>(),
         })
     }

@@ -1,5 +1,7 @@
 //! The handle and the events of a schedule.
 
+use alloc::vec::Vec;
+
 use serde::{Deserialize, Serialize};
 
 use crate::collections::call::{Call, Types};
@@ -7,15 +9,14 @@ use crate::collections::codec::{Codec, DefaultCodec, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode, to_find};
 use crate::collections::handle_basics::handle_basics;
-use crate::collections::results::decode_key;
-use crate::collections::results::flag;
+use crate::collections::results::{decode_key, decode_lost, flag};
 use crate::collections::shapes::{check_data, types_of_keys};
 use crate::collections::transaction::builder::Transaction;
 use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, Expiry, ScheduleChange, ScheduleCommand,
     ScheduleFailure,
 };
-use crate::interface::Request;
+use crate::interface::{LostKeys, Request};
 use crate::types::{Lease, Owner, Ticks};
 
 /// Transactions that the group executes later, even if the process that has scheduled them no longer
@@ -190,6 +191,17 @@ impl<K, C: Codec<K>> Schedule<K, C> {
             return Some(decoded.map_err(|error| error.in_collection(self.name())));
         }
         kind.drops(CollectionKind::Schedule).then_some(Ok(ScheduleEvent::Dropped))
+    }
+
+    /// Decodes the keys of the transactions that the group has executed for [the end](Schedule::when_process_ends) of this
+    /// process, although it still runs. Returns `None` if they belong to another collection.
+    ///
+    /// [`Event::OwnershipLost`](crate::events::Event::OwnershipLost) has the exact rules.
+    ///
+    /// # Errors
+    /// If a key cannot be decoded.
+    pub fn lost(&self, lost: &LostKeys) -> Option<Result<Vec<K>, ValueError>> {
+        decode_lost::<K, C>(lost, self.name(), types_of_keys::<K, C>())
     }
 
     fn set(

@@ -34,7 +34,7 @@ pub struct Batch {
     /// What the group must still have.
     base: State,
     current: State,
-    /// A map writes also an equal value, which renews its deadline.
+    /// Whether any function has changed or renewed the value. A later one may have restored it.
     is_written: bool,
     /// Whether decoding and encoding the current state is known to give the same bytes.
     is_own_encoding: bool,
@@ -168,8 +168,8 @@ impl Batch {
             });
         self.has_ended = is_removed || ends_lease;
 
-        let has_entry = self.subject.kind == CollectionKind::Map && !state.0.is_empty();
-        self.is_written |= has_entry || state != self.current;
+        let is_renewed = self.subject.renews_unchanged && !state.0.is_empty();
+        self.is_written |= is_renewed || state != self.current;
         self.current = state;
         self.work += further.command.size();
         self.further.append(further);

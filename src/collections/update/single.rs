@@ -20,7 +20,7 @@ use crate::interface::{Reply, Request};
 /// results are those of `AppNode::update`, and a panic of the function passes through [`on_reply`](Update::on_reply).
 ///
 /// Several of them on one key conflict with each other, so run one at a time, and put all waiting changes into its function. It
-/// does not take turns with other processes.
+/// does not take turns with other processes, never gives up, and holds up no other request.
 pub struct Update<'a, R, E> {
     subject: Subject,
     max_entry_bytes: u64,

@@ -15,7 +15,7 @@ use crate::collections::view_error::ViewError;
 use crate::commands::{Answer, CollectionKind, Expiry, MapQuery, Query, RecordQuery};
 use crate::interface::{ExpectedTypes, RequestKind};
 use crate::tables::CollectionRef;
-use crate::types::{Bytes, HandleTypes, KeyValue};
+use crate::types::{Bytes, HandleTypes, KeyValue, Ticks};
 
 /// A collection whose values a function can [update](crate::manual::rules): a [`Map`](crate::Map) or a [`Record`](crate::Record).
 ///
@@ -75,6 +75,8 @@ pub struct Subject {
     pub(crate) expiry_of_new: Expiry,
     /// When an existing entry ends that the update writes.
     pub(crate) expiry_of_existing: Expiry,
+    /// Whether the update also writes an entry that it leaves unchanged.
+    pub(crate) renews_unchanged: bool,
     /// The types that the group compares.
     pub(crate) types: HandleTypes,
 }
@@ -102,6 +104,18 @@ impl Subject {
         self.handle_type == other.handle_type
             && self.expiry_of_new == other.expiry_of_new
             && self.expiry_of_existing == other.expiry_of_existing
+            && self.renews_unchanged == other.renews_unchanged
+    }
+
+    /// Returns the key of the map, or the fields of the record.
+    pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.keys.iter()
+    }
+
+    /// Returns the timeout of the handle, unless it is the default.
+    #[must_use]
+    pub fn timeout(&self) -> Option<Ticks> {
+        self.handle.timeout()
     }
 
     /// Returns the linearizable read of the state.

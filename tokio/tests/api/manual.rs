@@ -5,6 +5,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use hamok_tokio::events::Event;
+use hamok_tokio::hamok::embedding::end_process;
 use hamok_tokio::lobbies::{LobbyChanges, LobbyLoop, LobbyPhase, LobbyRefusal, LobbyStatus};
 use hamok_tokio::{
     Emitter, Jobs, Lock, Map, Node, Pending, Queue, RequestError, Service, Transaction,
@@ -209,6 +211,43 @@ async fn emitters() -> Result {
     let message = messages.next().await.ok_or("the node has stopped")??;
     assert_eq!(message.payload, "hello");
     Ok(())
+}
+
+#[tokio::test]
+async fn lost_entries() -> Result {
+    let node = start_in_a_task().await;
+    let lose = async {
+        let owned: Map<String, String> = Map::new("online").owned();
+        let mut changes = node.changes(&owned);
+        node.retry(owned.set("ada", "server 1")).await?;
+        node.retry(end_process()).await?;
+        for _ in ["inserted", "expired", "restored"] {
+            changes.next().await.ok_or("the node has stopped")??;
+        }
+        assert_eq!(node.retry(owned.read("ada")).await?.as_deref(), Some("server 1"));
+        Ok(())
+    };
+    tokio::select! {
+        biased;
+        result = restore_entries(&node) => result,
+        result = timeout(Duration::from_secs(30), lose) => result?,
+    }
+}
+
+async fn restore_entries(node: &Node) -> Result {
+    let is_connected = |user: &str| user == "ada";
+    const ONLINE: Map<String, String> = Map::new("online").owned();
+
+    let mut events = node.events();
+    while let Some(event) = events.next().await {
+        let Ok(Event::OwnershipLost(lost)) = event else { continue };
+        let users = ONLINE.lost(&lost).transpose()?.unwrap_or_default();
+        for user in users.iter().filter(|user| is_connected(user)) {
+            // `insert` leaves a user alone who has moved to another server.
+            node.retry(ONLINE.insert(user, "server 1")).await?;
+        }
+    }
+    Err("the node has stopped".into())
 }
 
 #[tokio::test]

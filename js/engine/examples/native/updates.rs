@@ -5,7 +5,7 @@
 use std::io::Write as _;
 
 use hamok::internal::update_parts::line::{
-    Facts, Guard, Input, Line, Output, Settings, Span, Standing,
+    Ending, Facts, Guard, Input, Line, Output, Settings, Span, Standing,
 };
 use hamok_js::{Value, list};
 
@@ -31,6 +31,7 @@ pub(crate) fn run(seed: u64) {
         seed: driver.below(1 << 32) as u32,
     };
     driver.facts.is_limited = seed % 8 == 7;
+    driver.facts.timeout = [300, 5_000, 60_000][driver.below(3) as usize];
     driver.conflicts = [30, 70, 97][driver.below(3) as usize];
 
     let mut line = Line::new(settings);
@@ -38,16 +39,23 @@ pub(crate) fn run(seed: u64) {
     list![settings.election_timeout, settings.is_client, settings.seed].write(&mut recording);
 
     let mut has_ended = false;
+    let mut timer = None;
     for _ in 0..2_000 {
-        let input = if has_ended { Input::Look } else { driver.next_input(line.timer()) };
+        let input = if has_ended { Input::Look } else { driver.next_input(timer) };
+        driver.facts.last = driver.facts.first.map(|_| driver.last_number);
+        driver.facts.last_awaited = driver
+            .facts
+            .last_awaited
+            .filter(|last| driver.facts.first.is_some_and(|it| it <= *last));
         let facts = driver.facts;
         let mut outputs = Vec::new();
         line.step(&facts, input, &mut outputs);
+        timer = line.timer(&facts);
 
         has_ended = outputs.iter().any(|output| matches!(output, Output::End { .. }));
         outputs.iter().for_each(|output| driver.carry_out(*output));
         let outputs = Value::List(outputs.into_iter().map(of_output).collect());
-        list![of_facts(facts), of_input(input), outputs, line.timer()].write(&mut recording);
+        list![of_facts(facts), of_input(input), outputs, timer].write(&mut recording);
     }
 
     let mut out = std::io::stdout().lock();
@@ -88,6 +96,8 @@ impl Driver {
                 self.last_number += 1;
                 self.facts.first.get_or_insert(self.last_number);
             }
+            50..55 => self.facts.last_awaited = Some(self.last_number),
+            55 => self.facts.last_awaited = None,
             _ => {}
         }
 
@@ -153,8 +163,9 @@ impl Driver {
     }
 }
 
-fn of_facts(Facts { now, first, sees_queue, standing, is_limited }: Facts) -> Value {
-    list![now, first, sees_queue, format!("{standing:?}"), is_limited]
+fn of_facts(facts: Facts) -> Value {
+    let Facts { now, first, last, last_awaited, timeout, sees_queue, standing, is_limited } = facts;
+    list![now, first, last, last_awaited, timeout, sees_queue, format!("{standing:?}"), is_limited]
 }
 
 /// A variant is its name, and then its fields in their order in TypeScript.
@@ -186,6 +197,9 @@ fn of_output(output: Output) -> Value {
         Output::Run { most_updates, is_from_read } => list!["Run", most_updates, is_from_read],
         Output::Commit(Guard::Ends(place)) => list!["Commit", place],
         Output::Commit(guard) => list!["Commit", format!("{guard:?}")],
+        Output::End { through, ending: Ending::Stalled(cause) } => {
+            list!["End", through, format!("{cause:?}")]
+        }
         Output::End { through, ending } => list!["End", through, format!("{ending:?}")],
         Output::Join { place, lifetime } => list!["Join", place, lifetime],
         Output::Renew { place, lifetime } => list!["Renew", place, lifetime],

@@ -9,6 +9,9 @@ export interface Settings {
 export interface Facts {
   readonly now: number;
   readonly first: number | undefined;
+  readonly last: number | undefined;
+  readonly lastAwaited: number | undefined;
+  readonly timeout: number;
   readonly seesQueue: boolean;
   readonly standing: Standing;
   readonly isLimited: boolean;
@@ -49,6 +52,7 @@ export type Output =
 /** A number is the place whose turn the commit ends. */
 export type Guard = 'None' | 'Yields' | number;
 
-export type Ending = 'Committed' | 'Read' | 'Failed';
+/** With a cause, the updates are given up. */
+export type Ending = 'Committed' | 'Read' | 'Failed' | Cause;
 
-export type Cause = 'OtherWrites' | 'Limited' | 'LostTurn';
+export type Cause = 'OtherWrites' | 'Limited' | 'LostTurn' | 'HoldsUpCalls';

@@ -1,6 +1,7 @@
 // Decides what the waiting updates of one key do next. `src/collections/update/line/rounds.rs` is its twin, and explains the rules.
 
 import type { Ending, Facts, Guard, Input, Output, Settings, Span, Verdict } from './io.js';
+import { Stall } from './stall.js';
 import { Turns } from './turns.js';
 
 type Phase =
@@ -25,6 +26,7 @@ export class Machine {
   #phase: Phase = WAITING;
   #mostUpdates = MAX_BATCH;
   #isUnguarded = false;
+  #stall: Stall | undefined;
 
   constructor(settings: Settings) {
     this.#isClient = settings.isClient;
@@ -37,9 +39,15 @@ export class Machine {
     this.#handle(facts, input, outputs);
     if (outputs.some((output) => output.type === 'End')) return outputs;
 
+    this.#findStall(facts);
+    if (this.#stall?.isOver(facts) && this.#mayGiveUp(facts, input.type)) {
+      this.#cancel(outputs);
+      this.#end(this.#stall.through, this.#turns.loss ?? 'HoldsUpCalls', 'None', outputs);
+      return outputs;
+    }
+
     if (this.#isDeserted(facts)) {
-      if (this.#phase !== WAITING) outputs.push({ type: 'Cancel' });
-      this.#phase = WAITING;
+      this.#cancel(outputs);
       this.#isUnguarded = false;
       this.#turns.leave(outputs);
     }
@@ -53,12 +61,35 @@ export class Machine {
       if (this.#isClient) this.#read(undefined, outputs);
       else this.#run(facts, undefined, outputs);
     }
+    const counts = this.#phase.type !== 'Committing' && !this.#turns.awaitsTurn(facts);
+    this.#stall?.count(facts.now, counts);
     return outputs;
   }
 
-  /** The time of the next step, at the latest. */
-  get timer(): number | undefined {
-    return this.#turns.timer(this.#phase === WAITING);
+  /** Returns the time of the next step, at the latest. `facts` are those of the last step. */
+  timer(facts: Facts): number | undefined {
+    const ofTurns = this.#turns.timer(this.#phase === WAITING) ?? Infinity;
+    const stall = this.#mayGiveUp(facts, 'Look') ? this.#stall : undefined;
+    const next = Math.min(ofTurns, stall?.timer(facts.timeout) ?? Infinity);
+    return next < Infinity ? next : undefined;
+  }
+
+  #findStall(facts: Facts): void {
+    const last = this.#turns.loss ? facts.last : facts.lastAwaited;
+    if (last === undefined) this.#stall = undefined;
+    else if (!this.#stall || this.#stall.through < (facts.first ?? 0))
+      this.#stall = new Stall(last);
+  }
+
+  #mayGiveUp(facts: Facts, input: Input['type']): boolean {
+    if (this.#phase.type === 'Committing') return false;
+    if (this.#phase === WAITING) return !this.#turns.awaitsTurn(facts);
+    return facts.lastAwaited !== undefined && input === 'Look';
+  }
+
+  #cancel(outputs: Output[]): void {
+    if (this.#phase !== WAITING) outputs.push({ type: 'Cancel' });
+    this.#phase = WAITING;
   }
 
   #isDeserted({ first }: Facts): boolean {
@@ -161,6 +192,7 @@ export class Machine {
   #end(through: number, ending: Ending, executed: Guard, outputs: Output[]): void {
     this.#phase = WAITING;
     this.#isUnguarded = false;
+    this.#stall = undefined;
     this.#turns.onServed(executed, outputs);
     outputs.push({ type: 'End', through, ending });
   }

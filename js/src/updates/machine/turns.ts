@@ -10,6 +10,7 @@ interface Attempts {
   losses: number;
   meetsWrites?: boolean;
   firstLoss?: number;
+  loss?: Cause;
   pausedUntil?: number | undefined;
   warning?: Cause;
 }
@@ -51,6 +52,14 @@ export class Turns {
 
   get hasPlace(): boolean {
     return this.#place !== undefined;
+  }
+
+  awaitsTurn(facts: Facts): boolean {
+    return this.hasPlace && facts.standing !== 'First';
+  }
+
+  get loss(): Cause | undefined {
+    return this.#attempts.loss;
   }
 
   guard(facts: Facts): Guard {
@@ -132,6 +141,7 @@ export class Turns {
   #onLoss(facts: Facts, cause: Cause, outputs: Output[]): void {
     const attempts = this.#attempts;
     this.leave(outputs);
+    attempts.loss = cause;
 
     const longest = FIRST_PAUSE << attempts.losses;
     attempts.pausedUntil = facts.now + longest / 2 + (this.#draw() % (longest / 2));

@@ -76,8 +76,12 @@ impl Replied<'_> {
     fn has_full_window(&self) -> bool {
         let window = if self.splits_calls() { 0 } else { self.config.sessions.window };
         let others = self.process.pending.values().filter(|it| it.demand.is_command);
+        // That may be one with which the node itself ends a former subscription.
+        let may_be_own =
+            !self.process.has_ended_former_run && window <= self.process.commands + OWN_COMMANDS;
         self.asked.demand.is_command
-            && others.into_iter().any(|it| it.number + window <= self.process.commands)
+            && (may_be_own
+                || others.into_iter().any(|it| it.number + window <= self.process.commands))
     }
 
     fn has_full_leader(&self) -> bool {
@@ -106,3 +110,5 @@ const OVERHEAD: u64 = 32;
 const COMMAND_OVERHEAD: u64 = 2 * ENTRY_BYTES + 128;
 /// The largest result of one command of a split call.
 const RESULT_BYTES: u64 = 32 << 10;
+/// The most subscriptions that a node of a run has.
+const OWN_COMMANDS: u64 = 3;

@@ -1,6 +1,6 @@
 //! What explains the outcome of a call.
 
-use hamok::embedding::{Demand, Input, Outcome, Request, RequestId, WaitsFor};
+use hamok::embedding::{Demand, Input, Outcome, Reply, Request, RequestId, WaitsFor};
 use hamok::events::Event;
 use hamok::internal::SortedSet;
 use hamok::operating::{Index, Membership, Role};
@@ -20,6 +20,10 @@ pub(crate) struct Process {
     pub(crate) pending: FastMap<RequestId, Asked>,
     pub(crate) calls: u64,
     pub(crate) commands: u64,
+    /// Its number of commands when the first one was executed. It has caught up by then.
+    caught_up_at: Option<u64>,
+    /// Whether a later command was executed, which follows those that end the subscriptions of its former run.
+    pub(super) has_ended_former_run: bool,
     /// The last step in which it has led or proposed.
     proposed: u64,
     /// The last tick in which it has requested a read index.
@@ -87,6 +91,14 @@ impl Process {
             } else if let Event::SnapshotLoaded { last } = event {
                 self.loaded = last.index;
             }
+        }
+    }
+
+    pub(crate) fn on_reply(&mut self, reply: &Reply) {
+        let command = self.pending.get(&reply.id()).filter(|asked| asked.demand.is_command);
+        if let (Some(command), Outcome::Done { .. }) = (command, reply.outcome()) {
+            self.has_ended_former_run |=
+                command.number > *self.caught_up_at.get_or_insert(self.commands);
         }
     }
 

@@ -233,6 +233,9 @@ fn is_of_state(event: &Event, cluster: &Cluster<'_>, step: &Step<'_>) -> bool {
         // The table names the checkers that judge these.
         Event::LocksUncertain
         | Event::LocksConfirmed
+        | Event::OwnershipLost(_)
+        | Event::ReplayStarted
+        | Event::ReplayFinished
         | Event::PeerUnresponsive { .. }
         | Event::MembersChanged { .. }
         | Event::Message { .. }

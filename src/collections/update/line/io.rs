@@ -1,5 +1,7 @@
 //! What a [`Line`](super::Line) gets and returns. All times are milliseconds.
 
+use crate::interface::UpdateStall;
+
 /// What does not change while a line exists.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
@@ -18,6 +20,12 @@ pub struct Facts {
     pub now: u64,
     /// The number of the first update that waits. Later updates have higher numbers.
     pub first: Option<u64>,
+    /// The number of the last one.
+    pub last: Option<u64>,
+    /// The number of the last one for which another call of the process waits.
+    pub last_awaited: Option<u64>,
+    /// The request timeout of the first one.
+    pub timeout: u64,
     /// Whether the process sees any place in the [queue](crate::internal::update_parts::Queue). A client sees none.
     pub sees_queue: bool,
     /// Where the place is with which the line has last [joined](Output::Join).
@@ -143,7 +151,7 @@ pub enum Output {
     /// Remove a place. If it has requested the lock, first release that lock.
     Leave(u32),
     /// Report that the updates make no progress.
-    Warn(Cause),
+    Warn(UpdateStall),
     /// End that report.
     Recover,
 }
@@ -168,15 +176,6 @@ pub enum Ending {
     Read,
     /// The failure of the last call.
     Failed,
-}
-
-/// Why the updates of a line make no progress.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
-    /// The value changes even during their turn.
-    OtherWrites,
-    /// The process is a limited client.
-    Limited,
-    /// They cannot get a turn, or it ends before their commit.
-    LostTurn,
+    /// They are given up, and have had no effect.
+    Stalled(UpdateStall),
 }

@@ -8,6 +8,7 @@
 //! | `io.rs` | the facts, the inputs and the outputs |
 //! | `rounds.rs` | one batch after the other: read, run the functions, and commit or confirm |
 //! | `turns.rs` | when a line asks for a turn, pauses and warns |
+//! | `stall.rs` | when it gives up updates that keep losing, or that hold up other calls |
 //! | `place.rs` | its place in the queue of processes, from the request to the end of its turn |
 //!
 //! `js/src/updates/machine/` is its twin, which replays the transcripts of `js/engine/examples/native/updates.rs`.
@@ -15,9 +16,10 @@
 mod io;
 mod place;
 mod rounds;
+mod stall;
 #[cfg(test)]
 mod tests;
 mod turns;
 
-pub use self::io::{Cause, Ending, Facts, Guard, Input, Output, Settings, Span, Standing};
+pub use self::io::{Ending, Facts, Guard, Input, Output, Settings, Span, Standing};
 pub use self::rounds::{BATCH_TIME, Line};

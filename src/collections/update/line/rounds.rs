@@ -5,7 +5,9 @@
 use alloc::vec::Vec;
 
 use super::io::{Ending, Facts, Guard, Input, Output, Settings, Span};
+use super::stall::Stall;
 use super::turns::Turns;
+use crate::interface::UpdateStall;
 
 /// The decisions for the updates of one key in one process.
 #[derive(Debug)]
@@ -17,6 +19,7 @@ pub struct Line {
     most_updates: u64,
     /// Whether the first update is too large for a commit with a guard.
     is_unguarded: bool,
+    stall: Option<Stall>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +53,7 @@ impl Line {
             turns: Turns::new(settings),
             most_updates: MAX_BATCH,
             is_unguarded: false,
+            stall: None,
         }
     }
 
@@ -67,11 +71,18 @@ impl Line {
             return;
         }
 
+        self.find_stall(facts);
+        if let Some(stall) = self.stall
+            && stall.is_over(facts)
+            && self.may_give_up(facts, input)
+        {
+            let cause = self.turns.loss().unwrap_or(UpdateStall::HoldsUpCalls);
+            self.cancel(outputs);
+            return self.end(stall.through, Ending::Stalled(cause), Guard::None, outputs);
+        }
+
         if self.is_deserted(facts) {
-            if !matches!(self.phase, Phase::Waiting) {
-                outputs.push(Output::Cancel);
-            }
-            self.phase = Phase::Waiting;
+            self.cancel(outputs);
             self.is_unguarded = false;
             self.turns.leave(outputs);
         }
@@ -87,12 +98,47 @@ impl Line {
                 self.run(facts, None, outputs);
             }
         }
+
+        let counts =
+            !matches!(self.phase, Phase::Committing { .. }) && !self.turns.awaits_turn(facts);
+        if let Some(stall) = &mut self.stall {
+            stall.count(facts.now, counts);
+        }
     }
 
-    /// Returns the time of the next step, at the latest.
+    /// Returns the time of the next step, at the latest. `facts` are those of the last step.
     #[must_use]
-    pub fn timer(&self) -> Option<u64> {
-        self.turns.timer(matches!(self.phase, Phase::Waiting))
+    pub fn timer(&self, facts: &Facts) -> Option<u64> {
+        let of_turns = self.turns.timer(matches!(self.phase, Phase::Waiting));
+        let stall = self.stall.filter(|_| self.may_give_up(facts, Input::Look));
+        let of_stall = stall.and_then(|stall| stall.timer(facts.timeout));
+        of_turns.into_iter().chain(of_stall).min()
+    }
+
+    /// Begins a stall, or ends one that no waiting update has any longer.
+    fn find_stall(&mut self, facts: &Facts) {
+        let last = if self.turns.loss().is_some() { facts.last } else { facts.last_awaited };
+        let earlier = self.stall.filter(|stall| facts.first <= Some(stall.through));
+        self.stall = last.map(|last| earlier.unwrap_or(Stall::new(last)));
+    }
+
+    fn may_give_up(&self, facts: &Facts, input: Input) -> bool {
+        match self.phase {
+            Phase::Committing { .. } => false,
+            Phase::Waiting => !self.turns.awaits_turn(facts),
+            // An attempt may still win, so only a waiting call interrupts it. Another input may have begun it in this step, and
+            // the driver may answer that before it sees a cancellation.
+            Phase::Reading(_) | Phase::Running { .. } => {
+                facts.last_awaited.is_some() && input == Input::Look
+            }
+        }
+    }
+
+    fn cancel(&mut self, outputs: &mut Vec<Output>) {
+        if !matches!(self.phase, Phase::Waiting) {
+            outputs.push(Output::Cancel);
+        }
+        self.phase = Phase::Waiting;
     }
 
     /// Returns whether no caller waits for the current round.
@@ -214,6 +260,7 @@ impl Line {
     fn end(&mut self, through: u64, ending: Ending, executed: Guard, outputs: &mut Vec<Output>) {
         self.phase = Phase::Waiting;
         self.is_unguarded = false;
+        self.stall = None;
         self.turns.on_served(executed, outputs);
         outputs.push(Output::End { through, ending });
     }

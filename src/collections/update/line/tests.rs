@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use super::Input::{Committed, Conflict, Kept, Lapsed, LockAnswered, Look, Yielded};
 use super::Output::{Commit, Join, Leave, Renew, Warn};
 use super::*;
+use crate::interface::UpdateStall;
 
 const RUN: Output = Output::Run { most_updates: 1024, is_from_read: false };
 const RAN: Input = Input::Ran { batch: Span { first: 1, last: 1, count: 1 }, writes: true };
@@ -19,7 +20,10 @@ impl Dialogue {
     /// One update waits.
     fn new(is_client: bool) -> Self {
         let line = Line::new(Settings { election_timeout: 900, is_client, seed: 7 });
-        Self { line, facts: Facts { first: Some(1), ..Facts::default() } }
+        Self {
+            line,
+            facts: Facts { first: Some(1), last: Some(1), timeout: 60_000, ..Facts::default() },
+        }
     }
 
     /// Returns a member that has the turn, and runs its function.
@@ -46,7 +50,7 @@ impl Dialogue {
     /// Follows the timer until the line does more than renew its place.
     fn wait(&mut self, is_answered: bool) -> Vec<Output> {
         loop {
-            self.facts.now = self.line.timer().expect("the line has a timer");
+            self.facts.now = self.line.timer(&self.facts).expect("the line has a timer");
             let mut outputs = self.step(Look);
             if let Some(Renew { place, .. }) = outputs.first().copied() {
                 outputs.remove(0);
@@ -121,7 +125,7 @@ fn a_line_gives_up_a_place_that_gets_no_answer_or_that_it_cannot_see() {
 #[test]
 fn a_function_that_hangs_loses_its_turn_after_three_seconds() {
     let mut member = Dialogue::in_turn();
-    assert_eq!(member.wait(true), [Leave(1), Warn(Cause::LostTurn)]);
+    assert_eq!(member.wait(true), [Leave(1), Warn(UpdateStall::LostTurn)]);
     assert_eq!(member.facts.now, 3_000);
 
     member.expect(RAN, &[Commit(Guard::None)]);
@@ -192,7 +196,7 @@ fn a_limited_line_pauses_ever_longer_and_warns_once() {
         }
     }
 
-    assert_eq!(warnings, [Warn(Cause::Limited)]);
+    assert_eq!(warnings, [Warn(UpdateStall::Limited)]);
     assert_eq!(pauses.len(), 10);
     assert!(pauses[..6].is_sorted() && pauses[0] < 100, "{pauses:?}");
     assert!(pauses[5..].iter().all(|pause| (1_600..3_200).contains(pause)), "{pauses:?}");
@@ -207,7 +211,7 @@ fn a_line_renews_its_place_less_often_the_longer_it_waits() {
 
     let mut lifetimes = Vec::new();
     while member.facts.now < 20_000 {
-        member.facts.now = member.line.timer().expect("it has a place");
+        member.facts.now = member.line.timer(&member.facts).expect("it has a place");
         let [Renew { lifetime, .. }] = member.step(Kept(1))[..] else {
             panic!("it does not renew")
         };
@@ -267,4 +271,58 @@ fn an_update_that_is_only_too_large_with_its_guard_is_sent_without_it() {
     member.expect(too_large, &[Output::Run { most_updates: 1, is_from_read: false }]);
     member.expect(RAN, &[Commit(Guard::None)]);
     member.expect(too_large, &[Leave(1), Output::End { through: 1, ending: Ending::Failed }]);
+}
+
+#[test]
+fn a_line_that_keeps_losing_gives_up_the_updates_that_have_lost_for_their_timeout() {
+    let mut limited = Dialogue::new(false);
+    limited.facts = Facts { is_limited: true, last: Some(3), timeout: 5_000, ..limited.facts };
+    let mut outputs = limited.step(Look);
+    while outputs == [RUN] {
+        limited.step(RAN);
+        if limited.step(Conflict) != [RUN] {
+            limited.facts.last = Some(4);
+            outputs = limited.wait(true);
+        }
+    }
+
+    let ending = Ending::Stalled(UpdateStall::Limited);
+    assert_eq!(outputs, [Output::Recover, Output::End { through: 3, ending }]);
+    assert_eq!(limited.facts.now, 5_000);
+}
+
+#[test]
+fn an_update_that_is_not_polled_is_only_given_up_while_a_call_waits_for_it() {
+    let mut member = Dialogue::new(false);
+    member.facts = Facts { last: Some(2), last_awaited: Some(1), timeout: 5_000, ..member.facts };
+    member.expect(Look, &[RUN]);
+
+    member.facts = Facts { now: 4_000, last_awaited: None, ..member.facts };
+    member.expect(Look, &[]);
+    assert_eq!(member.line.timer(&member.facts), None);
+
+    member.facts = Facts { now: 9_000, last_awaited: Some(1), ..member.facts };
+    member.expect(Look, &[]);
+    let ending = Ending::Stalled(UpdateStall::HoldsUpCalls);
+    assert_eq!(member.wait(true), [Output::Cancel, Output::End { through: 1, ending }]);
+    assert_eq!(member.facts.now, 14_000);
+}
+
+#[test]
+fn neither_the_wait_for_a_turn_nor_that_for_a_commit_gives_an_update_up() {
+    let mut member = Dialogue::new(false);
+    member.facts = Facts { last_awaited: Some(1), timeout: 1_000, ..member.facts };
+    member.step(Look);
+    member.expect(RAN, &[Commit(Guard::Yields)]);
+    member.facts.now = 20_000;
+    member.expect(Look, &[]);
+    member.expect(Yielded, &[Join { place: 1, lifetime: 900 }]);
+
+    member.facts.standing = Standing::Behind;
+    while member.facts.now < 40_000 {
+        assert!(matches!(member.step(Kept(1))[..], [] | [Renew { .. }]));
+        member.facts.now = member.line.timer(&member.facts).expect("it has a place");
+    }
+    member.facts.standing = Standing::First;
+    assert_eq!(member.step(Kept(1)).last(), Some(&RUN));
 }

@@ -7,12 +7,14 @@
 //! 2. A line takes a [place](super::place) after its third conflict, or once another process has one.
 //! 3. A turn lasts for one batch.
 //! 4. A conflict that no turn can prevent is a *loss*. The line then pauses, for twice as long after each loss, and soon warns.
+//!    In the end it [gives up](super::stall).
 
 use alloc::vec::Vec;
 use core::mem::replace;
 
-use super::io::{Cause, Facts, Guard, Output, Settings};
+use super::io::{Facts, Guard, Output, Settings, Standing};
 use super::place::{Expiry, LONGEST_TURN, Lease, Place};
+use crate::interface::UpdateStall;
 
 #[derive(Debug)]
 pub(super) struct Turns {
@@ -46,8 +48,10 @@ struct Attempts {
     /// Whether a turn has not helped. Each conflict is then a loss, since further turns would mostly add entries to the log.
     meets_writes: bool,
     first_loss: Option<u64>,
+    /// The cause of the last loss.
+    loss: Option<UpdateStall>,
     paused_until: Option<u64>,
-    warning: Option<Cause>,
+    warning: Option<UpdateStall>,
 }
 
 impl Turns {
@@ -72,7 +76,7 @@ impl Turns {
         self.lose_place(outputs);
         // A function that never returns causes no conflict, so no loss would report it.
         if expiry == Expiry::TurnIsOver && is_running {
-            self.warn(Cause::LostTurn, outputs);
+            self.warn(UpdateStall::LostTurn, outputs);
         }
     }
 
@@ -110,6 +114,15 @@ impl Turns {
 
     pub(super) fn has_place(&self) -> bool {
         matches!(self.turn, Turn::Requested(_))
+    }
+
+    pub(super) fn awaits_turn(&self, facts: &Facts) -> bool {
+        self.has_place() && facts.standing != Standing::First
+    }
+
+    /// Returns the cause of the last loss, unless an update has ended since.
+    pub(super) fn loss(&self) -> Option<UpdateStall> {
+        self.attempts.loss
     }
 
     pub(super) fn guard(&self, facts: &Facts) -> Guard {
@@ -175,8 +188,12 @@ impl Turns {
         *conflicts = if has_yielded { PATIENCE } else { PATIENCE.min(*conflicts + 1) };
 
         let cause = match &mut self.turn {
-            Turn::NotRequested if facts.is_limited && *conflicts == PATIENCE => Cause::Limited,
-            Turn::NotRequested if self.attempts.meets_writes && !has_yielded => Cause::OtherWrites,
+            Turn::NotRequested if facts.is_limited && *conflicts == PATIENCE => {
+                UpdateStall::Limited
+            }
+            Turn::NotRequested if self.attempts.meets_writes && !has_yielded => {
+                UpdateStall::OtherWrites
+            }
             Turn::NotRequested => return,
             Turn::Requested(place) => {
                 if place.tries_again(facts, has_yielded, self.settings.election_timeout, outputs) {
@@ -184,18 +201,19 @@ impl Turns {
                 }
                 *conflicts = 0;
                 self.attempts.meets_writes = true;
-                Cause::OtherWrites
+                UpdateStall::OtherWrites
             }
             Turn::Lost => {
                 *conflicts = PATIENCE;
-                Cause::LostTurn
+                UpdateStall::LostTurn
             }
         };
         self.on_loss(facts, cause, outputs);
     }
 
-    fn on_loss(&mut self, facts: &Facts, cause: Cause, outputs: &mut Vec<Output>) {
+    fn on_loss(&mut self, facts: &Facts, cause: UpdateStall, outputs: &mut Vec<Output>) {
         self.leave(outputs);
+        self.attempts.loss = Some(cause);
 
         let longest = FIRST_PAUSE << self.attempts.losses;
         let pause = longest / 2 + u64::from(self.draw()) % (longest / 2);
@@ -232,7 +250,7 @@ impl Turns {
         self.turn = Turn::Lost;
     }
 
-    fn warn(&mut self, cause: Cause, outputs: &mut Vec<Output>) {
+    fn warn(&mut self, cause: UpdateStall, outputs: &mut Vec<Output>) {
         if self.attempts.warning.replace(cause) != Some(cause) {
             outputs.push(Output::Warn(cause));
         }

@@ -222,7 +222,7 @@ impl Bank {
                 node.update_with(&window, "mortal", function).await
             }
             Place::Mortal if order.deadline == Deadline::Renewed => {
-                let expiring = ACCOUNTS.expires_after(node.ticks(LIFETIME));
+                let expiring = ACCOUNTS.expires_after(node.ticks(LIFETIME)).renews_unchanged(true);
                 node.update_with(&expiring, "mortal", function).await
             }
             Place::Mortal => node.update_with(&ACCOUNTS, "mortal", function).await,

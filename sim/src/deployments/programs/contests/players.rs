@@ -113,7 +113,9 @@ impl Moves {
 
 async fn update(node: &Process, method: Method, runs: Arc<AtomicU64>) -> Result<u64, Failure> {
     let clock = Arc::clone(&node.context.clock);
-    let update = node.update(&BOARD, KEY, move |board| {
+    // The rules judge the pauses of an update that keeps losing, so it must not give up. Any other would warn before it did.
+    let board = BOARD.with_timeout(node.ticks(Duration::from_secs(600)));
+    let update = node.update(&board, KEY, move |board| {
         runs.fetch_add(1, Relaxed);
         let (count, _) = board.get_or_insert_default();
         let Method::Update(time) = method else { return Err(*count) };

@@ -35,7 +35,8 @@ fn limits(rng: &mut Rng) {
         request_of(NEWS.publish("a", 1)),
         request_of(take_snapshot()),
     ];
-    let party = rng.below(3);
+    // The node has the queue of events.
+    let party = rng.below(2);
     let request = others.remove(party);
     let size = request.demand().bytes;
 
@@ -49,13 +50,8 @@ fn limits(rng: &mut Rng) {
 
     let mut settings = alone(rng);
     settings.waiting_bytes = room - spare;
-    if party == 2 {
-        settings.config.max_pending_events = most_calls;
-        settings.config.max_pending_event_bytes = most_bytes;
-    } else {
-        settings.config.max_pending_requests = most_calls;
-        settings.config.max_pending_bytes = most_bytes;
-    }
+    settings.config.max_pending_requests = most_calls;
+    settings.config.max_pending_bytes = most_bytes;
     let mut bench = AppBench::new(settings);
     bench.is_holding = true;
 
