@@ -4,7 +4,7 @@ use super::causes::Cause;
 use super::deployment::Deployment;
 use super::neighbours::{self, User};
 use super::operations;
-use super::programs::{run_contest, run_rollback};
+use super::programs::{run_contest, run_promise, run_rollback};
 use crate::setup::Stream;
 use crate::setup::servers::Seeds;
 
@@ -88,6 +88,9 @@ impl Deployment<'_> {
         }
         if rng.chance(250_000) {
             run_rollback(self.world, &mut rng);
+        }
+        if rng.chance(300_000) {
+            run_promise(self.world, &mut rng);
         }
     }
 

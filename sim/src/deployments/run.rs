@@ -66,6 +66,7 @@ pub fn invariants(scenario: ServerProfile) -> Vec<Invariant> {
     }
     if scenario != ServerProfile::Evenings {
         invariants.extend(neighbours::RULES_OF_NEIGHBOURS);
+        invariants.extend(programs::RULES_OF_PROMISES);
     }
     if scenario == ServerProfile::Rights {
         invariants.extend(clients::RULES_OF_RIGHTS);

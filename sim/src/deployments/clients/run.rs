@@ -15,6 +15,7 @@ use super::workload::ONLINE;
 use crate::deployments::deployment::Deployment;
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::deployments::neighbours::{self, User};
+use crate::deployments::programs::run_promise;
 use crate::deployments::world::World;
 use crate::setup::Rng;
 use crate::setup::servers::{ServerProfile, ServerSetup};
@@ -69,6 +70,9 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
         neighbours::run_ordinary_day(deployment.world, &mut deployment.rng, &users);
     }
     neighbours::run_errands(deployment.world, &mut deployment.rng, &[User::Limited, User::Trusted]);
+    if deployment.rng.chance(300_000) {
+        run_promise(deployment.world, &mut deployment.rng);
+    }
 }
 
 impl Deployment<'_> {

@@ -12,6 +12,7 @@
 //! | `run.rs`, `ending.rs` | the phases of a run, and its final check |
 //! | `measurement.rs`, `series.rs` | the application of the option `--real-servers`, and its faults |
 //! | `contests/` | the applications with which `swarm` tests `update` |
+//! | `promises/` | the applications with which `swarm` tests the order of calls, and events |
 //! | `rollbacks/` | the application with which `swarm` tests changed types |
 
 mod absence;
@@ -31,6 +32,8 @@ mod machine;
 #[cfg(feature = "command")]
 mod measurement;
 mod process;
+#[cfg(feature = "command")]
+mod promises;
 mod race;
 mod release;
 #[cfg(feature = "command")]
@@ -52,6 +55,8 @@ pub use self::machine::Machine;
 #[cfg(feature = "command")]
 pub use self::measurement::measure;
 pub use self::process::{Process, Task};
+#[cfg(feature = "command")]
+pub(super) use self::promises::{RULES_OF_PROMISES, run_promise};
 #[cfg(feature = "command")]
 pub(super) use self::rollbacks::{WRITTEN, run_rollback};
 pub use self::script::Script;

@@ -50,6 +50,12 @@ impl Script<'_> {
         self.stage.process(machine).cloned()
     }
 
+    /// Like [`process`](Script::process), but from the start of its node on.
+    #[cfg(feature = "command")]
+    pub(super) fn starting(&self, machine: Machine) -> Option<Process> {
+        self.stage.running(machine)?.process.clone()
+    }
+
     /// Kills the process of a machine. The machine stays down until its [restart](Script::restart).
     #[track_caller]
     pub fn crash(&mut self, machine: Machine) {
