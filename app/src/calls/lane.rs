@@ -23,7 +23,8 @@ impl Lane {
     /// Returns all lanes, by the numbers of [`Pending::lane`].
     pub(super) fn all(config: &Config) -> [Self; 8] {
         let with = |max_calls, max_bytes| Self { max_calls, max_bytes, ..Self::default() };
-        let (calls, bytes) = (config.max_pending_requests, config.max_pending_bytes);
+        let calls = config.max_pending_requests;
+        let bytes = config.max_pending_bytes;
         [
             with(calls, bytes),
             with(calls, bytes),

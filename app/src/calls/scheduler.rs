@@ -66,7 +66,9 @@ impl Calls {
         let mut new = new.peekable();
         let may_hold =
             new.peek().is_some() && (self.holds_commands() || self.shared.updates.has_lines());
-        new.for_each(|call| self.add(call, may_hold));
+        for call in new {
+            self.add(call, may_hold);
+        }
         while let Some((_, pending)) = self.paused.pop_first_if(|(end, _)| *end <= now) {
             if pending.caller.is_canceled() {
                 self.finish(pending, Err(Failure::Unknown(Unknown::TimedOut)));
@@ -164,7 +166,8 @@ impl Calls {
     }
 
     fn add(&mut self, call: Submitted, may_hold: bool) {
-        let (is_ordered, is_ordered_command) = (call.is_ordered(), call.barrier().is_some());
+        let is_ordered = call.is_ordered();
+        let is_ordered_command = call.barrier().is_some();
         let Submitted { request, demand, origin, persistence, caller, updates_before } = call;
         let Origin { permit, is_result, withdrawal, .. } = origin;
         if permit.is_some() {

@@ -44,7 +44,11 @@ impl Listeners {
             ) => {
                 skipped.insert(collection.clone());
             }
-            _ => output_of(event, &self.watched).into_iter().for_each(send),
+            _ => {
+                if let Some(output) = output_of(event, &self.watched) {
+                    send(output);
+                }
+            }
         }
     }
 }
