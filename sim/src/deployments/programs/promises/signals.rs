@@ -121,7 +121,9 @@ async fn await_offers(node: &Process, user: &str, directory: &RefCell<Directory>
 async fn check(node: &Process, directory: &RefCell<Directory>) -> Result<(), Box<dyn Error>> {
     let users = directory.borrow().users.clone();
     for user in users.values() {
-        assert!(directory.borrow().served.contains(user), "{user} still awaits its offers");
+        if !directory.borrow().served.contains(user) {
+            return Err(format!("{user} still awaits its offers").into());
+        }
     }
 
     let online: SortedSet<String> =
