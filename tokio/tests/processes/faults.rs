@@ -15,7 +15,7 @@ const WRITES: usize = 200;
 
 #[test]
 fn no_acknowledged_write_is_lost_when_processes_are_killed_and_paused() {
-    let cluster = Cluster(Processes::start(Default::default()));
+    let cluster = Cluster::founded();
     let acknowledged = Mutex::new(Vec::new());
     thread::scope(|scope| {
         let (cluster, acknowledged) = (&cluster, &acknowledged);
@@ -62,10 +62,7 @@ fn no_acknowledged_write_is_lost_when_processes_are_killed_and_paused() {
 /// election timeout. The minimum is 10 ticks after a heartbeat, and there is one every 2 ticks.
 #[test]
 fn a_killed_leader_may_be_replaced_before_the_minimum_election_timeout() {
-    let cluster = Cluster(Processes::start(Default::default()));
-    // The others can only replace the founder once they have its first entries.
-    cluster.put(0, "first", "written");
-    cluster.0.wait_until_all_are_equal();
+    let cluster = Cluster::founded();
     wait_until("an election starts early", || {
         let leader = cluster.0.leader_of(&[0, 1, 2]);
         let others: Vec<usize> = (0..3).filter(|node| *node != leader).collect();
@@ -82,8 +79,7 @@ fn a_killed_leader_may_be_replaced_before_the_minimum_election_timeout() {
 /// Half a frame, a frame of 64 MiB without content, and up to 1,000 connections that send nothing.
 #[test]
 fn strangers_cannot_stop_a_cluster() {
-    let cluster = Cluster(Processes::start(Default::default()));
-    cluster.put(0, "first", "value");
+    let cluster = Cluster::founded();
     let connect = || TcpStream::connect(cluster.0.peer_address(0)).expect("the node listens");
     let mut idle = Vec::new();
     for number in 0..spare_descriptors(1000) {
@@ -114,8 +110,7 @@ fn strangers_cannot_stop_a_cluster() {
 
 #[test]
 fn a_process_with_a_full_disk_ends_with_an_error_and_continues_later() {
-    let cluster = Cluster(Processes::start(Default::default()));
-    cluster.put(0, "first", "written");
+    let cluster = Cluster::founded();
     cluster.0.kill(2);
     // Files cannot grow beyond 1 MiB. Without the trap, the signal would end the process.
     cluster.0.spawn_limited(2, "trap '' XFSZ; ulimit -f 1024;");
@@ -134,8 +129,7 @@ fn a_process_with_a_full_disk_ends_with_an_error_and_continues_later() {
 
 #[test]
 fn a_process_without_file_descriptors_continues_when_there_are_some() {
-    let cluster = Cluster(Processes::start(Default::default()));
-    cluster.put(0, "first", "written");
+    let cluster = Cluster::founded();
     cluster.0.kill(2);
     cluster.0.spawn_limited(2, "ulimit -n 40;");
     cluster.0.wait_until_all_are_equal();
@@ -152,8 +146,7 @@ fn a_process_without_file_descriptors_continues_when_there_are_some() {
 
 #[test]
 fn a_process_without_file_descriptors_appends_to_its_log_and_shortens_it_later() {
-    let cluster = Cluster(Processes::start(Default::default()));
-    cluster.put(0, "first", "written");
+    let cluster = Cluster::founded();
     cluster.0.kill(2);
     cluster.0.spawn_limited(2, "ulimit -n 40;");
     cluster.0.wait_until_all_are_equal();
@@ -198,6 +191,14 @@ fn spare_descriptors(wanted: u64) -> u64 {
 struct Cluster(Processes);
 
 impl Cluster {
+    /// Returns once all nodes have the key `first`. Only then can any two of them elect a leader.
+    fn founded() -> Self {
+        let cluster = Self(Processes::start(Default::default()));
+        cluster.put(0, "first", "written");
+        cluster.0.wait_until_all_are_equal();
+        cluster
+    }
+
     /// Sets a value through `node`, or through the other nodes if that fails. Setting it twice is
     /// harmless.
     fn put(&self, node: usize, key: &str, value: &str) {
