@@ -43,9 +43,9 @@ impl PendingCalls {
         }
 
         let waiting = (deadline, patience);
-        if let RequestKind::Subscription { emitter, change, id } = &*requested {
-            let operation = self.on_subscription(emitter, change);
-            *requested = RequestKind::Command { operation, id: *id, bound: None };
+        if let RequestKind::Subscription { emitter, change, id: command_id } = &*requested {
+            let operation = self.on_subscription(id, emitter, change);
+            *requested = RequestKind::Command { operation, id: *command_id, bound: None };
         }
         if let RequestKind::Command { operation, id: command_id, bound } = &mut *requested {
             operation.set_owner(self.me);

@@ -73,6 +73,9 @@ impl PendingCalls {
 
     /// Replies to a request that is not in the table.
     pub(super) fn reply(&mut self, id: RequestId, outcome: Outcome) {
+        if let Some(former) = &mut self.former_run {
+            former.on_reply(id, &outcome);
+        }
         self.outputs.push(Output::Reply(Reply { id, outcome }));
     }
 

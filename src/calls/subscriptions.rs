@@ -8,17 +8,18 @@ use crate::commands::{CollectionCommand, Operation, SubscriptionChange};
 use crate::interface::{Outcome, WaitsFor};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
-use crate::types::{Bytes, Identity, Index, Name, Peer};
+use crate::types::{Bytes, Identity, Index, Name, Peer, RequestId};
 
 impl PendingCalls {
     /// Returns the command for a change of this node's subscriptions, and notes that this run has made it.
     pub(super) fn on_subscription(
         &mut self,
+        id: RequestId,
         emitter: &Name,
         change: &SubscriptionChange,
     ) -> Operation {
         if let Some(former) = &mut self.former_run {
-            former.on_request(emitter, change);
+            former.on_request(id, emitter, change);
         }
         let command =
             CollectionCommand::Emitter { subscriber: self.me.peer, change: change.clone() };
@@ -39,8 +40,9 @@ impl PendingCalls {
         }
 
         // A command may have failed, so this ends only when no former subscription is left.
+        let former = self.former_run.get_or_insert_default();
         let operations = former.ends(self.me.peer, state);
-        if operations.is_empty() {
+        if operations.is_empty() && !former.awaits_replies() {
             self.former_run = None;
         }
         for operation in operations {

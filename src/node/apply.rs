@@ -28,8 +28,9 @@ impl Engine {
         }
         self.apply_committed(&mut budget);
         if !self.losses.is_empty() {
-            let events = self.losses.take_events(self.raft.identity(), self.machine.state());
-            events.into_iter().for_each(|event| self.emit(event));
+            for event in self.losses.take_events(self.raft.identity(), self.machine.state()) {
+                self.emit(event);
+            }
         }
         if self.machine.state().has_chosen_limit() {
             self.raft.settle_first_command();

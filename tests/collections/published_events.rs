@@ -204,7 +204,13 @@ fn a_restart_ends_all_former_subscriptions_but_none_that_the_new_run_has_made() 
 
     group.kill(restarted);
     group.start(config(restarted, Bootstrap::Found));
-    let early = ["b", "new"].map(|event| group.request(restarted, NEWS.subscribe(event, ())));
+    group.isolate(restarted);
+    let failed = group.call(restarted, NEWS.subscribe("c", ()));
+    assert!(matches!(failed, Err(Failure::NotExecuted(_))), "{failed:?}");
+
+    let early = ["a", "b", "new"].map(|event| group.request(restarted, NEWS.subscribe(event, ())));
+    group.request(restarted, NEWS.unsubscribe("a"));
+    group.heal();
     group.run(40);
     assert!(early.iter().all(|pending| group.is_answered(pending)));
 
@@ -230,13 +236,16 @@ fn subscribe_waits_for_a_member_that_responds_and_is_behind() {
     };
 
     group.set_link(block_entries);
-    for key in 0..200 {
+    for key in 0..800 {
         group.call(subscriber, SCORES.set(key, 1)).unwrap();
     }
     let subscription =
         group.request(subscriber, NEWS.subscribe("new", ()).with_timeout(Ticks::new(500)));
-    group.run(20);
-    let_one_entry_pass(&mut group);
+    // Its progress counts for longer than a request timeout.
+    for _ in 0..4 {
+        group.run(20);
+        let_one_entry_pass(&mut group);
+    }
     group.run(20);
     assert_eq!(group.node(behind).emitter(&NEWS).subscribers("new"), []);
     assert!(!group.is_answered(&subscription));
