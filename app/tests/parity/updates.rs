@@ -521,6 +521,11 @@ fn a_call_on_a_record_only_waits_for_an_update_of_its_field() {
     struct Game {
         level: u64,
     }
+    #[derive(Default, Serialize, Deserialize)]
+    struct Score {
+        points: u64,
+    }
+    const SCORE: Record<Score> = Record::new("game");
     const GAME: Record<Game> = Record::new("game");
     const ANY: Record<()> = Record::new("game");
     const LEVEL: Field<u64> = Field::new("level");
@@ -535,6 +540,25 @@ fn a_call_on_a_record_only_waits_for_an_update_of_its_field() {
 
         let calls = join(node.call(GAME.delete(&LEVEL)), update);
         assert_eq!(group.wait(calls), (Ok(true), Ok(Ok(()))));
+
+        // The second of two types has other fields.
+        let first = node.update(&GAME, (), |_| Ok::<_, ()>(()));
+        let second = node.update(&SCORE, (), |score| {
+            score.get_or_insert_default().points += 1;
+            Ok::<_, ()>(())
+        });
+        let delete = node.call(SCORE.delete(&Field::<u64>::new("points")));
+        assert_eq!(group.wait(join(join(first, second), delete)).1, Ok(true));
+    });
+}
+
+#[test]
+fn the_removal_of_owned_entries_waits_for_an_update() {
+    on_both(|group, node| {
+        let update = node.update(&COUNTS.owned(), 0, increment);
+        let removal = node.call(hamok::embedding::remove_owned_entries());
+        assert_eq!(group.wait(join(update, removal)), (Ok(Ok(1)), Ok(false)));
+        assert_eq!(count(group, 0), None);
     });
 }
 

@@ -23,7 +23,7 @@ pub enum Keys<'a> {
 /// What a call may read or write.
 #[derive(Debug)]
 pub enum Footprint<'a> {
-    /// All collections, which a `sync` makes visible.
+    /// All collections: a `sync` makes them visible, and the end of a process may remove entries from any.
     Everything,
     /// These keys, each with the name of its collection.
     Keys(Vec<(&'a str, Keys<'a>)>),
@@ -62,6 +62,9 @@ impl<'a> Footprint<'a> {
                 for (name, command) in &transaction.commands {
                     visit_written(command, &mut |keys| used.push((name.as_str(), keys)));
                 }
+            }
+            RequestKind::Command { operation: Operation::Process { .. }, .. } => {
+                return Some(Self::Everything);
             }
             // A lease would end while its renewal waits.
             RequestKind::Read(query) if query.renews().is_some() => return None,
