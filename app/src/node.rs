@@ -23,7 +23,7 @@ use crate::jobs::room::lack_of_room;
 use crate::jobs::storing::send_result;
 use crate::jobs::workers::{self, Job};
 use crate::lifecycle::ready;
-use crate::lifecycle::shutdown::{self, WoundDown};
+use crate::lifecycle::shutdown::{self, Ending, WoundDown};
 use crate::locks::{LockGuard, Wanted};
 use crate::queues::consumers;
 use crate::shared::{InUse, Shared};
@@ -696,10 +696,16 @@ impl AppNode {
     /// A later call that pops waits, and other calls overtake it. It fails with `Stopped` when the node stops, and
     /// continues if the returned value is dropped first. In a task with a job or a guard, it fails at once.
     ///
-    /// Step 3 waits up to two seconds for the group, and is not undone if the returned value is dropped. Locks and claims without a guard or a worker are left
-    /// to their timeout. A job that calls this method
-    /// waits for itself, until `patience` has passed.
+    /// Step 3 waits up to two seconds for the group, and is not undone if the returned value is dropped. The process then gets
+    /// [`OwnershipLost`](hamok::events::Event::OwnershipLost) for its entries, unless it has kept a lock or a job. Locks and claims without a guard or
+    /// a worker are left to their timeout. A job that calls this method waits for itself, until `patience` has passed.
     pub async fn wind_down(&self, patience: Duration) -> WoundDown {
-        shutdown::wind_down(self.shared(), patience).await
+        shutdown::wind_down(self.shared(), patience, Ending::Stop).await
+    }
+
+    /// Like [`wind_down`](AppNode::wind_down), but keeps the subscriptions. Only for `hamok-server`.
+    #[doc(hidden)]
+    pub async fn wind_down_to_leave(&self, patience: Duration) -> WoundDown {
+        shutdown::wind_down(self.shared(), patience, Ending::Removal).await
     }
 }

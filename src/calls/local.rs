@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use super::pending::{CancelReason, Pending, RequestKey};
 use super::table::PendingCalls;
-use crate::commands::{Answer, AnswerData};
+use crate::commands::{Answer, AnswerData, SubscriptionChange};
 use crate::interface::{Event, NodeRequest, NotExecuted, Outcome, Output, RequestKind};
 use crate::replica::ReplicatedState;
 use crate::types::{Name, RequestId, SortedSet};
@@ -121,6 +121,8 @@ impl RequestKind {
     fn uses(&self, name: &Name) -> bool {
         match self {
             Self::Command { operation, .. } => operation.uses(name),
+            // A node that stops must be able to end its subscriptions in a closed emitter.
+            Self::Subscription { change: SubscriptionChange::Clear, .. } => false,
             Self::Subscription { emitter, .. } => emitter == name,
             Self::Read(query) | Self::Ready(query) => query.collection() == Some(name),
             Self::RemoteRead(read) => read.map == *name,

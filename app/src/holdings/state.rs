@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hamok::events::Event;
 use hamok::internal::SortedMap;
 use hamok::operating::Index;
 
@@ -29,6 +30,8 @@ pub(crate) struct Process {
     pub(crate) slow_until: Duration,
     /// The number of callers that are about to stop the node.
     pub(crate) closing: u32,
+    /// The reports of the entries that were removed meanwhile. The application only gets them if the node continues.
+    pub(crate) given_up: Vec<Event>,
     /// The number of pending calls that remove everything that the process owns.
     pub(crate) ending: u32,
     pub(crate) is_stopped: bool,

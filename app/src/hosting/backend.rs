@@ -179,10 +179,11 @@ impl Backend {
         }
 
         if let Event::OwnershipLost(lost) = event {
-            // A process that shuts down has given them up on purpose.
-            if !self.shared.holdings.process.get().is_open() {
-                return;
+            let mut process = self.shared.holdings.process.get();
+            if process.closing > 0 {
+                return process.given_up.push(event.clone());
             }
+            drop(process);
             contain(|| tracing::warn!("{lost}"));
         }
 

@@ -4,6 +4,7 @@
 //! once the application no longer uses it. Last, the group removes the rest of what the process owns,
 //! its subscriptions, and the session of a client.
 
+use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use hamok::{Emitter, Failure};
 use crate::calls::retry::Persistence::{Always, Retry};
 use crate::holdings::holding::{End, Holding};
 use crate::shared::Shared;
+use crate::support::watch::locked;
 
 /// Programs filter their logs by it, so it does not follow the path of this file.
 const LOG_TARGET: &str = "hamok_app::ending";
@@ -27,8 +29,22 @@ pub struct WoundDown(Arc<Shared>);
 
 impl Drop for WoundDown {
     fn drop(&mut self) {
-        self.0.holdings.process.update(|process| process.closing -= 1);
+        let given_up = self.0.holdings.process.update(|process| {
+            process.closing -= 1;
+            if process.closing == 0 { mem::take(&mut process.given_up) } else { Vec::new() }
+        });
+        for event in given_up {
+            locked(&self.0.streams).publish(&event);
+        }
     }
+}
+
+/// What follows the wind-down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    Stop,
+    /// The removal ends the subscriptions. If it is refused, the node still needs them.
+    Removal,
 }
 
 /// How long a node that stops waits for a group that does not respond.
@@ -36,7 +52,11 @@ pub(crate) const RELEASE_TIME: Duration = Duration::from_secs(2);
 /// How long it waits for the guards of the task that stops it.
 const OWN_PATIENCE: Duration = Duration::from_millis(500);
 
-pub(crate) async fn wind_down(shared: &Arc<Shared>, patience: Duration) -> WoundDown {
+pub(crate) async fn wind_down(
+    shared: &Arc<Shared>,
+    patience: Duration,
+    ending: Ending,
+) -> WoundDown {
     shared.holdings.process.update(|process| process.closing += 1);
     let wound_down = WoundDown(Arc::clone(shared));
     let holdings = shared.holdings.all();
@@ -62,7 +82,13 @@ pub(crate) async fn wind_down(shared: &Arc<Shared>, patience: Duration) -> Wound
         let name = holding.subject.name();
         tracing::warn!(target: LOG_TARGET, "{name:?} is still in use after {patience:?}, and is left to its timeout");
     }
-    shared.timeout(RELEASE_TIME, join(end_subscriptions(shared), release(shared))).await;
+
+    let subscriptions = async {
+        if ending == Ending::Stop {
+            end_subscriptions(shared).await;
+        }
+    };
+    shared.timeout(RELEASE_TIME, join(subscriptions, release(shared))).await;
     wound_down
 }
 

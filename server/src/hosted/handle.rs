@@ -261,7 +261,7 @@ impl Handle {
     ///
     /// # Errors
     /// If it could not be removed, for example because the remaining voters have no majority. It then
-    /// continues to run.
+    /// continues to run with its subscriptions, but may have released its locks and owned entries.
     pub async fn leave(&self) -> Result<(), Failure> {
         self.leave_with(self.shutdown_timeout, false).await
     }
@@ -336,13 +336,13 @@ impl Handle {
         // A player that stops in any case saves round trips if it releases its entries during the check.
         let mut wound_down = None;
         if is_urgent && self.invitation.is_some() && self.status().ready {
-            wound_down = Some(self.wind_down(patience).await);
+            wound_down = Some(self.wind_down_to_leave(patience).await);
         }
         prepared.await?;
 
         // A removed player can release nothing.
         if wound_down.is_none() && self.status().membership != Membership::Removed {
-            wound_down = Some(self.wind_down(patience).await);
+            wound_down = Some(self.wind_down_to_leave(patience).await);
         }
         let result = self.call_lobby(LobbyCall::Leave).await;
         drop(wound_down);
@@ -354,7 +354,7 @@ impl Handle {
         let Status { configuration, identity, .. } = self.status();
         let has_successor = configuration.voters().any(|voter| voter != identity.peer);
         let _wound_down = if has_successor && self.call(sync()).await.is_ok() {
-            Some(self.wind_down(patience).await)
+            Some(self.wind_down_to_leave(patience).await)
         } else {
             None
         };

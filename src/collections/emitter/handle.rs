@@ -146,7 +146,7 @@ impl<E, M, C> Emitter<E, M, C> {
         self.change(Ok(SubscriptionChange::Unsubscribe { event: named(event) }), flag)
     }
 
-    /// Removes all subscriptions of the node that executes this call. Returns how many there were.
+    /// Removes all subscriptions of the node that executes this call, even if it has closed the emitter. Returns how many there were.
     ///
     /// Emits one [`EmitterEvent::Unsubscribed`] each, ordered by the bytes of the event names. O(k
     /// log n).

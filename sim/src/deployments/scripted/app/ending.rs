@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use hamok::NotExecuted::Stopped;
 use hamok::embedding::{end_process, remove_owned_entries};
+use hamok::events::Event;
 use hamok::results::JobFailure;
-use hamok::{Failure, Map, Unknown, sync};
+use hamok::{Collection, Emitter, Failure, Map, Unknown, sync};
 use hamok_app::{Backend, WoundDown};
 
 use super::bench::{
@@ -29,6 +30,8 @@ tests! {
     a_stop_ends_guards_and_workers,
     stuck_holders,
     signs_of_life,
+    an_application_that_continues_learns_what_was_given_up,
+    subscriptions_end_before_a_stop,
 }
 
 const ONLINE: Map<u64, ()> = Map::new("online").owned();
@@ -283,6 +286,47 @@ fn signs_of_life(rng: &mut Rng) {
 
     bench.run_for(POLL);
     assert!(bench.guard().fence().is_some());
+}
+
+fn an_application_that_continues_learns_what_was_given_up(rng: &mut Rng) {
+    let mut bench = watched(rng, 4 * SECOND);
+    let mut events = bench.node().events();
+    let mut lost_keys = move || {
+        let lost = std::iter::from_fn(|| events.try_take()).filter_map(|event| match event {
+            Ok(Event::OwnershipLost(lost)) => ONLINE.lost(&lost),
+            _ => None,
+        });
+        Vec::from_iter(lost)
+    };
+
+    bench.run_until(&|bench| !is_online(bench));
+    assert_eq!(lost_keys(), [Ok(vec![1])]);
+
+    bench.execute(ONLINE.set(2, ()));
+    let shutdown = wind_down(&mut bench, SECOND);
+    bench.run_for(SECOND);
+    assert!(!is_online(&bench));
+    assert_eq!(lost_keys(), []);
+    drop(shutdown.output());
+    assert_eq!(lost_keys(), [Ok(vec![2])]);
+}
+
+/// That includes those of a closed emitter. A node that only tries to leave keeps them.
+fn subscriptions_end_before_a_stop(rng: &mut Rng) {
+    const CALLS: Emitter<()> = Emitter::new("calls");
+    let mut bench = online(rng);
+    let is_subscribed = |bench: &AppBench| bench.node().read(|it| !it.emitter(&CALLS).is_empty());
+    bench.execute(CALLS.subscribe("ada", ()));
+
+    let leaving = bench.spawn(async |node| node.wind_down_to_leave(SECOND).await);
+    bench.run_for(SECOND);
+    drop(leaving.output());
+    assert!(is_subscribed(&bench));
+
+    bench.execute(CALLS.close());
+    let _shutdown = wind_down(&mut bench, SECOND);
+    bench.run_for(SECOND);
+    assert!(!is_subscribed(&bench));
 }
 
 /// Returns a bench whose process owns an entry.
