@@ -56,6 +56,10 @@ impl FormerRun {
         !self.unanswered.is_empty()
     }
 
+    pub(super) fn needs_search(&self) -> bool {
+        !self.has_searched || !self.awaits_replies()
+    }
+
     pub(super) fn is_renewed(&self, emitter: &Name, event: &Bytes) -> bool {
         let calls = self.subscribed.get(emitter).and_then(|events| events.get(event));
         calls.is_some_and(|calls| *calls > 0)

@@ -41,6 +41,8 @@ impl PendingCalls {
         !self.due.is_empty()
             || self.order.behind_gap.is_some()
             || self.can_send_deferred_publishes(raft)
+            || self.subscribing.is_active && self.subscribing.awaits_former_member(raft)
+            || self.former_run.is_some() && self.can_end_former_subscriptions(raft)
     }
 
     #[inline]

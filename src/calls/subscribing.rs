@@ -73,6 +73,12 @@ impl Subscribing {
         timers.min().unwrap_or(u64::MAX)
     }
 
+    /// Whether a member that owes a report has left since the last [`advance`](Self::advance).
+    #[cold]
+    pub(super) fn awaits_former_member(&self, raft: &Raft) -> bool {
+        self.behind.keys().any(|peer| !is_fellow_member(*peer, raft))
+    }
+
     /// A member that has just started has not got the question, and will soon publish.
     pub(super) fn on_peer_started(&mut self, peer: Peer, now: u64) {
         if let Some(member) = self.behind.get_mut(&peer) {
@@ -132,7 +138,7 @@ impl Subscribing {
     }
 
     fn send_questions(&mut self, raft: &mut Raft, now: u64) {
-        self.behind.retain(|peer, _| raft.is_member() && raft.configuration().contains(*peer));
+        self.behind.retain(|peer, _| is_fellow_member(*peer, raft));
         for (&peer, member) in self.behind.iter_mut() {
             member.silent_at.take_if(|at| *at <= now);
             if member.ask_at <= now {
@@ -182,4 +188,8 @@ impl Subscribing {
             member.silent_at = Some(silent_at).filter(|at| *at > now);
         }
     }
+}
+
+fn is_fellow_member(peer: Peer, raft: &Raft) -> bool {
+    raft.is_member() && raft.configuration().contains(peer)
 }

@@ -32,10 +32,15 @@ impl PendingCalls {
     }
 
     #[cold]
-    pub(super) fn end_former_subscriptions(&mut self, raft: &Raft, state: &ReplicatedState) {
-        let Some(former) = &self.former_run else { return };
+    pub(super) fn can_end_former_subscriptions(&self, raft: &Raft) -> bool {
+        let Some(former) = &self.former_run else { return false };
         let is_under_way = former.last_command.is_some_and(|key| self.pending.get(&key).is_some());
-        if is_under_way || self.is_stopped || !self.can_publish(raft) {
+        former.needs_search() && !is_under_way && !self.is_stopped && self.can_publish(raft)
+    }
+
+    #[cold]
+    pub(super) fn end_former_subscriptions(&mut self, raft: &Raft, state: &ReplicatedState) {
+        if !self.can_end_former_subscriptions(raft) {
             return;
         }
 

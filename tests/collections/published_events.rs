@@ -2,6 +2,7 @@
 
 use hamok::embedding::{Bootstrap, Envelope};
 use hamok::events::Event;
+use hamok::operating::{MemberChange, change_members};
 use hamok::results::Delivered;
 use hamok::{Emitter, Failure, Map, NodeId, NotExecuted, Ticks};
 
@@ -174,6 +175,25 @@ fn only_the_first_subscribe_waits_for_a_member_that_is_down() {
     let second = group.request(subscriber, NEWS.subscribe("second", ()));
     group.run(5);
     assert!(group.is_answered(&second));
+}
+
+#[test]
+fn a_leader_that_removes_an_awaited_member_asks_for_the_tick_that_ends_subscribe() {
+    let (mut group, _, down) = subscribed(|config| config.heartbeat_interval = Ticks::new(3));
+    let leader = group.leader();
+    group.isolate(down);
+    let subscription = group.request(leader, NEWS.subscribe("new", ()));
+    group.settle();
+    group.run_until(|group| group.node(leader).idle_ticks() > Ticks::new(1));
+
+    group.request(leader, change_members([MemberChange::Remove(down.into())]));
+    // The confirmation of the final configuration would cause a further step.
+    group.stalled = Some((leader, None));
+    group.run_until(|group| group.status(leader).configuration.voters().count() == 3);
+    assert!(!group.is_answered(&subscription));
+    assert_eq!(group.node(leader).idle_ticks(), Ticks::new(1));
+    group.tick(leader, 1);
+    assert!(group.is_answered(&subscription));
 }
 
 #[test]
