@@ -39,22 +39,27 @@ impl UserCheck {
 
     async fn current_sockets(&self) -> io::Result<Arc<Sockets>> {
         let asked_at = Instant::now();
-        let mut latest = self.0.lock().await;
+        let mut latest = Arc::clone(&self.0).lock_owned().await;
         if let Some(read) = latest.as_ref().filter(|read| read.begun_at > asked_at) {
             return Ok(Arc::clone(&read.sockets));
         }
 
-        let begun_at = Instant::now();
-        let sockets = Arc::new(read_sockets().await?);
-        *latest = Some(Read { begun_at, sockets: Arc::clone(&sockets) });
-        Ok(sockets)
+        // The read keeps the lock, and stores its result even if this connection times out. Otherwise the oldest connection of a
+        // backlog would always begin a read just before its deadline, and none would ever get a result.
+        let read = spawn_blocking(move || {
+            let begun_at = Instant::now();
+            let sockets = Arc::new(read_sockets());
+            *latest = Some(Read { begun_at, sockets: Arc::clone(&sockets) });
+            sockets
+        });
+        Ok(read.await?)
     }
 }
 
 /// Returns why a server has closed the connection of an operator, if that is because of its user.
 pub(crate) async fn explain_refusal(ends: Ends) -> Option<io::Error> {
     let own = own_user();
-    let users = read_sockets().await.ok()?.users_at_other_end(ends);
+    let users = spawn_blocking(read_sockets).await.ok()?.users_at_other_end(ends);
     let other = users.into_iter().find(|other| own != 0 && *other != own)?;
     let text = format!(
         "the server runs as the user {other}, and has closed the connection; without TLS, it only admits that user \
@@ -63,12 +68,26 @@ pub(crate) async fn explain_refusal(ends: Ends) -> Option<io::Error> {
     Some(io::Error::new(ErrorKind::PermissionDenied, text))
 }
 
-async fn read_sockets() -> io::Result<Sockets> {
+fn read_sockets() -> Sockets {
     // A system without IPv6 lacks the second table.
     let read = |path| std::fs::read_to_string(path).unwrap_or_default();
-    Ok(spawn_blocking(move || Sockets::parse(&TABLES.map(read).concat())).await?)
+    Sockets::parse(&TABLES.map(read).concat())
 }
 
 fn own_user() -> u32 {
     rustix::process::geteuid().as_raw()
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_read_serves_the_others_although_its_connection_has_timed_out() {
+        let check = UserCheck::default();
+        drop(check.current_sockets().now_or_never());
+        assert!(check.0.lock().await.is_some());
+    }
 }
