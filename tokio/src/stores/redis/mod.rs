@@ -41,9 +41,9 @@ use super::store::RemoteStore;
 ///
 /// # Redis Cluster
 ///
-/// Use a host name that leads to several servers of the cluster. After each failure, the store asks one of them which
+/// Use a host name that leads to several servers of the cluster. After each failure, the store asks the next of them which
 /// server has the map. A map is on one server, and calls may wait while its slot is moved. The name of a map must not
-/// begin with `}`. With TLS, each server needs a certificate for the host of the URL, or for the host to which the cluster
+/// be empty or begin with `}`, since its keys would then have different slots. With TLS, each server needs a certificate for the host of the URL, or for the host to which the cluster
 /// redirects.
 ///
 /// # Errors of the server
@@ -112,7 +112,7 @@ impl RedisStore {
     /// ~game:* +evalsha +script|load +type +unlink +hget +hmget +hlen +hscan +hset +hdel
     /// ```
     ///
-    /// Add `+select` for another database than 0, and `+info` for the warning of an eviction policy.
+    /// Add `+select` for another database than 0, and `+info` for the warnings of an eviction policy and of `appendonly no`.
     ///
     /// All nodes must use the same prefix. To change it, stop them, and rename both keys of each map. In a Redis Cluster,
     /// use a prefix without braces, since those select the slot.

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -36,10 +37,16 @@ pub(super) struct Server {
     client: Client,
     /// The connection that all calls share, until it fails.
     connection: tokio::sync::Mutex<Option<MultiplexedConnection>>,
+    turns: Turns,
 }
 
-/// Resolves each name to the addresses of this host. The client checks a certificate against the name that it resolves.
-struct ResolveTo(String);
+/// Which address of a host the next connection tries first. The client would take the one that accepts first, which a server
+/// that hangs does every time.
+#[derive(Default)]
+struct Turns(AtomicUsize);
+
+/// Resolves each name to this address. The client checks a certificate against the name that it resolves.
+struct ResolveTo(SocketAddr);
 
 /// The maximum time until the server answers. A call may still take effect later. The fence row
 /// ensures that this happens only once.
@@ -72,14 +79,8 @@ impl Servers {
             let login = info.redis_settings().clone().set_password(password);
             info = info.set_redis_settings(login);
         }
-        let mut new = self.open(info).await?;
-        if let Some(policy) = eviction_policy(&mut new).await {
-            tracing::warn!(
-                server = %server.address(),
-                policy,
-                "Redis may evict whole remote maps; set `maxmemory-policy noeviction`"
-            );
-        }
+        let mut new = self.open(server, &info).await?;
+        warn_of_settings(server, &mut new).await;
         *connection = Some(new.clone());
         Ok(new)
     }
@@ -104,17 +105,37 @@ impl Servers {
     pub(super) fn on_failure(&self, map: &str, server: &Server) {
         self.redirected().by_map.remove(map);
         // Otherwise another call connects, or will detect the failure itself.
-        if let Ok(mut connection) = server.connection.try_lock() {
-            *connection = None;
+        if let Ok(mut connection) = server.connection.try_lock()
+            && connection.take().is_some()
+        {
+            server.turns.pass();
         }
+    }
+
+    async fn open(
+        &self,
+        server: &Server,
+        info: &ConnectionInfo,
+    ) -> RedisResult<MultiplexedConnection> {
+        let (ConnectionAddr::Tcp(host, port) | ConnectionAddr::TcpTls { host, port, .. }) =
+            info.addr()
+        else {
+            return open_with(info.clone(), &config()).await;
+        };
+
+        let found = tokio::time::timeout(TIMEOUT, lookup_host((host.as_str(), *port))).await;
+        let targets = found.map_err(io::Error::from)??.collect();
+        server.turns.open_any(targets, |target| self.open_at(target, info)).await
     }
 
     /// Accepts a certificate for the server's own host, or for the host of the URL. A cluster redirects to IP addresses
     /// by default, but the certificate of a provider only has the name of the cluster.
-    async fn open(&self, info: ConnectionInfo) -> RedisResult<MultiplexedConnection> {
-        let config = AsyncConnectionConfig::new()
-            .set_connection_timeout(Some(TIMEOUT))
-            .set_response_timeout(Some(TIMEOUT));
+    async fn open_at(
+        &self,
+        target: SocketAddr,
+        info: &ConnectionInfo,
+    ) -> RedisResult<MultiplexedConnection> {
+        let config = config().set_dns_resolver(ResolveTo(target));
         let error = match open_with(info.clone(), &config).await {
             Ok(connection) => return Ok(connection),
             Err(error) => error,
@@ -126,9 +147,8 @@ impl Servers {
             && host != of_url
             && is_wrong_name(&error)
         {
-            let config = config.set_dns_resolver(ResolveTo(host.clone()));
             host.clone_from(of_url);
-            return open_with(info.set_addr(address), &config).await;
+            return open_with(info.clone().set_addr(address), &config).await;
         }
         Err(error)
     }
@@ -140,7 +160,11 @@ impl Servers {
 
 impl Server {
     fn new(client: Client) -> Arc<Self> {
-        Arc::new(Self { client, connection: tokio::sync::Mutex::default() })
+        Arc::new(Self {
+            client,
+            connection: tokio::sync::Mutex::default(),
+            turns: Turns::default(),
+        })
     }
 
     pub(super) fn address(&self) -> &ConnectionAddr {
@@ -168,14 +192,53 @@ impl Server {
     }
 }
 
+impl Turns {
+    /// Tries the addresses in turn, until one works. That one is then the first.
+    async fn open_any<T, F: Future<Output = RedisResult<T>>>(
+        &self,
+        mut targets: Vec<SocketAddr>,
+        open: impl Fn(SocketAddr) -> F,
+    ) -> RedisResult<T> {
+        // A name server may return them in another order each time.
+        targets.sort_unstable();
+
+        let mut failures = Vec::new();
+        for _ in 0..targets.len() {
+            let target = targets[self.0.load(Relaxed) % targets.len()];
+            match open(target).await {
+                Ok(connection) => return Ok(connection),
+                Err(error) => failures.push((target, error)),
+            }
+            self.pass();
+        }
+
+        // A server often listens at only one address of its host, whose error has the cause.
+        let clearest = failures
+            .into_iter()
+            .min_by_key(|(target, error)| (error.is_connection_refusal(), *target));
+        Err(clearest
+            .map_or_else(|| io::Error::other("the host has no address").into(), |(_, error)| error))
+    }
+
+    fn pass(&self) {
+        self.0.fetch_add(1, Relaxed);
+    }
+}
+
 impl AsyncDNSResolver for ResolveTo {
     fn resolve<'a, 'b: 'a>(
         &'a self,
         _: &'b str,
-        port: u16,
+        _: u16,
     ) -> RedisFuture<'a, Box<dyn Iterator<Item = SocketAddr> + Send + 'a>> {
-        Box::pin(async move { Ok(Box::new(lookup_host((self.0.as_str(), port)).await?) as _) })
+        Box::pin(async move { Ok(Box::new(std::iter::once(self.0)) as _) })
     }
+}
+
+fn config() -> AsyncConnectionConfig {
+    AsyncConnectionConfig::new()
+        .set_connection_timeout(Some(TIMEOUT))
+        .set_response_timeout(Some(TIMEOUT))
 }
 
 async fn open_with(
@@ -211,10 +274,58 @@ fn is_wrong_name(error: &RedisError) -> bool {
     error.to_string().contains("certificate not valid for name")
 }
 
-/// Returns the policy of a server that evicts keys without an expiry. The user may lack the right to
-/// ask for it.
-async fn eviction_policy(connection: &mut MultiplexedConnection) -> Option<String> {
-    let memory: InfoDict = redis::cmd("INFO").arg("memory").query_async(connection).await.ok()?;
-    let policy: String = memory.get("maxmemory_policy")?;
-    (policy.starts_with("allkeys") && memory.get::<u64>("maxmemory")? > 0).then_some(policy)
+/// Logs the settings with which a server loses entries. The user may lack the right to ask for them.
+async fn warn_of_settings(server: &Server, connection: &mut MultiplexedConnection) {
+    let Ok(info) = redis::cmd("INFO").query_async::<InfoDict>(connection).await else { return };
+    let server = server.address();
+
+    if let Some(policy) = info.get::<String>("maxmemory_policy")
+        && policy.starts_with("allkeys")
+        && info.get::<u64>("maxmemory").is_some_and(|limit| limit > 0)
+    {
+        tracing::warn!(%server, policy, "Redis may evict whole remote maps; set `maxmemory-policy noeviction`");
+    }
+    if info.get::<u8>("aof_enabled") == Some(0) {
+        tracing::warn!(%server, "Redis has `appendonly no`, so a crash loses writes; set `appendonly yes`");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+    use std::io::ErrorKind::{ConnectionRefused, TimedOut};
+
+    use super::*;
+
+    fn open(turns: &Turns, ports: &[u16]) -> RedisResult<u16> {
+        let targets = ports.iter().map(|port| SocketAddr::from(([127, 0, 0, 1], *port))).collect();
+        pollster::block_on(turns.open_any(targets, |target| {
+            ready(match target.port() {
+                1 => Err(io::Error::from(ConnectionRefused).into()),
+                2 => Err(io::Error::from(TimedOut).into()),
+                port => Ok(port),
+            })
+        }))
+    }
+
+    #[test]
+    fn an_address_keeps_its_turn_until_it_fails() {
+        let turns = Turns::default();
+        assert_eq!(open(&turns, &[1, 2, 3, 4]).ok(), Some(3));
+        assert_eq!(open(&turns, &[4, 3, 2, 1]).ok(), Some(3));
+        turns.pass();
+        assert_eq!(open(&turns, &[2, 3, 4, 1]).ok(), Some(4));
+        turns.pass();
+        assert_eq!(open(&turns, &[1, 2, 3, 4]).ok(), Some(3));
+    }
+
+    #[test]
+    fn an_address_that_refuses_hides_no_other_error() {
+        let turns = Turns::default();
+        for _ in 0..2 {
+            assert!(open(&turns, &[1, 2]).unwrap_err().is_timeout());
+            turns.pass();
+        }
+        assert!(open(&turns, &[]).is_err());
+    }
 }

@@ -106,16 +106,18 @@ fn a_server_of_a_cluster_needs_a_certificate_for_the_url_or_for_the_redirection(
 }
 
 #[test]
-fn the_log_warns_of_eviction_and_names_the_way_out_of_lost_writes() {
+fn the_log_warns_of_unsafe_settings_and_names_the_way_out_of_lost_writes() {
     let Some(mut server) = Server::redis() else { return };
     server.start();
     server.ask::<()>("CONFIG SET maxmemory 1gb");
     server.ask::<()>("CONFIG SET maxmemory-policy allkeys-lru");
+    server.ask::<()>("CONFIG SET appendonly no");
     let nodes = Processes::start([0; 3].map(|_| server.url()));
     let is_logged = |text| (0..3).any(|node| nodes.stderr(node).contains(text));
     let succeeds = |line| nodes.ask(0, line).is_some_and(|reply| !reply.starts_with("ERROR"));
     wait_until("a value is set", || succeeds("SET a 1"));
     assert!(is_logged("maxmemory-policy noeviction"));
+    assert!(is_logged("set `appendonly yes`"));
 
     server.ask::<()>("DEL hamok:{shared}:row");
     wait_until("the way out is logged", || !succeeds("SET b 2") && is_logged("RemoteMap::adopt"));
