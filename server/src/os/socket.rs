@@ -17,7 +17,8 @@ use socket2::{SockRef, TcpKeepalive};
 /// its bytes**, so keep the rest. After any other error, or a read of zero bytes, drop the socket.
 ///
 /// It sends small messages at once. The system ends the connection if the other machine has been silent for about a minute.
-/// On Linux, the side that has connected also ends it if the other side has taken none of its bytes for five seconds.
+/// On Linux, it also does if the other side takes none of the sent bytes: after five seconds on the side that has connected, and
+/// after a minute on the side that has accepted. Other systems wait longer for that.
 #[derive(Debug)]
 pub struct Socket(State);
 
@@ -48,6 +49,7 @@ impl Socket {
     /// Takes a connection that a listener has accepted. The other methods return its errors.
     #[must_use]
     pub fn accepted(stream: TcpStream) -> Self {
+        limit_loss(&stream, ACCEPTED_LOSS_TIMEOUT);
         Self(State::of(Ok(stream)))
     }
 
@@ -127,9 +129,7 @@ fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
     for target in address.to_socket_addrs()? {
         match TcpStream::connect_timeout(&target, CONNECT_TIMEOUT) {
             Ok(stream) => {
-                // Otherwise the system repeats lost packets for minutes, at growing intervals. Some sandboxes lack the option.
-                #[cfg(target_os = "linux")]
-                let _ = SockRef::from(&stream).set_tcp_user_timeout(Some(LOSS_TIMEOUT));
+                limit_loss(&stream, LOSS_TIMEOUT);
                 return Ok(stream);
             }
             // The process may run at an address that has not refused.
@@ -139,6 +139,15 @@ fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
     }
     Err(failure.unwrap_or_else(|| io::Error::new(ErrorKind::NotFound, "the host has no address")))
 }
+
+/// Otherwise the system repeats lost packets for about 15 minutes, and sends no probes meanwhile. Some sandboxes lack the option.
+#[cfg(target_os = "linux")]
+fn limit_loss(stream: &TcpStream, timeout: Duration) {
+    let _ = SockRef::from(stream).set_tcp_user_timeout(Some(timeout));
+}
+
+#[cfg(not(target_os = "linux"))]
+fn limit_loss(_: &TcpStream, _: Duration) {}
 
 fn prepare(stream: TcpStream) -> io::Result<TcpStream> {
     stream.set_nonblocking(true)?;
@@ -154,6 +163,8 @@ fn prepare(stream: TcpStream) -> io::Result<TcpStream> {
 
 /// The time for which all packets of a connection may be lost. Only for `hamok-tokio`.
 pub const LOSS_TIMEOUT: Duration = Duration::from_secs(5);
+/// The other side may be a client that reads slowly.
+const ACCEPTED_LOSS_TIMEOUT: Duration = Duration::from_secs(60);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time without packets after which the system begins to send about ten probes.
 const KEEPALIVE_TIME: Duration = Duration::from_secs(15);
@@ -193,6 +204,18 @@ mod tests {
         }
         let error = opened.write_all(&vec![0; 64 << 20]).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::WouldBlock);
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn both_sides_limit_the_time_for_unacknowledged_bytes() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let opened = connect(listener.local_addr().unwrap()).unwrap();
+        let mut accepted = Socket::accepted(listener.accept().unwrap().0);
+
+        let limit = |stream: &TcpStream| SockRef::from(stream).tcp_user_timeout().unwrap();
+        assert_eq!(limit(&opened), Some(Duration::from_secs(5)));
+        assert_eq!(limit(accepted.stream().unwrap().unwrap()), Some(Duration::from_secs(60)));
     }
 
     #[test]
