@@ -31,6 +31,7 @@ FUZZER_FLAGS = [
     # By default, libFuzzer spends half of its time on statistics about rare edges, since each input reaches thousands.
     "-entropic=0",
     # By default, it tries no input that is longer than the longest seed while it still finds new code.
+    # Without `-max_len`, its limit remains 4,096 bytes, or the size of that seed if it is larger.
     "-len_control=0",
     "-dict=fuzz/numbers.dict",
     "-print_funcs=0",

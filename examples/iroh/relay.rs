@@ -4,9 +4,10 @@
 //! ```text
 //! openssl req -x509 -newkey ed25519 -nodes -days 3650 -subj /CN=relay -keyout key.pem -out certificate.pem \
 //!     -addext subjectAltName=IP:203.0.113.7 -addext basicConstraints=CA:FALSE
-//! cargo run --features relay --bin relay -- 203.0.113.7:8443 certificate.pem key.pem
+//! cargo run --features relay --bin relay -- 0.0.0.0:8443 certificate.pem key.pem
 //! ```
 //!
+//! The certificate has the public address. The relay listens at all local addresses, since a machine in a cloud only has a private one.
 //! Its URL is then `https://203.0.113.7:8443`. Players must reach that TCP port, and UDP port 7842.
 
 use std::env;

@@ -181,6 +181,8 @@ pub(super) mod sealed {
 /// those fields, the column of its codec applies. Keys and values that a call only looks for are not checked, such as
 /// the key of `get` and `remove`.
 ///
+/// If a type is serialized through `Display`, and that returns an error, `Postcard` encodes the text up to the error.
+///
 /// # Recursive types
 ///
 /// Each level of a value, such as a node of a linked list, takes stack space while it is encoded or decoded. **A very

@@ -124,7 +124,7 @@ pub(crate) enum Outcome {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum DiskError {
-    /// Another process uses the folder.
+    /// Another process uses the folder. Windows may free the lock of a crashed process late, so a later start can then succeed.
     InUse {
         /// The folder.
         path: PathBuf,

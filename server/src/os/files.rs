@@ -19,7 +19,7 @@ pub(super) struct Handles {
     files: SortedMap<File, fs::File>,
     /// `None` on systems that cannot sync a folder.
     folder: Option<fs::File>,
-    /// The operating system unlocks it when the process ends, however it ends.
+    /// The operating system unlocks it when the process ends, however it ends. Windows may do so late (`LockFileEx`).
     lock: Option<fs::File>,
     #[cfg(target_os = "linux")]
     reserve: super::reserve::Reserve,

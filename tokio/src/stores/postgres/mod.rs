@@ -54,7 +54,8 @@ use super::store::RemoteStore;
 /// Keeps the entries of remote maps in a PostgreSQL database.
 ///
 /// The server must not lose committed transactions: leave `fsync` and `synchronous_commit` on. Do
-/// not connect to a replica. All nodes that may lead or read must use the same database.
+/// not connect to a replica. All nodes that may lead or read must use the same database. A compatible server must have
+/// `SET CONSTRAINTS`, which [CockroachDB lacks](https://github.com/cockroachdb/cockroach/issues/174629). Otherwise each change waits.
 ///
 /// The store creates the tables `hamok_entries` and `hamok_rows` if they do not exist. The
 /// [manual](hamok::manual::remote_maps) explains rights and failover.
@@ -80,7 +81,8 @@ use super::store::RemoteStore;
 /// | `verify-full` | yes | yes | yes |
 ///
 /// - `sslrootcert` is a PEM file with CAs, or with the certificate of the server. It turns `allow` and `prefer` into `require`,
-///   so a server with another certificate gets no unencrypted connection.
+///   so a server with another certificate gets no unencrypted connection. Unlike libpq, the store lets each certificate in that file
+///   sign others, even one with `CA:FALSE`.
 /// - `sslrootcert=system` trusts the CAs of the system, or those in `SSL_CERT_FILE`. It implies `verify-full`. Those CAs also
 ///   apply if there is neither an `sslmode` nor a file.
 /// - `sslcert` and `sslkey` are PEM files with a client certificate and its unencrypted key.
