@@ -176,12 +176,15 @@ impl<'a> Executor<'a> {
     #[inline(always)]
     fn execute(&mut self, id: CommandId, operation: &Operation, recorded: Option<Recorded>) {
         let index = self.index;
+        // `run_recorded` may create the collection of a command that it then leaves to the checks.
+        let is_full = self.state.is_full();
         let mut result = if let Some(recorded) = recorded
+            && !is_full
             && let Some(answer) = self.run_recorded(operation, recorded)
         {
             StoredResult::Answer(answer)
         } else {
-            self.check_and_run(id, operation, recorded)
+            self.check_and_run(id, operation, recorded, is_full)
         };
         if let StoredResult::Answer(answer) = &mut result {
             answer.detach();

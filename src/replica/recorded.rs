@@ -17,7 +17,7 @@ use crate::tables::CollectionMut;
 use crate::types::{Name, Shape};
 
 impl Executor<'_> {
-    /// Runs the most frequent commands with only one search for their collection. Returns `None` if a command needs the other checks.
+    /// Runs the most frequent commands with only one search for their collection, while the state is not full. Returns `None` if a command needs the other checks.
     #[inline(always)]
     pub(super) fn run_recorded(
         &mut self,
@@ -25,9 +25,7 @@ impl Executor<'_> {
         recorded: Recorded,
     ) -> Option<Answer> {
         let Operation::Collection { name, command } = operation else { return None };
-        if self.state.is_full() {
-            None
-        } else if let CollectionCommand::Map(command) = command
+        if let CollectionCommand::Map(command) = command
             && !matches!(command, MapCommand::Renew(_))
         {
             self.edit_recorded(name, CollectionKind::Map, recorded, |it| {
@@ -67,10 +65,11 @@ impl Executor<'_> {
         id: CommandId,
         operation: &Operation,
         recorded: Option<Recorded>,
+        is_full: bool,
     ) -> StoredResult {
         match recorded.filter(|it| self.state.digest_of_shapes(operation) != Some(it.digest())) {
-            Some(recorded) => self.run_with_outdated_shapes(id, operation, recorded),
-            None if self.state.is_full() => self.run_while_full(id, operation),
+            Some(recorded) => self.run_with_outdated_shapes(id, operation, recorded, is_full),
+            None if is_full => self.run_while_full(id, operation),
             None => self.run(id, operation),
         }
     }
@@ -82,13 +81,14 @@ impl Executor<'_> {
         id: CommandId,
         operation: &Operation,
         recorded: Recorded,
+        is_full: bool,
     ) -> StoredResult {
         // Each request for a free lock comes here. A refusal must not leave the lock.
         if recorded.digest() == 0
             && let Operation::Collection { name, command: CollectionCommand::Lock { .. } } =
                 operation
             && self.state.collection(name.as_str()).is_none()
-            && !self.state.is_full()
+            && !is_full
         {
             let shape = Some(Shape::new(Shape::CBOR));
             self.edit_as(name, CollectionKind::Lock, shape, |_| ()).expect("it has no other kind");
@@ -108,9 +108,6 @@ impl Executor<'_> {
 
         let mut executor = Executor::new(self.state, self.index, self.applied, &shapes);
         executor.session = self.session;
-        match executor.state.is_full() {
-            true => executor.run_while_full(id, operation),
-            false => executor.run(id, operation),
-        }
+        if is_full { executor.run_while_full(id, operation) } else { executor.run(id, operation) }
     }
 }

@@ -10,6 +10,8 @@ use hamok::{
     Ticks, Transaction,
 };
 
+use super::group::Group;
+
 const FLOOD: Queue<Vec<u8>> = Queue::new("flood");
 const SEATS: Map<u64, u64> = Map::new("seats");
 const JOBS: Jobs<u64> = Jobs::new("jobs");
@@ -259,5 +261,18 @@ fn removed_data_leaves_the_snapshot_and_the_log_without_further_writes() -> Resu
     for load in cluster.nodes().map(|node| node.status().load) {
         assert!(load.snapshot_bytes < 10_000 && load.log_bytes < 1 << 20, "{load:?}");
     }
+    Ok(())
+}
+
+#[test]
+fn a_write_behind_the_drop_of_its_map_has_the_room_that_the_drop_has_made() -> Result {
+    let mut group = Group::settled(3, |_| {});
+    let leader = group.leader();
+    let without_map = group.status(leader).load.data_bytes;
+    group.call(leader, SEATS.set(1, 1))?;
+    group.call(leader, set_state_limit(Some(without_map + 1)))?;
+
+    group.request(leader, SEATS.drop_collection());
+    assert_eq!(group.call(leader, SEATS.set(2, 2)), Ok(None));
     Ok(())
 }
