@@ -12,6 +12,10 @@ use crate::log::{OutgoingSnapshot, SnapshotId};
 use crate::types::{Bytes, Index, Versions};
 use crate::wire::Capabilities;
 
+const BURST_MESSAGES: u64 = 8;
+/// Ordinary losses seldom hit that many bursts in a row.
+const MAX_FAILED_BURSTS: u8 = 10;
+
 /// A leader's view of one follower.
 #[derive(Debug)]
 pub(super) struct Progress {
@@ -42,6 +46,11 @@ pub(super) struct Progress {
     /// Entries before this index were sent again. Further conflicts about them come from the first
     /// copies. If entries were lost again, the next heartbeat shows it.
     resent_below: Index,
+    /// How often in a row a burst of messages was sent again, and did not arrive either.
+    failed_bursts: u8,
+    /// Entries before this index are sent one message at a time. A follower only accepts messages in order, so on a link that
+    /// reorders each burst, it could otherwise fall behind for good.
+    single_below: Index,
     /// The follower has received a snapshot, and was not sent all entries after it.
     continues_snapshot: bool,
     /// The highest index that this incarnation has acknowledged to this leader, in any life.
@@ -139,6 +148,8 @@ impl Progress {
             goal: last,
             goal_ends: now,
             resent_below: Index::ZERO,
+            failed_bursts: 0,
+            single_below: Index::ZERO,
             continues_snapshot: false,
             acknowledged: Index::ZERO,
             last_reply_at: now,
@@ -277,6 +288,8 @@ impl Progress {
         match &self.state {
             State::Probe { sent } => sent.is_none().then_some(max_bytes),
             State::Replicate { inflight, bytes } => {
+                let max_messages =
+                    if self.next_index < self.single_below { 1 } else { max_messages };
                 (has_more && (inflight.len() as u64) < max_messages && *bytes < max_bytes)
                     .then(|| max_bytes - bytes)
             }
@@ -453,6 +466,13 @@ impl Progress {
     }
 
     fn resend_after(&mut self, matched: Index) {
+        let has_failed = matched.next() < self.resent_below && self.inflight().0 >= BURST_MESSAGES;
+        self.failed_bursts = if has_failed { self.failed_bursts + 1 } else { 0 };
+        if self.failed_bursts == MAX_FAILED_BURSTS {
+            self.failed_bursts = 0;
+            self.single_below = self.next_index;
+        }
+
         self.resent_below = self.next_index;
         self.state = State::Replicate { inflight: VecDeque::new(), bytes: 0 };
         self.next_index = matched.next();
@@ -584,6 +604,31 @@ mod tests {
             "a duplicate of the same reply"
         );
         assert_eq!(progress.next_index(), index(5));
+    }
+
+    #[test]
+    fn a_follower_catches_up_although_only_the_first_message_of_each_burst_counts() {
+        let mut progress = replicating(1);
+        let mut matched = index(1);
+        // The log grows by two entries in each round.
+        let catches_up = (1..40).any(|round| {
+            let last = index(50 + 2 * round);
+            loop {
+                let first = progress.next_index();
+                while progress.free_window(progress.next_index() <= last, 64, 1_000).is_some() {
+                    progress.on_sent(progress.next_index(), 1, round);
+                }
+                if first != matched.next() || first == progress.next_index() {
+                    break;
+                }
+                matched = first;
+                progress.on_matched(matched);
+            }
+            progress.on_heartbeat_sent(round + 1);
+            progress.on_heartbeat_reply(round + 1, matched);
+            matched.plus(BURST_MESSAGES) > last
+        });
+        assert!(catches_up, "it only has {matched}");
     }
 
     #[test]
