@@ -20,9 +20,9 @@ pub(crate) struct Process {
     pub(crate) pending: FastMap<RequestId, Asked>,
     pub(crate) calls: u64,
     pub(crate) commands: u64,
-    /// Its number of commands when the first one was executed. It has caught up by then.
+    /// Its number of commands when it was first ready. Commands can succeed before it has caught up.
     caught_up_at: Option<u64>,
-    /// Whether a later command was executed, which follows those that end the subscriptions of its former run.
+    /// Whether it has no former run, or a later command was executed, which follows those that end the subscriptions of that run.
     pub(super) has_ended_former_run: bool,
     /// The last step in which it has led or proposed.
     proposed: u64,
@@ -76,6 +76,10 @@ impl Process {
         if step.before.role == Role::Leader || step.after.role == Role::Leader {
             self.proposed = step.moment.step;
         }
+        self.has_ended_former_run |= step.life.number() == 1;
+        if step.before.ready {
+            self.caught_up_at.get_or_insert(self.commands);
+        }
         for envelope in envelopes(step).take_while(|_| !self.pending.is_empty()) {
             match envelope.kind() {
                 "Propose" => self.proposed = step.moment.step,
@@ -96,9 +100,12 @@ impl Process {
 
     pub(crate) fn on_reply(&mut self, reply: &Reply) {
         let command = self.pending.get(&reply.id()).filter(|asked| asked.demand.is_command);
-        if let (Some(command), Outcome::Done { .. }) = (command, reply.outcome()) {
-            self.has_ended_former_run |=
-                command.number > *self.caught_up_at.get_or_insert(self.commands);
+        if let (Some(command), Outcome::Done { .. }) = (command, reply.outcome())
+            && !self.has_ended_former_run
+        {
+            // A command in another session has no place in that order.
+            self.has_ended_former_run = self.caught_up_at.is_some_and(|at| command.number > at)
+                && id_of(&command.request).is_none();
         }
     }
 
@@ -274,7 +281,9 @@ impl Replied<'_> {
     /// Returns whether a member had nothing to wait for, but has not repeated its read.
     fn is_neglected_read(&self) -> bool {
         let before = self.step.before;
+        // A read also waits for the commands that end former subscriptions, which the load omits.
         self.is_read()
+            && self.process.has_ended_former_run
             && self.ticks.0 > self.process.read + self.config.election_timeout.get() + 1
             && before.applied >= self.committed.max(before.configuration_index)
             && matches!(before.membership, Membership::Voter | Membership::Learner)
