@@ -11,9 +11,9 @@ impl Replied<'_> {
         if asked.demand.waits_while_busy {
             return self.is_due() && counters.refused_busy > asked.refused_busy;
         }
-        self.is_immediate() && self.has_full_node()
-            || self.has_full_window()
-            || self.has_full_leader()
+        // An event waits until its node has caught up. Only then are its subscribers known, and their room.
+        let is_judged_now = self.is_immediate() || self.waits_for(WaitsFor::Subscribers);
+        is_judged_now && self.has_full_node() || self.has_full_window() || self.has_full_leader()
     }
 
     /// Returns whether the results of a split call may exceed the limit for pending bytes.
