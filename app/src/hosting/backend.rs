@@ -181,7 +181,8 @@ impl Backend {
         if let Event::OwnershipLost(lost) = event {
             let mut process = self.shared.holdings.process.get();
             if process.closing > 0 {
-                return process.given_up.push(event.clone());
+                process.given_up.push(event.clone());
+                return;
             }
             drop(process);
             contain(|| tracing::warn!("{lost}"));

@@ -106,8 +106,9 @@ impl Servers {
         self.redirected().by_map.remove(map);
         // Otherwise another call connects, or will detect the failure itself.
         if let Ok(mut connection) = server.connection.try_lock()
-            && connection.take().is_some()
+            && connection.is_some()
         {
+            *connection = None;
             server.turns.pass();
         }
     }
