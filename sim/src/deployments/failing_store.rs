@@ -5,10 +5,10 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::codecs::{Codec, Postcard};
+use hamok::codecs::Codec;
 use hamok::internal::SortedMap;
 use hamok::operating::{Problem, ProblemKind};
-use hamok::{Collection, Failure, RemoteMap, Ticks, Unknown};
+use hamok::{Cbor, Collection, Failure, RemoteMap, Ticks, Unknown};
 use hamok_app::Missed;
 
 use super::deployment::Deployment;
@@ -55,7 +55,7 @@ impl Deployment<'_> {
         match trouble {
             Trouble::StoreOutage(outage) => world.set_store_outage(Some(outage)),
             Trouble::RefusedKey(fault) => {
-                let key = <Postcard as Codec<u64>>::encode(&REFUSED).expect("it is a number");
+                let key = <Cbor as Codec<u64>>::encode(&REFUSED).expect("it is a number");
                 world.store.faults.refuse(map.name(), &key, fault);
             }
         }

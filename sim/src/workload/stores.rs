@@ -9,7 +9,7 @@
 use std::collections::VecDeque;
 
 use hamok::Cbor;
-use hamok::codecs::{Codec, Postcard};
+use hamok::codecs::Codec;
 use hamok::embedding::{Reply, Request};
 use hamok::internal::SortedMap;
 use hamok::operating::ProblemKind;
@@ -144,10 +144,8 @@ impl Task for StoreCalls {
         }
 
         let key = caller.key;
-        let is_disturbed = [key, key + TWIN].iter().any(|key| {
-            let encoded = <Postcard as Codec<u64>>::encode(key).expect("a number can be encoded");
-            context.is_disturbed_in_plain_store(&encoded)
-        });
+        let is_disturbed =
+            [key, key + TWIN].iter().any(|key| context.is_disturbed_in_plain_store(&encoded(*key)));
         let is_written = found.iter().all(|(owner, _)| *owner == key);
         if !is_written || !caller.is_plain || !is_disturbed {
             let text =
@@ -182,10 +180,14 @@ fn draw_map(context: &mut Context<'_>, node: NodeId, key: u64) -> Far {
     let is_idle = context.node(node).is_some_and(|node| node.remote_map(&map).queued() == 0);
 
     if is_idle && !context.is_healed() && rng.chance(250_000) {
-        let encoded = <Postcard as Codec<u64>>::encode(&key).expect("a number can be encoded");
-        context.refuse_key(map.name(), &encoded, fault);
+        context.refuse_key(map.name(), &encoded(key), fault);
     }
     map
+}
+
+/// Returns a key as the stores see it.
+fn encoded(key: u64) -> Vec<u8> {
+    <Cbor as Codec<u64>>::encode(&key).expect("a number can be encoded")
 }
 
 /// Half of the sequences name a key twice, write what a key has, or change only one of two keys.
@@ -225,4 +227,20 @@ fn step<R: 'static>(
     let (request, ticket) = call.into_parts().expect("numbers can be encoded");
     let decode = Box::new(move |reply| ticket.redeem(reply).map(values_in));
     (request, Expected { decode, values: values.to_vec() })
+}
+
+#[cfg(test)]
+mod tests {
+    use hamok::stores::RemoteAction;
+
+    use super::*;
+    use crate::checkers::testing::Recording;
+
+    #[test]
+    fn the_faults_of_a_store_name_the_keys_that_it_gets() {
+        let recording = Recording::of_call(MAPS[0].set(TWIN, (TWIN, 1)));
+        let call = recording.remote_calls().next().expect("the leader has called the store");
+        let RemoteAction::Execute { operation, .. } = call.action() else { panic!("{call}") };
+        assert_eq!(operation.keys(), [encoded(TWIN).into()]);
+    }
 }

@@ -164,6 +164,13 @@ impl Recording {
         group.recording
     }
 
+    /// Returns the recording of a single node that gets one call.
+    pub(crate) fn of_call<R>(call: hamok::Call<R>) -> Self {
+        let mut group = Group::founded(1, |_| {});
+        group.request(group.leader(), call);
+        group.recording
+    }
+
     /// Returns the recording of a change of key 1 that is unreadable while other reads work, until the leader ends it.
     pub(crate) fn of_unreadable_key() -> Self {
         let mut group = Group::founded(1, |config| config.max_remote_retry = Ticks::new(2));
