@@ -78,6 +78,11 @@ impl CommitQuorum {
     }
 }
 
+fn commits_before_new_role(step: &Step<'_>) -> bool {
+    let mut earlier = events(step).take_while(|event| !matches!(event, Event::RoleChanged { .. }));
+    earlier.any(|event| *event == Event::Committed { index: step.after.committed })
+}
+
 impl Rule for CommitQuorum {
     const INVARIANT: Invariant = Invariant::new("CQ", "a committed entry is durable on a quorum");
     const SUBJECTS: &[Subject] = &[Subject::COMMIT];
@@ -91,8 +96,9 @@ impl Rule for CommitQuorum {
             return Ok(());
         }
 
-        // A removed leader commits its own removal and steps down in the same step.
-        let led = before.role == Role::Leader && before.term == after.term;
+        // A leader may commit and step down in the same step: after its own removal, or when it learns of a later term.
+        let led = before.role == Role::Leader
+            && (before.term == after.term || commits_before_new_role(step));
         if !(led || after.role == Role::Leader) {
             return if is_first { self.check_follower(cluster, step) } else { Ok(()) };
         }

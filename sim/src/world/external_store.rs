@@ -276,8 +276,6 @@ pub(super) fn check_verdicts(node: NodeId, call: &RemoteCall) -> Result<(), Viol
     text.map_or(Ok(()), |it| Err(VERDICTS.violated(Some(node), it)))
 }
 
-pub(super) const BATCHES: Invariant =
-    Invariant::new("RM", "a map uses batches only while the stores of all members execute them");
 const VERDICTS: Invariant =
     Invariant::new("RM", "a fence permits only the next operation of the current leader");
 /// The maximum delay of a slow call or answer. It exceeds an election, but does not delay the

@@ -13,12 +13,13 @@
 //! - What it records: `trace_hash.rs`, `counts.rs`, `recorder.rs`, `records.rs` and `activity.rs`.
 //! - The whole: `state.rs` is the world, `events.rs` its queue, and `fault.rs` a fault that lasts.
 //! - Beside the nodes: `external_store.rs`, `plain_store.rs`, `store_calls.rs`, `staging.rs` and `store_faults.rs` serve
-//!   remote maps, `backups/` takes and restores backups, and `steady_load.rs` writes without pauses.
+//!   remote maps, and `batches.rs` checks their calls. `backups/` takes and restores backups, and `steady_load.rs` writes without pauses.
 
 mod activity;
 mod administration;
 mod applied;
 mod backups;
+mod batches;
 mod clock;
 mod counts;
 mod cuts;

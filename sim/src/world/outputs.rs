@@ -120,9 +120,6 @@ impl World {
                 self.emitted.push((id, event));
             }
             Output::Remote(call) => {
-                if matches!(call.action(), hamok::stores::RemoteAction::ExecuteBatch { .. }) {
-                    self.check_batch(id);
-                }
                 let delivery = self.external_store.deliver(&self.plan, &self.draws, self.healed);
                 let (start, at) = (self.machine(id).starts, self.now.plus(delivery.arrives));
                 self.counts.remote_calls += 1;

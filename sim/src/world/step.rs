@@ -9,8 +9,8 @@ use hamok::stores::{RemoteCallId, RemoteResult};
 use hamok::{NodeId, Ticks};
 
 use super::backups::{BACKUP, Backup};
+use super::batches::check_batches;
 use super::events::SimEvent;
-use super::external_store::BATCHES;
 use super::members::is_configuration_committed;
 use super::panics::catch_panic;
 use super::state::{StopReason, World};
@@ -101,23 +101,6 @@ impl World {
         {
             machine.wake = Some(due);
             self.queue.push(due, SimEvent::Wake(id));
-        }
-    }
-
-    /// Checks that neither the caller of a batch nor any other member is known to have an older store.
-    pub(super) fn check_batch(&mut self, id: NodeId) {
-        let options = self.plan.options;
-        // Otherwise the leader may not have learned of the change yet.
-        let is_always_older =
-            |member: &NodeId| !(0..2).any(|start| options.has_batches(*member, start));
-        let caller = &self.nodes[&id];
-        let members = caller.status.iter().flat_map(|status| status.configuration.peers());
-        let older = members.map(|member| member.id).find(is_always_older);
-
-        if let Some(older) = older.or((!caller.config.store_executes_batches).then_some(id))
-            && self.plan.checks("RM")
-        {
-            self.report(Err(BATCHES.violated(Some(id), format!("the store of {older} is older"))));
         }
     }
 
@@ -284,6 +267,7 @@ impl World {
             self.applied.on_step(&cluster, &step);
         }
         self.selection.check(&mut self.checkers, &cluster, &step, kinds)?;
+        check_batches(&self.plan, &cluster, &step)?;
         self.check_promise(id, inputs)
     }
 

@@ -3,12 +3,13 @@
 #![expect(clippy::wildcard_enum_match_arm, reason = "an event without an arm is rejected")]
 
 use hamok::NodeId;
-use hamok::embedding::{Admission, Identity, Input, Peer};
+use hamok::embedding::{Admission, Envelope, Identity, Input, Peer};
 use hamok::events::{Diagnostic, DropReason, Event, VoteRefusal};
-use hamok::internal::{AdminRequest, SortedMap, SortedSet};
+use hamok::internal::{AdminRequest, LogPart, SortedMap, SortedSet};
 use hamok::operating::{ChangeRefusal, GroupVersion, Index, JoinRefusal, Membership, Role};
 use hamok::stores::{RemoteRefusal, RemoteResult};
 
+use super::queues::ENTRY_BYTES;
 use crate::checkers::committed_members::CommittedMembers;
 use crate::checkers::rule::Rule;
 use crate::checkers::steps::{earliest_tick, elections, events, requests};
@@ -145,7 +146,9 @@ impl Events {
             DropReason::StorageFailed => after.membership == Membership::OutOfService,
             DropReason::Busy => {
                 let limit = cluster.node(step.node).config.max_log_bytes.saturating_mul(3);
-                before.load.log_bytes.max(after.load.log_bytes) > limit
+                // One step may append, drop the next envelope, and then compact the log.
+                let received: u64 = step.received().map(appended_bytes).sum();
+                after.load.log_bytes.max(before.load.log_bytes + received) > limit
             }
             DropReason::NotAMember => {
                 [before, after].iter().any(|it| !it.configuration.contains(from.peer))
@@ -158,6 +161,12 @@ impl Events {
             DropReason::ProtocolViolation(_) | _ => false,
         })
     }
+}
+
+/// Returns at least what the entries in an envelope add to a log.
+fn appended_bytes(envelope: &Envelope) -> u64 {
+    let Some(LogPart::Entries { previous, last }) = envelope.log_part() else { return 0 };
+    envelope.encode().len() as u64 + (last.get() - previous.get()) * ENTRY_BYTES
 }
 
 /// Returns whether an event of elections, logs or snapshots has its cause.

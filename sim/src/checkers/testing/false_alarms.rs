@@ -1,17 +1,22 @@
 //! Correct runs that a checker has rejected. Each test asserts that its group reaches the situation.
 
 use hamok::codecs::Bytes;
-use hamok::embedding::{Incarnation, Input, Outcome, Output, Peer, RequestId};
+use hamok::embedding::{
+    Incarnation, Input, Outcome, Output, Peer, RequestId, Sequence, open_session,
+};
 use hamok::events::{Diagnostic, DropReason, Event};
-use hamok::operating::{MemberChange, Role, change_members, transfer_leadership};
-use hamok::{Call, Config, NodeId, Ticks, Unknown};
+use hamok::operating::{MemberChange, Role, Term, change_members, transfer_leadership};
+use hamok::{Call, Config, Emitter, Map, NodeId, NotExecuted, Ticks, Unknown};
 
 use super::group::Group;
 use super::recording::{RecordedEvent, RecordedStep, Recording};
 use crate::checkers::administration::Administration;
+use crate::checkers::answers::Answers;
+use crate::checkers::commit_quorum::CommitQuorum;
 use crate::checkers::reasons::Events;
 use crate::checkers::silent_members::SilentMembers;
 use crate::observation::Checker;
+use crate::setup::parts_of;
 
 impl Group {
     /// Lets a node request a change. It is not committed while these disks are slow.
@@ -30,6 +35,20 @@ impl Group {
         ids
     }
 
+    /// Restarts a subscriber. The command that ends its former subscription does not reach the leader.
+    fn restart_with_own_command(&mut self, node: NodeId) {
+        self.request(node, NEWS.subscribe("old", ()));
+        self.pass_time(4);
+        self.crash(node);
+
+        self.holds = Some("Propose");
+        self.start(node);
+        self.pass_time(4);
+        assert!(self.status(node).ready);
+        // This opens its session.
+        self.release();
+    }
+
     fn outcome(&self, id: RequestId) -> Option<&Outcome> {
         self.replies.get(&id).map(hamok::embedding::Reply::outcome)
     }
@@ -39,6 +58,10 @@ impl Group {
         assert_eq!(self.recording.replay(&mut Administration::default()), Ok(()));
     }
 }
+
+const NEWS: Emitter<u8> = Emitter::new("news");
+const SCORES: Map<u8, String> = Map::new("scores");
+const BUSY: Outcome = Outcome::NotExecuted(NotExecuted::Busy);
 
 fn add_learner(id: u64) -> Call<()> {
     let peer = Peer { id: NodeId::new(id), incarnation: Incarnation::new(id) };
@@ -210,4 +233,118 @@ fn a_request_may_wait_for_another_reply_of_a_voter_that_has_restarted() {
     group.pass_time(1);
     assert!(matches!(group.outcome(id), Some(Outcome::Done { .. })));
     group.assert_accepted();
+}
+
+#[test]
+fn a_read_may_time_out_behind_the_end_of_a_former_subscription() {
+    let mut group = Group::founded(3, |_| {});
+    let [_, node, _] = group.by_role();
+    group.restart_with_own_command(node);
+
+    let read = group.request(node, SCORES.read(1));
+    group.pass_time(70);
+    assert_eq!(group.outcome(read), Some(&Outcome::NotExecuted(NotExecuted::TimedOut)));
+    assert_eq!(group.recording.replay(&mut Answers::default()), Ok(()));
+}
+
+#[test]
+fn the_end_of_a_former_subscription_may_fill_the_window_although_another_session_works() {
+    let mut group = Group::founded(3, |config| {
+        config.sessions.window = 8;
+        config.max_pending_requests = 8;
+    });
+    let [leader, node, _] = group.by_role();
+    let (request, ticket) = parts_of(open_session());
+    let opening = RequestId::new(1_000);
+    group.step(leader, Input::Request(opening, request));
+    group.settle();
+    let session = ticket.redeem(group.replies.remove(&opening).unwrap()).unwrap();
+    group.restart_with_own_command(node);
+
+    group.holds = None;
+    let first = Sequence::new(1);
+    let other = group.request(node, SCORES.set(0, "").in_session(session, first, first));
+    assert!(matches!(group.outcome(other), Some(Outcome::Done { .. })));
+
+    group.holds = Some("Propose");
+    let commands = Vec::from_iter((0..8).map(|key| group.request(node, SCORES.set(key, ""))));
+    assert_eq!((group.outcome(commands[6]), group.outcome(commands[7])), (None, Some(&BUSY)));
+    assert_eq!(group.recording.replay(&mut Answers::default()), Ok(()));
+}
+
+#[test]
+fn an_event_may_be_refused_when_its_node_has_returned_to_the_group() {
+    let mut group = Group::founded(3, |config| config.max_pending_events = 1);
+    let [leader, node, _] = group.by_role();
+    group.request(leader, NEWS.subscribe("score", ()));
+    group.pass_time(4);
+    let peer = group.status(node).identity.peer;
+
+    group.holds = Some("PublishReply");
+    group.request(node, NEWS.publish("score", 1));
+    group.request(leader, change_members([MemberChange::Remove(node)]));
+    let event = group.request(node, NEWS.publish("score", 2));
+    assert_eq!(group.outcome(event), None);
+
+    let add = MemberChange::Add { peer, metadata: Bytes::default(), voter: false, replaces: None };
+    group.request(leader, change_members([add]));
+    group.pass_time(4);
+    assert_eq!(group.outcome(event), Some(&BUSY));
+    assert_eq!(group.recording.replay(&mut Answers::default()), Ok(()));
+}
+
+#[test]
+fn a_node_may_be_busy_with_entries_that_the_same_step_appends_and_compacts() {
+    let mut group = Group::founded(3, |config| config.max_log_bytes = 2_000);
+    let [leader, node, _] = group.by_role();
+    group.request(leader, SCORES.set(1, "x".repeat(7_000)));
+
+    let with_busy_step = |is_large: bool| {
+        group.recording.clone().with_change(|step| {
+            let [Input::Receive(envelope)] = &step.inputs[..] else { return false };
+            if step.node != node
+                || envelope.log_part().is_none()
+                || (envelope.encode().len() > 7_000) != is_large
+            {
+                return false;
+            }
+
+            let dropped =
+                Diagnostic::EnvelopeDropped { from: envelope.from(), reason: DropReason::Busy };
+            step.outputs.push(Output::Event(Event::Diagnostic(dropped)));
+            step.after.load.log_bytes = 0;
+            true
+        })
+    };
+    assert_eq!(with_busy_step(true).replay(&mut Events::default()), Ok(()));
+    super::assert_reports::<Events>(&with_busy_step(false), "Busy");
+}
+
+/// The entry is between the joint configuration and the final one. Only the leader has it, which suffices in the final one.
+#[test]
+fn a_leader_may_commit_with_its_latest_configuration_in_the_step_that_deposes_it() {
+    let mut group = Group::founded(3, |_| {});
+    let [leader, second, third] = group.by_role();
+    group.set(leader, "a", "opens the session");
+    group.slow_disks.extend([second, third]);
+    group.request(leader, change_members([second, third].map(MemberChange::Remove)));
+    group.slow_disks.insert(leader);
+    group.request(leader, SCORES.set(1, ""));
+    let index = group.status(leader).last.index;
+    group.confirm(second);
+    group.settle();
+    group.confirm(leader);
+
+    let last =
+        group.recording.find_step(|step| step.node == leader && step.after.committed == index);
+    assert!(last.after.configuration_index > index);
+    let term = Term::new(last.after.term.get() + 1);
+    last.after.term = term;
+    last.after.role = Role::Follower;
+    last.outputs.push(Output::Event(Event::RoleChanged { term, role: Role::Follower }));
+    assert_eq!(group.recording.replay(&mut CommitQuorum::default()), Ok(()));
+
+    let last = group.recording.find_step(|step| step.after.term == term);
+    last.outputs.rotate_right(1);
+    super::assert_reports::<CommitQuorum>(&group.recording, "only durable on");
 }
