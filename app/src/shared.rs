@@ -35,6 +35,7 @@ use crate::streams::subscribers::Subscribers;
 use crate::support::panics::contained;
 use crate::support::timers::Timers;
 use crate::support::watch::yield_now;
+use crate::support::work::ProcessKey;
 use crate::updates::lines::Updates;
 
 pub(crate) struct Shared {
@@ -153,11 +154,15 @@ impl Shared {
         self.calls.post(|inbox| inbox.has_withdrawals = true);
     }
 
-    /// Returns `None` during a shutdown.
+    pub(crate) fn key(&self) -> ProcessKey {
+        std::ptr::from_ref(self).addr()
+    }
+
+    /// Returns `None` once a shutdown has waited for the jobs and the handlers.
     pub(crate) fn pop_permit(&self) -> Option<PopPermit> {
         // The process stays locked, so no shutdown begins before the pop is counted.
         let process = self.holdings.process.get();
-        (process.closing == 0).then(|| PopPermit::counted_in(&self.calls.pops))
+        (process.releasing == 0).then(|| PopPermit::counted_in(&self.calls.pops))
     }
 
     /// Runs a task in the backend, until it completes or the node stops.
