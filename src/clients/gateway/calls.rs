@@ -108,13 +108,13 @@ impl Gateway {
                 connection.inbox.calls.shrink_to(CALLS_PER_TURN);
                 return;
             };
-            if made == CALLS_PER_TURN || !self.calls.has_room(Some(WaitsFor::Group), tier) {
+            if made == CALLS_PER_TURN || !self.calls.has_room_for_group(tier) {
                 self.calls.turns_mut(tier).callers.push_back(id);
                 return;
             }
 
             // Nobody would get the values.
-            if connection.has_ended && pops(&next.request) {
+            if (connection.has_ended || self.is_stopping) && pops(&next.request) {
                 return;
             }
 
@@ -151,7 +151,7 @@ impl Gateway {
             return;
         }
         // If it waited for a store or a subscriber that does not respond, so would all other calls.
-        if !self.calls.has_room(demand.waits_for, tier) {
+        if !self.calls.has_room(&demand, tier) {
             self.reply(connection, id, Outcome::NotExecuted(NotExecuted::Busy));
             return;
         }
