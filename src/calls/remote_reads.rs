@@ -28,7 +28,8 @@ use crate::types::{GroupId, Index, RemoteCallId};
 /// The most keys in a shared call. A store serves no other call while it reads them.
 const MAX_SHARED_KEYS: usize = 128;
 
-const BEHIND: &str = "the store lacks completed changes; if it has lost them, call `adopt`";
+const BEHIND: &str = "the store lacks completed changes; check that all servers use the same store, \
+    and if it has lost them, call `adopt`";
 
 impl PendingCalls {
     /// Handles the result of a call. Returns the result if the call was not made by a read.
@@ -73,7 +74,7 @@ impl PendingCalls {
         let Some(remote) = self.pending.get_mut(&key).and_then(|it| it.remote_read_mut()) else {
             return false;
         };
-        let RemoteReadStage::Result { call: awaited, min_executed } = remote.stage else {
+        let RemoteReadStage::Result { call: awaited } = remote.stage else {
             return false;
         };
         assert_eq!(awaited, call, "a read has one call at a time");
@@ -83,13 +84,14 @@ impl PendingCalls {
             return true;
         }
 
+        let (min_executed, is_ordered) = (remote.min_executed, remote.read.ordered);
         let mut is_unanswered = result == RemoteResult::Unanswered;
         let checked = match result {
             RemoteResult::Read { row, outcome } => {
-                Some((check_row(row, min_executed, group), outcome))
+                Some((check_row(row, min_executed, is_ordered, group), outcome))
             }
             RemoteResult::PlainRead(outcome) => {
-                Some((Ok(min_executed.unwrap_or_default()), outcome))
+                Some((Ok(if is_ordered { min_executed } else { Index::ZERO }), outcome))
             }
             RemoteResult::Unavailable(error) | RemoteResult::Unreadable(error) => {
                 remote.error = Some(error);
@@ -259,7 +261,10 @@ impl PendingCalls {
         };
         let is_retry = matches!(remote.stage, RemoteReadStage::Call { is_retry: true });
         self.remote_reads.repeated += u64::from(is_retry);
-        let min_executed = read.ordered.then_some(executed);
+        // A direct read may go to a replica of the store, which would never catch up with a goal that moves.
+        if read.ordered || remote.called_at.is_none() {
+            remote.min_executed = executed;
+        }
         remote.called_at.get_or_insert(now);
 
         // A retry has its own call, so a key that makes the store fail affects no other read for long.
@@ -278,13 +283,13 @@ impl PendingCalls {
             let reads = self.remote_reads.calls.get_mut(&call.id).expect("it has no result");
             reads.push(CalledRead { key, keys: all.len()..all.len() + keys.len() });
             all.extend_from_slice(keys);
-            remote.stage = RemoteReadStage::Result { call: call.id, min_executed };
+            remote.stage = RemoteReadStage::Result { call: call.id };
             return;
         }
 
         let count = keys.map(<[_]>::len);
         let call = calls.make(read.map.clone(), RemoteAction::Read(query));
-        remote.stage = RemoteReadStage::Result { call: call.id, min_executed };
+        remote.stage = RemoteReadStage::Result { call: call.id };
         let called = CalledRead { key, keys: 0..count.unwrap_or(0) };
         self.remote_reads.calls.insert(call.id, [called].into());
         let complete = if count.is_some() { shared.replace(call) } else { Some(call) };
@@ -318,25 +323,24 @@ fn part_of(result: &RemoteResult, keys: Range<usize>, total: usize) -> RemoteRes
 /// Checks the fence row of a store against a read. Returns the last operation of this group that
 /// the store has executed.
 ///
-/// A linearizable read has a `min_executed`. It fails with a refusal if the store belongs to
-/// another group, and without one if the store has not executed that operation yet, like a replica
-/// that lags behind.
+/// A read fails without a refusal if the store has not executed `min_executed`: it is a replica that lags behind, has lost
+/// data, or is not the store of the leader. If it belongs to another group, only a linearizable read is refused. So the entries
+/// can be examined before they are adopted.
 fn check_row(
     row: Option<(GroupId, Index)>,
-    min_executed: Option<Index>,
+    min_executed: Index,
+    is_ordered: bool,
     group: Option<GroupId>,
 ) -> Result<Index, Option<RemoteRefusal>> {
-    let other_group = row.map(|(found, _)| found).filter(|found| group != Some(*found));
-    let executed = match (row, other_group) {
-        (Some((_, executed)), None) => executed,
-        (None, _) | (Some(_), Some(_)) => Index::ZERO,
-    };
-    match (min_executed, other_group) {
-        (None, _) => Ok(executed),
-        (Some(_), Some(group)) => Err(Some(RemoteRefusal::OtherGroup { group })),
-        (Some(min_executed), None) if executed >= min_executed => Ok(executed),
-        (Some(_), None) => Err(None),
+    if let Some((owner, _)) = row
+        && group != Some(owner)
+    {
+        let refusal = RemoteRefusal::OtherGroup { group: owner };
+        return if is_ordered { Err(Some(refusal)) } else { Ok(Index::ZERO) };
     }
+
+    let executed = row.map_or(Index::ZERO, |(_, executed)| executed);
+    if executed >= min_executed { Ok(executed) } else { Err(None) }
 }
 
 /// Whether an outcome can be the result of this query.

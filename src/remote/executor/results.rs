@@ -63,6 +63,9 @@ impl RemoteExecutor {
             }
             RemoteResult::Unanswered => self.on_unanswered(&mut entry),
             RemoteResult::Unavailable(error) => {
+                if error.is_missing_store() {
+                    self.handovers.on_missing_store(raft, now);
+                }
                 self.waits.on_error(operation, &error);
                 self.on_unanswered(&mut entry)
             }
@@ -240,7 +243,7 @@ impl RemoteExecutor {
             && last > operation
             && state.is_queued(last)
         {
-            raft.hand_over_to(|member| state.executes_batches(member));
+            raft.hand_over_to(|member| state.executes_batches(member.peer));
         }
     }
 
