@@ -37,6 +37,7 @@ import { type HamokMember, type HamokState, type HamokStatus, statusOf } from '.
 import { traceMethods } from './traces.js';
 import { type Call, type Transaction, type TransactionResult } from './transaction.js';
 import { warningsOf } from './updates/warnings.js';
+import { excusingCaller } from './work.js';
 
 /** How long `close` waits for calls, and for jobs and locks that are in use. */
 const PATIENCE_IN_MS = 5000;
@@ -212,17 +213,21 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   /**
    * Stops for good, and closes all collections and the storage.
    *
-   * It first aborts the signals of guards. It waits for earlier calls until the group has not responded
-   * for five seconds, and up to five seconds for running jobs and `withLock`. Then it asks the group to
-   * release its locks and owned entries.
+   * It waits for earlier calls until the group has not responded for five seconds. It waits up to five seconds
+   * for the functions of `consume`, and as long for running jobs. Those can make every call meanwhile. A job
+   * that still runs then has its signal aborted, and returns to its queue without losing an attempt. Next it aborts
+   * the signals of guards, and waits for `withLock`. Last, it asks the group to release its locks and owned entries.
    *
-   * The node remains a member, with its subscriptions; call {@link leave} first unless it will return
+   * In Node.js, it does not wait for a job or a function of `consume` that awaits it. That attempt of the job counts.
+   *
+   * The node remains a member; call {@link leave} first unless it will return
    * with its storage. A node that {@link join} has started and that has no storage leaves by itself.
    *
-   * Calls that are made after it may fail with `Closed`, and no further pop begins.
+   * Calls that are made after it may fail with `Closed`, above all pops.
    */
   close(): Promise<void> {
-    return (this.#closing ??= this.#close());
+    this.#closing ??= this.#close();
+    return excusingCaller(this.#driver.consumers, this.#closing);
   }
 
   /** Calls {@link close}, for `await using`. */
@@ -541,7 +546,9 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
 
   async #close(): Promise<void> {
     this.#driver.isClosing = true;
+    this.#driver.consumers.beginDraining();
     await this.#windDown();
+    this.#driver.consumers.state = 'drained';
     try {
       let closed;
       const error = new HamokError('Closed', 'the node is closed');
@@ -560,8 +567,9 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
     let isReleased = false;
     let released: Promise<boolean> | undefined;
     const begin = () => (released ??= release(PATIENCE_IN_MS).then(() => (isReleased = true)));
-    // Earlier calls may rely on the locks.
-    this.#driver.afterWaiting(() => void begin());
+    // Earlier calls and the handlers of values may rely on the locks. A job that awaits the closing must end first.
+    const { hasWork, jobs } = this.#driver.consumers;
+    if (!hasWork && jobs === 0) this.#driver.afterWaiting(() => void begin());
     await Promise.all([
       this.#driver.finishCalls(PATIENCE_IN_MS),
       finishUpdates(this.#driver, PATIENCE_IN_MS),

@@ -13,6 +13,9 @@ import { Holding } from './holding.js';
 export class Keeper {
   /** By the ids of their tasks. */
   readonly holdings = new Map<number, Holding>();
+  /** Whether it takes no further job. */
+  isClosing = false;
+  /** Whether it takes no further lock either. */
   isWindingDown = false;
   readonly #connection: Connection;
   /** The number of requests without a reply. */
@@ -28,7 +31,7 @@ export class Keeper {
   /** Keeps a holding until `run` has ended, and then ends its task. */
   async keep(taskId: number, holding: Holding, run: () => Promise<void>): Promise<void> {
     assert(!this.holdings.has(taskId), 'each task has its own id');
-    if (this.isWindingDown) {
+    if (holding.kind === 'Lock' ? this.isWindingDown : this.isClosing) {
       holding.task.failed(closed());
       return;
     }
@@ -45,13 +48,25 @@ export class Keeper {
     }
   }
 
-  /** Takes no further lock or job, and makes the guards invalid. Running jobs continue. */
+  /** Takes no further job. Running jobs continue. */
+  stopClaiming(): void {
+    this.isClosing = true;
+    for (const holding of this.holdings.values()) {
+      if (holding.kind === 'Jobs' && !holding.isHandedOut()) holding.cancel(closed());
+    }
+  }
+
+  get hasJobs(): boolean {
+    return [...this.holdings.values()].some((it) => it.kind === 'Jobs' && it.isHandedOut());
+  }
+
+  /** Takes no further lock, and makes the guards and the jobs invalid. */
   windDown(): void {
     this.isWindingDown = true;
 
     for (const holding of this.holdings.values()) {
-      if (!holding.isHandedOut()) holding.cancel(closed());
-      else if (holding.kind === 'Lock') holding.isRevoked = true;
+      if (holding.isHandedOut()) holding.isRevoked = true;
+      else holding.cancel(closed());
       holding.wake();
     }
   }
