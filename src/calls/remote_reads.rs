@@ -13,7 +13,7 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use super::pending::{RemoteReadStage, RequestKey};
+use super::pending::{PendingRemoteRead, RemoteReadStage, RequestKey};
 use super::table::{CalledRead, FailingRead, PendingCalls};
 use crate::commands::{
     Answer, AnswerData, Calls, CollectionKind, Refusal, RemoteAction, RemoteAnswer, RemoteCall,
@@ -118,7 +118,17 @@ impl PendingCalls {
                 let event = Event::RemoteRefused { collection, operation: None, reason };
                 self.outputs.push(Output::Event(event));
             }
-            Some((Err(None), _)) => remote.error = Some(StoreError::new(BEHIND)),
+            Some((Err(None), _)) => {
+                remote.error = Some(StoreError::new(BEHIND));
+                // A replica would have caught up by now. Without this end, `retry` would wait for good.
+                if !is_ordered && remote.is_late(self.limits.store_patience, now) {
+                    self.report_if_failing(key, now);
+                    let outcome = RemoteOutcome::Failed(StoreError::new(BEHIND));
+                    let answer = Answer(AnswerData::Remote(outcome));
+                    self.finish(key, Outcome::Done { index: Index::ZERO, answer });
+                    return true;
+                }
+            }
             None => {}
         }
 
@@ -132,7 +142,7 @@ impl PendingCalls {
     pub(super) fn report_if_failing(&mut self, key: RequestKey, now: u64) {
         let patience = self.limits.store_patience;
         if let Some(remote) = self.pending.get_mut(&key).and_then(|it| it.remote_read_mut())
-            && remote.called_at.is_some_and(|at| now - at >= patience / 4)
+            && remote.is_late(patience, now)
         {
             let error =
                 remote.error.as_ref().map_or_else(StoreError::silence, StoreError::for_problem);
@@ -294,6 +304,13 @@ impl PendingCalls {
         self.remote_reads.calls.insert(call.id, [called].into());
         let complete = if count.is_some() { shared.replace(call) } else { Some(call) };
         self.outputs.extend(complete.map(Output::Remote));
+    }
+}
+
+impl PendingRemoteRead {
+    /// Returns whether it has long been calling its store.
+    fn is_late(&self, patience: u64, now: u64) -> bool {
+        self.called_at.is_some_and(|at| now - at >= patience / 4)
     }
 }
 

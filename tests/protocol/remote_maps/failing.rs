@@ -186,8 +186,8 @@ fn a_direct_read_of_another_store_fails_instead_of_finding_nothing() {
 
     for store in [empty, outdated] {
         group.store = store;
-        let unavailable = Failure::NotExecuted(NotExecuted::StoreUnavailable);
-        assert_eq!(group.call(1, USERS.get(text("b"))), Err(unavailable));
+        let result = group.call(1, USERS.get(text("b")));
+        assert!(matches!(result, Err(Failure::Store(_))), "{result:?}");
         assert!(group.store_problem(1).is_some_and(|it| it.contains("the same store")));
     }
 }
