@@ -34,7 +34,7 @@ pub(super) fn application(rng: &mut Rng) -> Application {
     let servers_consume = rng.chance(500_000);
     let delay = Duration::from_micros(rng.magnitude(1, 200_000));
     // In some runs, no server has this position.
-    let without_store = rng.below(4) as usize;
+    let without_store = rng.below(4);
     let max_clients = *rng.pick(&[1, 100]);
 
     Application::new(async move |node| run(node, if servers_consume { consumers } else { 0 }))
