@@ -148,6 +148,29 @@ fn a_shutdown_waits_for_a_handler_but_only_for_its_patience() {
 }
 
 #[test]
+fn a_shutdown_waits_for_the_handler_of_a_pop_that_is_under_way() {
+    let mut group = Group::new(0);
+    let node = group.connect(trusted());
+    group.call(&node, CHORES.pop());
+    let mut consumer = begin_consumer(&node, 2 * SECOND, pending::<()>());
+    group.pass(5);
+
+    // The pop is sent, and lost.
+    group.clients[0].is_mute = true;
+    group.on_member(CHORES.push(1));
+    group.pass(5);
+    let mut shutdown = Pending::new(async move { node.wind_down(5 * SECOND).await });
+    group.clients[0].is_mute = false;
+    group.offline(|_| ());
+
+    let _wound_down = group.wait(std::future::poll_fn(|_| {
+        assert_eq!(consumer.try_take(), None);
+        shutdown.try_take().map_or(Poll::Pending, Poll::Ready)
+    }));
+    assert_eq!(group.on_member(DONE.read_len()), 1);
+}
+
+#[test]
 fn handlers_lock_and_pop_while_a_shutdown_waits_for_them() {
     const ACCOUNT: Lock<()> = Lock::new("account");
     const TICKETS: Queue<u64> = Queue::new("tickets");

@@ -131,3 +131,23 @@ fn a_value_that_the_session_cannot_keep_is_popped_alone() {
         assert_eq!(world.result(pop), Ok(Some(file.clone())));
     }
 }
+
+#[test]
+fn a_gateway_that_stops_waits_for_its_pops_and_begins_no_further_one() {
+    let mut world = World::new();
+    let client = world.client(1);
+    world.call(client, FILES.pop()).unwrap();
+    world.on_member(0, FILES.push_all(["first", "second"])).unwrap();
+
+    world.members[1].is_isolated = true;
+    let pop = world.request(client, patient(FILES.pop()));
+    world.advance(2);
+    assert!(!world.members[1].gateway.finish_pops());
+
+    world.request(client, patient(FILES.pop()));
+    world.members[1].is_isolated = false;
+    assert_eq!(world.result(pop), Ok(Some("first".into())));
+    world.advance(5);
+    assert!(world.members[1].gateway.finish_pops());
+    assert_eq!(world.on_member(0, FILES.read_len()), Ok(1));
+}
