@@ -114,14 +114,16 @@ impl Gateway {
             }
 
             // Nobody would get the values.
-            if (connection.has_ended || self.is_stopping) && pops(&next.request) {
+            if connection.has_ended && pops(&next.request) {
                 return;
             }
 
-            let reservation = if pops(&next.request) {
-                self.reserve_for_pop(id, node)
-            } else {
+            let reservation = if !pops(&next.request) {
                 Reservation::Needless
+            } else if self.is_stopping {
+                Reservation::NoRoom
+            } else {
+                self.reserve_for_pop(id, node)
             };
             if reservation == Reservation::NoRoom {
                 self.calls.turns_mut(tier).pool.poppers.push(id);
