@@ -1,7 +1,8 @@
 //! Each process makes bursts of calls on its own cart, and awaits none before it makes the next. It expects the results of one call
 //! after the other. The other processes only count their visits in its entries, which causes conflicts and turns.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
@@ -26,6 +27,20 @@ type Model = [Option<Items>; KEYS];
 struct Line {
     items: Items,
     visits: u64,
+}
+
+/// What all processes know.
+#[derive(Default)]
+struct Shop {
+    last_item: Cell<u64>,
+    /// How many processes each machine has started.
+    starts: RefCell<BTreeMap<Machine, u64>>,
+}
+
+impl Shop {
+    fn cart_of(&self, machine: Machine) -> Cart {
+        cart_of(machine, self.starts.borrow().get(&machine).copied().unwrap_or(1))
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -56,20 +71,22 @@ const STEPS: Map<String, i64> = Map::new("steps");
 /// The value is the id of the node that holds the shard.
 const SHARDS: Map<u64, u64> = Map::new("shards").owned();
 const LIMITED: Machine = Machine::Client(0);
+/// The limited client has rights to this many carts. No run restarts it that often.
+const MAX_STARTS: u64 = 24;
 /// The default, on a clock that may be fast.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(2_300);
 
 pub(super) fn application() -> Application {
-    let last_item = Rc::new(Cell::new(0));
-    let program = move |node: Process| run(node, Rc::clone(&last_item));
+    let shop = Rc::new(Shop::default());
+    let program = move |node: Process| run(node, Rc::clone(&shop));
 
     Application::new(program.clone())
         .clients(2, program)
         .rights(|client| match client {
-            0 => {
-                let cart = cart_of(LIMITED);
-                Rights::user("page").read(&cart).write(&cart, AtMost(3))
-            }
+            0 => (1..=MAX_STARTS).fold(Rights::user("page"), |rights, start| {
+                let cart = cart_of(LIMITED, start);
+                rights.read(&cart).write(&cart, AtMost(3))
+            }),
             _ => Rights::trusted("program"),
         })
         .sometimes("a burst has its results")
@@ -77,26 +94,30 @@ pub(super) fn application() -> Application {
         .sometimes("a claim loses")
 }
 
-fn cart_of(machine: Machine) -> Cart {
-    Cart::named(format!("cart of {machine}")).expect("the name is short")
+/// Each process has its own cart, since the calls of a killed one can arrive at any later time.
+fn cart_of(machine: Machine, start: u64) -> Cart {
+    Cart::named(format!("cart {start} of {machine}")).expect("the name is short")
 }
 
-async fn run(node: Process, last_item: Rc<Cell<u64>>) {
+async fn run(node: Process, shop: Rc<Shop>) {
+    *shop.starts.borrow_mut().entry(node.machine()).or_default() += 1;
     if node.machine() != LIMITED {
-        node.spawn("visitor", async |node| node.repeat(async |_| visit(&node).await).await);
+        let shop = Rc::clone(&shop);
+        node.spawn("visitor", async move |node| {
+            node.repeat(async |_| visit(&node, &shop).await).await
+        });
     }
     if node.machine().is_server() {
         node.spawn("claimant", async |node| node.repeat(async |_| claim(&node).await).await);
     }
 
-    let cart = cart_of(node.machine());
-    // A call of the former process on this machine may still arrive, but not after a whole burst.
+    let cart = shop.cart_of(node.machine());
     let mut model = None;
     node.repeat(async |_| {
         model = match model.take() {
             None => reset(&node, &cart).await,
             Some(_) if node.random(0..40) == 0 => forget_update(&node, &cart).await,
-            Some(model) => burst(&node, &cart, model, &last_item).await,
+            Some(model) => burst(&node, &cart, model, &shop.last_item).await,
         };
     })
     .await;
@@ -256,14 +277,14 @@ async fn forget_update(node: &Process, cart: &Cart) -> Option<Model> {
     None
 }
 
-async fn visit(node: &Process) {
+async fn visit(node: &Process, shop: &Shop) {
     let number = node.random(0..5) as usize;
     let machine = if number < 3 { Machine::Server(number) } else { Machine::Client(number - 3) };
     if machine == node.machine() {
         return;
     }
 
-    let (cart, key) = (cart_of(machine), node.random(0..KEYS as u64));
+    let (cart, key) = (shop.cart_of(machine), node.random(0..KEYS as u64));
     for _ in 0..node.random(1..12) {
         let visited =
             node.update(&cart, key, |line| line.as_mut().map(|line| line.visits += 1).ok_or(()));
