@@ -84,26 +84,11 @@ impl PendingCalls {
             return true;
         }
 
-        let (min_executed, is_ordered) = (remote.min_executed, remote.read.ordered);
-        let mut is_unanswered = result == RemoteResult::Unanswered;
-        let checked = match result {
-            RemoteResult::Read { row, outcome } => {
-                Some((check_row(row, min_executed, is_ordered, group), outcome))
-            }
-            RemoteResult::PlainRead(outcome) => {
-                Some((Ok(if is_ordered { min_executed } else { Index::ZERO }), outcome))
-            }
-            RemoteResult::Unavailable(error) | RemoteResult::Unreadable(error) => {
-                remote.error = Some(error);
-                is_unanswered = true;
-                None
-            }
-            RemoteResult::Completed(_)
-            | RemoteResult::PlainCompleted(_)
-            | RemoteResult::Refused(_)
-            | RemoteResult::Unanswered => None,
-        };
-        let checked = checked.filter(|(_, outcome)| is_valid(remote.read.query.as_ref(), outcome));
+        let is_unanswered = matches!(
+            result,
+            RemoteResult::Unanswered | RemoteResult::Unavailable(_) | RemoteResult::Unreadable(_)
+        );
+        let checked = remote.check(result, group);
         let is_used = is_unanswered || checked.is_some();
 
         match checked {
@@ -121,11 +106,8 @@ impl PendingCalls {
             Some((Err(None), _)) => {
                 remote.error = Some(StoreError::new(BEHIND));
                 // A replica would have caught up by now. Without this end, `retry` would wait for good.
-                if !is_ordered && remote.is_late(self.limits.store_patience, now) {
-                    self.report_if_failing(key, now);
-                    let outcome = RemoteOutcome::Failed(StoreError::new(BEHIND));
-                    let answer = Answer(AnswerData::Remote(outcome));
-                    self.finish(key, Outcome::Done { index: Index::ZERO, answer });
+                if !remote.read.ordered && remote.is_late(self.limits.store_patience, now) {
+                    self.fail_as_behind(key, now);
                     return true;
                 }
             }
@@ -136,6 +118,12 @@ impl PendingCalls {
         self.set_retry(key, Some(retry));
         self.report_if_failing(key, now);
         is_used
+    }
+
+    fn fail_as_behind(&mut self, key: RequestKey, now: u64) {
+        self.report_if_failing(key, now);
+        let answer = Answer(AnswerData::Remote(RemoteOutcome::Failed(StoreError::new(BEHIND))));
+        self.finish(key, Outcome::Done { index: Index::ZERO, answer });
     }
 
     /// Reports a problem if this is a read that has long been calling its store.
@@ -308,6 +296,32 @@ impl PendingCalls {
 }
 
 impl PendingRemoteRead {
+    /// Returns the outcome in a result, and whether the row of the store permits it. Keeps the error of the store.
+    fn check(
+        &mut self,
+        result: RemoteResult,
+        group: Option<GroupId>,
+    ) -> Option<(Result<Index, Option<RemoteRefusal>>, RemoteOutcome)> {
+        let (min_executed, is_ordered) = (self.min_executed, self.read.ordered);
+        let checked = match result {
+            RemoteResult::Read { row, outcome } => {
+                Some((check_row(row, min_executed, is_ordered, group), outcome))
+            }
+            RemoteResult::PlainRead(outcome) => {
+                Some((Ok(if is_ordered { min_executed } else { Index::ZERO }), outcome))
+            }
+            RemoteResult::Unavailable(error) | RemoteResult::Unreadable(error) => {
+                self.error = Some(error);
+                None
+            }
+            RemoteResult::Completed(_)
+            | RemoteResult::PlainCompleted(_)
+            | RemoteResult::Refused(_)
+            | RemoteResult::Unanswered => None,
+        };
+        checked.filter(|(_, outcome)| is_valid(self.read.query.as_ref(), outcome))
+    }
+
     /// Returns whether it has long been calling its store.
     fn is_late(&self, patience: u64, now: u64) -> bool {
         self.called_at.is_some_and(|at| now - at >= patience / 4)

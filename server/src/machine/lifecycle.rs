@@ -52,7 +52,7 @@ pub(crate) struct Lifecycle<S> {
     /// The deadline of [`Command::StopAfterTimeout`] or [`Command::StopSoon`].
     pub(super) stops_at: Option<Duration>,
     /// Whether [`Command::Stop`] waits for the pops of clients.
-    awaits_pops: bool,
+    waits_for_pops: bool,
     /// Whether the server has set its log aside, or does so when it stops.
     pub(crate) has_left: bool,
 }
@@ -119,7 +119,7 @@ impl<S: Slot> Lifecycle<S> {
             former_data: None,
             discards: VecDeque::new(),
             stops_at: None,
-            awaits_pops: false,
+            waits_for_pops: false,
             has_left: false,
         })
     }
@@ -400,7 +400,7 @@ impl<S: Slot> Lifecycle<S> {
 
         let deadline = self.endpoint.network.context.now + MAX_POP_TIME;
         self.stops_at = Some(self.stops_at.map_or(deadline, |at| at.min(deadline)));
-        self.awaits_pops = true;
+        self.waits_for_pops = true;
     }
 
     fn stop_soon(&mut self) {
@@ -429,7 +429,7 @@ impl<S: Slot> Lifecycle<S> {
 
     /// Whether a server that tries to leave has had its time, or one that stops need not wait any longer.
     fn must_give_up(&mut self) -> bool {
-        if self.awaits_pops && self.stepper().is_none_or(Stepper::finish_pops) {
+        if self.waits_for_pops && self.stepper().is_none_or(Stepper::finish_pops) {
             return true;
         }
 
