@@ -271,8 +271,9 @@ impl AppNode {
     /// Pops the values of a queue and handles them, one after the other, until the node stops. For more at the same time, call this
     /// method several times.
     ///
-    /// It waits like [`next_value`](AppNode::next_value). A [shutdown](AppNode::wind_down) pops no further value for it, delivers the pops
-    /// that are under way, and waits for `handle`, by default for five seconds. `handle` can make every call meanwhile.
+    /// It waits like [`next_value`](AppNode::next_value). A [shutdown](AppNode::wind_down) begins no further pop, delivers those
+    /// that are under way, and waits for `handle`, by default for five seconds. So `handle` can still make calls, except those that
+    /// take a lock or pop.
     ///
     /// **If the future is dropped, the value that it handles is lost.** Use [`consume_until`](AppNode::consume_until) to stop.
     ///
@@ -395,8 +396,7 @@ impl AppNode {
     /// the future that `execute` returned is dropped.
     ///
     /// When the node shuts down, no new job begins. The shutdown waits for a running job, by default for five seconds
-    /// (`shutdown_timeout` of the server). If the job is still running then, its future is dropped, and it returns to the queue.
-    /// That attempt does not count.
+    /// (`shutdown_timeout` of the server). If the job is still running then, it returns to the queue at its timeout.
     ///
     /// A job costs one commit, since a worker claims its next job together with the completion of the last one. A worker
     /// that is stopping claims nothing. A client with limited rights waits for each completion before it claims, so its
@@ -681,28 +681,24 @@ impl AppNode {
     /// Gives up what this process holds, before its node stops. `shutdown` and `leave` of `hamok-tokio`
     /// call this.
     ///
-    /// 1. The process begins no further job, and [`consume`](AppNode::consume) pops no further value. It waits for the pops that are
-    ///    under way, until they have made no progress for `patience`, or for two seconds if that is longer. It waits up to `patience`
-    ///    for the handlers of their values, and for running jobs. Those can make every call meanwhile, and their guards stay valid.
-    /// 2. It drops the future of each job that still runs, and returns that job to its queue. The attempt does not count, nor does one that
-    ///    has returned an error in step 1.
-    /// 3. Guards and fences become invalid. The process takes no new lock, and begins no pop. It waits until other tasks drop their
-    ///    guards, for what is left of `patience`, or for half a second if that is longer.
-    /// 4. The group releases the locks, the owned entries and the subscriptions at once. A job whose thread is blocked and a guard
+    /// 1. Guards and fences become invalid. The process takes no new jobs or locks, and begins no pop.
+    /// 2. It waits up to `patience` for running jobs, and until other tasks drop their guards. A job that
+    ///    returns an error meanwhile returns to its queue, and its attempt does not count. It also waits for the pops
+    ///    that are under way, until they have made no progress for `patience`, or for two seconds if that is longer. It then
+    ///    waits up to `patience` until [`consume`](AppNode::consume) has handled their values.
+    /// 3. The group releases the locks, the owned entries and the subscriptions at once. A job that still runs and a guard
     ///    that another task still has are left to their timeout. [Leases](hamok::Leases) stay open.
-    ///
-    /// It does not wait for a job or a handler that has called it. Such a job is dropped when the node stops, and is left to its timeout. That attempt counts.
     ///
     /// **Guards of the calling task are released after half a second**, even if they still exist. A guard
     /// belongs to the task that has last called `lock`, `fence` or `lost`; outside tokio, to that thread.
     /// So call `fence` after you move a guard to another task.
     ///
-    /// From step 3 on, a call that pops waits, and other calls overtake it. It fails with `Stopped` when the node stops, and
-    /// continues if the returned value is dropped first. In a task with a guard, it fails at once, as does a request for a lock.
+    /// A later call that pops waits, and other calls overtake it. It fails with `Stopped` when the node stops, and
+    /// continues if the returned value is dropped first. In a task with a job or a guard, it fails at once.
     ///
-    /// Step 4 waits up to two seconds for the group, and is not undone if the returned value is dropped. The process then gets
+    /// Step 3 waits up to two seconds for the group, and is not undone if the returned value is dropped. The process then gets
     /// [`OwnershipLost`](hamok::events::Event::OwnershipLost) for its entries, unless it has kept a lock or a job. Locks and claims without a guard or
-    /// a worker are left to their timeout.
+    /// a worker are left to their timeout. A job that calls this method waits for itself, until `patience` has passed.
     pub async fn wind_down(&self, patience: Duration) -> WoundDown {
         shutdown::wind_down(self.shared(), patience, Ending::Stop).await
     }

@@ -35,7 +35,6 @@ use crate::streams::subscribers::Subscribers;
 use crate::support::panics::contained;
 use crate::support::timers::Timers;
 use crate::support::watch::yield_now;
-use crate::support::work::ProcessKey;
 use crate::updates::lines::Updates;
 
 pub(crate) struct Shared {
@@ -154,15 +153,11 @@ impl Shared {
         self.calls.post(|inbox| inbox.has_withdrawals = true);
     }
 
-    pub(crate) fn key(&self) -> ProcessKey {
-        std::ptr::from_ref(self).addr()
-    }
-
-    /// Returns `None` once a shutdown has waited for the jobs and the handlers.
+    /// Returns `None` during a shutdown.
     pub(crate) fn pop_permit(&self) -> Option<PopPermit> {
         // The process stays locked, so no shutdown begins before the pop is counted.
         let process = self.holdings.process.get();
-        (process.releasing == 0).then(|| PopPermit::counted_in(&self.calls.pops))
+        (process.closing == 0).then(|| PopPermit::counted_in(&self.calls.pops))
     }
 
     /// Runs a task in the backend, until it completes or the node stops.

@@ -30,8 +30,6 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
             ("count", "count config --prefix /app/"),
             ("watch", "watch config --prefix /app/ | grep -m1 update"),
             ("index", "index config"),
-            ("adopt", "adopt profiles"),
-            ("give-up", "give-up profiles"),
         ],
     ),
     (

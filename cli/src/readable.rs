@@ -1,7 +1,6 @@
 //! Converts keys and values to JSON, by the [shape](hamok::codecs::Shape) that their collection has recorded.
 //!
-//! A value only counts as readable if encoding it again gives the same bytes. The exceptions are indefinite lengths, and
-//! a `bigint` of TypeScript. Floats of 16 bits are not readable; hamok writes none.
+//! A value only counts as readable if encoding it again gives the same bytes, or if it is a `bigint` of TypeScript.
 
 use cbor4ii::core::Value as Cbor;
 use cbor4ii::core::dec::Decode;
@@ -56,15 +55,13 @@ fn match_cbor(value: &Cbor, bytes: &mut &[u8], key_levels: u8) -> Option<Value> 
     let mut start = BufWriter::new(Vec::new());
     if let Cbor::Array(values) = value {
         Array::bounded(values.len(), &mut start).ok()?;
-        return match_container(start.buffer(), bytes, |bytes| {
-            values.iter().map(|value| match_cbor(value, bytes, key_levels)).collect()
-        });
+        *bytes = bytes.strip_prefix(start.buffer())?;
+        return values.iter().map(|value| match_cbor(value, bytes, key_levels)).collect();
     }
     if let Cbor::Map(entries) = value {
         Map::bounded(entries.len(), &mut start).ok()?;
-        return match_container(start.buffer(), bytes, |bytes| {
-            match_entries(entries, bytes, key_levels)
-        });
+        *bytes = bytes.strip_prefix(start.buffer())?;
+        return match_entries(entries, bytes, key_levels);
     }
     if let Cbor::Tag(tag, content) = value {
         let (_, head) = TAGS.iter().find(|(known, _)| known == tag)?;
@@ -78,22 +75,6 @@ fn match_cbor(value: &Cbor, bytes: &mut &[u8], key_levels: u8) -> Option<Value> 
     }
     *bytes = bytes.strip_prefix(start.buffer())?;
     number.map(float).or_else(|| serde_json::to_value(value).ok())
-}
-
-/// Takes an array or a map with this head, or with an indefinite length, which `flatten` causes.
-fn match_container(
-    head: &[u8],
-    bytes: &mut &[u8],
-    match_items: impl FnOnce(&mut &[u8]) -> Option<Value>,
-) -> Option<Value> {
-    let (head, end): (&[u8], &[u8]) = match bytes.starts_with(head) {
-        true => (head, &[]),
-        false => (&[head[0] | CBOR_INDEFINITE], &[CBOR_BREAK]),
-    };
-    *bytes = bytes.strip_prefix(head)?;
-    let items = match_items(bytes)?;
-    *bytes = bytes.strip_prefix(end)?;
-    Some(items)
 }
 
 /// Takes an integer in one of the longer forms in which TypeScript writes a `bigint` below 2⁵³.
@@ -131,8 +112,6 @@ fn float(number: f64) -> Value {
 const MAX_KEY_LEVELS: u8 = 3;
 
 const CBOR_F32: u8 = 0xfa;
-const CBOR_INDEFINITE: u8 = 0x1f;
-const CBOR_BREAK: u8 = 0xff;
 
 /// The tags of a `Date`, a `Set` and a `Map` of TypeScript, with their encodings.
 const TAGS: [(u64, &[u8]); 3] = [(0, DATE_TAG), (258, SET_TAG), (259, ANY_KEYS_TAG)];

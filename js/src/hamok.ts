@@ -37,7 +37,6 @@ import { type HamokMember, type HamokState, type HamokStatus, statusOf } from '.
 import { traceMethods } from './traces.js';
 import { type Call, type Transaction, type TransactionResult } from './transaction.js';
 import { warningsOf } from './updates/warnings.js';
-import { excusingCaller } from './work.js';
 
 /** How long `close` waits for calls, and for jobs and locks that are in use. */
 const PATIENCE_IN_MS = 5000;
@@ -213,21 +212,17 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   /**
    * Stops for good, and closes all collections and the storage.
    *
-   * It waits for earlier calls until the group has not responded for five seconds. It waits up to five seconds
-   * for the functions of `consume`, and as long for running jobs. Those can make every call meanwhile. A job
-   * that still runs then has its signal aborted, and returns to its queue without losing an attempt. Next it aborts
-   * the signals of guards, and waits for `withLock`. Last, it asks the group to release its locks and owned entries.
+   * It first aborts the signals of guards. It waits for earlier calls until the group has not responded
+   * for five seconds, and up to five seconds for running jobs and `withLock`. Then it asks the group to
+   * release its locks and owned entries.
    *
-   * In Node.js, it does not wait for a job or a function of `consume` that awaits it. That attempt of the job counts.
-   *
-   * The node remains a member; call {@link leave} first unless it will return
+   * The node remains a member, with its subscriptions; call {@link leave} first unless it will return
    * with its storage. A node that {@link join} has started and that has no storage leaves by itself.
    *
-   * Calls that are made after it may fail with `Closed`, above all pops.
+   * Calls that are made after it may fail with `Closed`, and no further pop begins.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#close();
-    return excusingCaller(this.#driver.consumers, this.#closing);
+    return (this.#closing ??= this.#close());
   }
 
   /** Calls {@link close}, for `await using`. */
@@ -546,9 +541,7 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
 
   async #close(): Promise<void> {
     this.#driver.isClosing = true;
-    this.#driver.consumers.beginDraining();
     await this.#windDown();
-    this.#driver.consumers.state = 'drained';
     try {
       let closed;
       const error = new HamokError('Closed', 'the node is closed');
@@ -567,9 +560,8 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
     let isReleased = false;
     let released: Promise<boolean> | undefined;
     const begin = () => (released ??= release(PATIENCE_IN_MS).then(() => (isReleased = true)));
-    // Earlier calls and the handlers of values may rely on the locks. A job that awaits the closing must end first.
-    const { hasWork, jobs } = this.#driver.consumers;
-    if (!hasWork && jobs === 0) this.#driver.afterWaiting(() => void begin());
+    // Earlier calls may rely on the locks.
+    this.#driver.afterWaiting(() => void begin());
     await Promise.all([
       this.#driver.finishCalls(PATIENCE_IN_MS),
       finishUpdates(this.#driver, PATIENCE_IN_MS),

@@ -17,7 +17,7 @@ export function run<R>(
   return new Promise((resolve, failed) => {
     // The closures must not keep the request, since very many calls may wait.
     const { request, decode, prepare } = make();
-    if (!driver.consumers.admitsPops && pops(request)) {
+    if (driver.isClosing && pops(request)) {
       driver.requireOpen();
       // A loop around this failure must not keep the closing from running.
       setTimeout(() => failed(new HamokError('Closed', 'no pop begins after close()')), 0);

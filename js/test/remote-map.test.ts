@@ -163,24 +163,13 @@ test('a store of another group is refused until it is adopted', async (t) => {
   assert.equal(await group.run(write), 1);
 });
 
-test('a store that has lost its data is not iterated as an empty one', async (t) => {
-  const { group, store, maps } = await setUp(t);
-  await group.run(maps[0].set('x', 1));
-  store.entries.clear();
-  store.stored = undefined;
-
-  const first = maps[1].keys().next();
-  const failure = first.catch(({ code }: { code: string }) => code);
-  await group.pass(61_000);
-  assert.equal(await failure, 'StoreUnavailable');
-});
-
-test('a leader without the store reports that, and hands over', async (t) => {
+test('a leader without the store reports that, and the change waits for it', async (t) => {
   const group = await Group.of(t, 3);
   const [config, errors] = [{ mapId: 'm', remoteMap: new Store() }, record(group.leader, 'error')];
   const write = group.followers[0].createRemoteMap(config).set('x', 1);
+  await group.until(() => /needs the store of "m"/.test(`${errors}`));
+  group.leader.createRemoteMap(config);
   await group.run(write);
-  assert.match(`${errors}`, /lacks the store of "m"/);
 });
 
 test('a value that the leader cannot decode fails, and blocks no later change', async (t) => {

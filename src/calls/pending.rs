@@ -106,8 +106,6 @@ pub(super) struct PendingRemoteRead {
     pub(super) stage: RemoteReadStage,
     /// How long to wait before the next retry of the call.
     pub(super) backoff: u64,
-    /// The last operation that the result must include.
-    pub(super) min_executed: Index,
     /// When the store was first called.
     pub(super) called_at: Option<u64>,
     /// The last error of the store.
@@ -125,8 +123,9 @@ pub(super) enum RemoteReadStage {
     Operations(Index),
     /// The end of the step, when the store is called.
     Call { is_retry: bool },
-    /// The result of the call.
-    Result { call: RemoteCallId },
+    /// The result of the call. `min_executed` is the last operation that a linearizable read must
+    /// include.
+    Result { call: RemoteCallId, min_executed: Option<Index> },
     /// The next retry of the call.
     Backoff,
 }
@@ -380,16 +379,7 @@ impl PendingRemoteRead {
         } else {
             RemoteReadStage::Call { is_retry: false }
         };
-        Self {
-            read,
-            shape,
-            has_found_entries: false,
-            stage,
-            backoff,
-            min_executed: Index::ZERO,
-            called_at: None,
-            error: None,
-        }
+        Self { read, shape, has_found_entries: false, stage, backoff, called_at: None, error: None }
     }
 }
 

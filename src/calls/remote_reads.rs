@@ -13,7 +13,7 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use super::pending::{PendingRemoteRead, RemoteReadStage, RequestKey};
+use super::pending::{RemoteReadStage, RequestKey};
 use super::table::{CalledRead, FailingRead, PendingCalls};
 use crate::commands::{
     Answer, AnswerData, Calls, CollectionKind, Refusal, RemoteAction, RemoteAnswer, RemoteCall,
@@ -28,8 +28,7 @@ use crate::types::{GroupId, Index, RemoteCallId};
 /// The most keys in a shared call. A store serves no other call while it reads them.
 const MAX_SHARED_KEYS: usize = 128;
 
-const BEHIND: &str = "the store lacks completed changes; check that all servers use the same store, \
-    and if it has lost them, call `adopt`";
+const BEHIND: &str = "the store lacks completed changes; if it has lost them, call `adopt`";
 
 impl PendingCalls {
     /// Handles the result of a call. Returns the result if the call was not made by a read.
@@ -74,7 +73,7 @@ impl PendingCalls {
         let Some(remote) = self.pending.get_mut(&key).and_then(|it| it.remote_read_mut()) else {
             return false;
         };
-        let RemoteReadStage::Result { call: awaited } = remote.stage else {
+        let RemoteReadStage::Result { call: awaited, min_executed } = remote.stage else {
             return false;
         };
         assert_eq!(awaited, call, "a read has one call at a time");
@@ -84,11 +83,25 @@ impl PendingCalls {
             return true;
         }
 
-        let is_unanswered = matches!(
-            result,
-            RemoteResult::Unanswered | RemoteResult::Unavailable(_) | RemoteResult::Unreadable(_)
-        );
-        let checked = remote.check(result, group);
+        let mut is_unanswered = result == RemoteResult::Unanswered;
+        let checked = match result {
+            RemoteResult::Read { row, outcome } => {
+                Some((check_row(row, min_executed, group), outcome))
+            }
+            RemoteResult::PlainRead(outcome) => {
+                Some((Ok(min_executed.unwrap_or_default()), outcome))
+            }
+            RemoteResult::Unavailable(error) | RemoteResult::Unreadable(error) => {
+                remote.error = Some(error);
+                is_unanswered = true;
+                None
+            }
+            RemoteResult::Completed(_)
+            | RemoteResult::PlainCompleted(_)
+            | RemoteResult::Refused(_)
+            | RemoteResult::Unanswered => None,
+        };
+        let checked = checked.filter(|(_, outcome)| is_valid(remote.read.query.as_ref(), outcome));
         let is_used = is_unanswered || checked.is_some();
 
         match checked {
@@ -103,14 +116,7 @@ impl PendingCalls {
                 let event = Event::RemoteRefused { collection, operation: None, reason };
                 self.outputs.push(Output::Event(event));
             }
-            Some((Err(None), _)) => {
-                remote.error = Some(StoreError::new(BEHIND));
-                // A replica would have caught up by now. Without this end, `retry` would wait for good.
-                if !remote.read.ordered && remote.is_late(self.limits.store_patience, now) {
-                    self.fail_as_behind(key, now);
-                    return true;
-                }
-            }
+            Some((Err(None), _)) => remote.error = Some(StoreError::new(BEHIND)),
             None => {}
         }
 
@@ -120,17 +126,11 @@ impl PendingCalls {
         is_used
     }
 
-    fn fail_as_behind(&mut self, key: RequestKey, now: u64) {
-        self.report_if_failing(key, now);
-        let answer = Answer(AnswerData::Remote(RemoteOutcome::Failed(StoreError::new(BEHIND))));
-        self.finish(key, Outcome::Done { index: Index::ZERO, answer });
-    }
-
     /// Reports a problem if this is a read that has long been calling its store.
     pub(super) fn report_if_failing(&mut self, key: RequestKey, now: u64) {
         let patience = self.limits.store_patience;
         if let Some(remote) = self.pending.get_mut(&key).and_then(|it| it.remote_read_mut())
-            && remote.is_late(patience, now)
+            && remote.called_at.is_some_and(|at| now - at >= patience / 4)
         {
             let error =
                 remote.error.as_ref().map_or_else(StoreError::silence, StoreError::for_problem);
@@ -259,10 +259,7 @@ impl PendingCalls {
         };
         let is_retry = matches!(remote.stage, RemoteReadStage::Call { is_retry: true });
         self.remote_reads.repeated += u64::from(is_retry);
-        // A direct read may go to a replica of the store, which would never catch up with a goal that moves.
-        if read.ordered || remote.called_at.is_none() {
-            remote.min_executed = executed;
-        }
+        let min_executed = read.ordered.then_some(executed);
         remote.called_at.get_or_insert(now);
 
         // A retry has its own call, so a key that makes the store fail affects no other read for long.
@@ -281,50 +278,17 @@ impl PendingCalls {
             let reads = self.remote_reads.calls.get_mut(&call.id).expect("it has no result");
             reads.push(CalledRead { key, keys: all.len()..all.len() + keys.len() });
             all.extend_from_slice(keys);
-            remote.stage = RemoteReadStage::Result { call: call.id };
+            remote.stage = RemoteReadStage::Result { call: call.id, min_executed };
             return;
         }
 
         let count = keys.map(<[_]>::len);
         let call = calls.make(read.map.clone(), RemoteAction::Read(query));
-        remote.stage = RemoteReadStage::Result { call: call.id };
+        remote.stage = RemoteReadStage::Result { call: call.id, min_executed };
         let called = CalledRead { key, keys: 0..count.unwrap_or(0) };
         self.remote_reads.calls.insert(call.id, [called].into());
         let complete = if count.is_some() { shared.replace(call) } else { Some(call) };
         self.outputs.extend(complete.map(Output::Remote));
-    }
-}
-
-impl PendingRemoteRead {
-    /// Returns the outcome in a result, and whether the row of the store permits it. Keeps the error of the store.
-    fn check(
-        &mut self,
-        result: RemoteResult,
-        group: Option<GroupId>,
-    ) -> Option<(Result<Index, Option<RemoteRefusal>>, RemoteOutcome)> {
-        let (min_executed, is_ordered) = (self.min_executed, self.read.ordered);
-        let checked = match result {
-            RemoteResult::Read { row, outcome } => {
-                Some((check_row(row, min_executed, is_ordered, group), outcome))
-            }
-            RemoteResult::PlainRead(outcome) => {
-                Some((Ok(if is_ordered { min_executed } else { Index::ZERO }), outcome))
-            }
-            RemoteResult::Unavailable(error) | RemoteResult::Unreadable(error) => {
-                self.error = Some(error);
-                None
-            }
-            RemoteResult::Completed(_)
-            | RemoteResult::PlainCompleted(_)
-            | RemoteResult::Refused(_)
-            | RemoteResult::Unanswered => None,
-        };
-        checked.filter(|(_, outcome)| is_valid(self.read.query.as_ref(), outcome))
-    }
-
-    /// Returns whether it has long been calling its store.
-    fn is_late(&self, patience: u64, now: u64) -> bool {
-        self.called_at.is_some_and(|at| now - at >= patience / 4)
     }
 }
 
@@ -354,24 +318,25 @@ fn part_of(result: &RemoteResult, keys: Range<usize>, total: usize) -> RemoteRes
 /// Checks the fence row of a store against a read. Returns the last operation of this group that
 /// the store has executed.
 ///
-/// A read fails without a refusal if the store has not executed `min_executed`: it is a replica that lags behind, has lost
-/// data, or is not the store of the leader. If it belongs to another group, only a linearizable read is refused. So the entries
-/// can be examined before they are adopted.
+/// A linearizable read has a `min_executed`. It fails with a refusal if the store belongs to
+/// another group, and without one if the store has not executed that operation yet, like a replica
+/// that lags behind.
 fn check_row(
     row: Option<(GroupId, Index)>,
-    min_executed: Index,
-    is_ordered: bool,
+    min_executed: Option<Index>,
     group: Option<GroupId>,
 ) -> Result<Index, Option<RemoteRefusal>> {
-    if let Some((owner, _)) = row
-        && group != Some(owner)
-    {
-        let refusal = RemoteRefusal::OtherGroup { group: owner };
-        return if is_ordered { Err(Some(refusal)) } else { Ok(Index::ZERO) };
+    let other_group = row.map(|(found, _)| found).filter(|found| group != Some(*found));
+    let executed = match (row, other_group) {
+        (Some((_, executed)), None) => executed,
+        (None, _) | (Some(_), Some(_)) => Index::ZERO,
+    };
+    match (min_executed, other_group) {
+        (None, _) => Ok(executed),
+        (Some(_), Some(group)) => Err(Some(RemoteRefusal::OtherGroup { group })),
+        (Some(min_executed), None) if executed >= min_executed => Ok(executed),
+        (Some(_), None) => Err(None),
     }
-
-    let executed = row.map_or(Index::ZERO, |(_, executed)| executed);
-    if executed >= min_executed { Ok(executed) } else { Err(None) }
 }
 
 /// Whether an outcome can be the result of this query.

@@ -181,8 +181,9 @@ pub enum RemoteResult {
     Read {
         /// The row's `group` and `last`, or `None` if the map has no row.
         ///
-        /// A read is repeated if the row lacks operations that the node has seen completed. It then used an outdated replica,
-        /// a backup or another store. A linearizable read is also repeated if the row belongs to another group.
+        /// A linearizable read is repeated if the row belongs to another group, or does not include
+        /// all operations that the group has completed. The read then used an outdated replica or
+        /// backup.
         row: Option<(GroupId, Index)>,
         /// The data, or the error of the store.
         outcome: RemoteOutcome,

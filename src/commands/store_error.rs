@@ -51,11 +51,6 @@ impl StoreError {
         Self::new("the store has not responded")
     }
 
-    /// Returns whether this node has no store for the map.
-    pub(crate) fn is_missing_store(&self) -> bool {
-        [Self::NO_STORE, Self::NO_STORE_IN_TYPESCRIPT].contains(&self.as_str())
-    }
-
     /// Returns what to do if the cause is neither the store's condition nor one change. `give_up` does not help then.
     pub(crate) fn remedy(&self) -> Option<&'static str> {
         const REMEDIES: [(&str, &str); 6] = [
@@ -66,7 +61,7 @@ impl StoreError {
             ),
             (
                 StoreError::OUT_OF_ORDER,
-                "but first check that all servers use the same store, and its current primary",
+                "but first check that all servers use the store's current primary",
             ),
             (
                 StoreError::STALE_TERM,

@@ -189,7 +189,9 @@ kinds! {
     /// - A change is *stalled* if it has had no outcome for [`max_remote_retry`](crate::Config::max_remote_retry), and
     ///   at least three election timeouts. All members report the oldest one until it ends.
     /// - A member also reports a read that has failed for a quarter of that time, and stops twice that time later.
-    StoreFailing: "store_failing", Error;
+    ///
+    /// It is a warning, so that it does not hold up the rolling restart that corrects a password.
+    StoreFailing: "store_failing", Warning;
     /// This server leads, and its steps keep coming more than half an election timeout late, so the timers of the group run
     /// slowly. It hands over if another voter is on time, unless that one would need its replies for a majority, and they
     /// take a whole election timeout.

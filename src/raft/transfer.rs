@@ -28,23 +28,18 @@ impl Raft {
         self.role.as_leader().is_some() && !self.is_member()
     }
 
-    /// Lets a leader transfer its leadership to a responsive voter that is suited, if there is one. Returns that voter.
-    pub(crate) fn hand_over_to(
-        &mut self,
-        is_suited: impl Fn(Identity) -> bool,
-    ) -> Option<Identity> {
-        let Role::Leader(leader) = &mut self.role else { return None };
-        if leader.is_transferring() {
-            return None;
-        }
-
+    /// Lets a leader transfer its leadership to a responsive voter that is suited, if there is one.
+    pub(crate) fn hand_over_to(&mut self, is_suited: impl Fn(Peer) -> bool) {
+        let Role::Leader(leader) = &mut self.role else { return };
         let core = &mut self.core;
-        let successor = (core.configurations.configuration().new_voters())
-            .filter(|&voter| voter != core.me.peer && leader.is_responsive(core, voter))
-            .filter_map(|voter| core.peers.latest_life(voter))
-            .find(|&voter| is_suited(voter))?;
-        leader.begin_transfer(core, successor.peer, None);
-        Some(successor)
+        let successor = core.configurations.configuration().new_voters().find(|&voter| {
+            voter != core.me.peer && is_suited(voter) && leader.is_responsive(core, voter)
+        });
+        if let Some(successor) = successor
+            && !leader.is_transferring()
+        {
+            leader.begin_transfer(core, successor, None);
+        }
     }
 
     pub(crate) fn set_yielding(&mut self, yields: bool) {

@@ -32,7 +32,6 @@ use alloc::vec::Vec;
 
 use super::bad_keys::BadKeys;
 use super::batch_limit::BatchLimit;
-use super::handovers::Handovers;
 use super::waits::Waits;
 use crate::commands::{Calls, RemoteAction, RemoteBatch, RemoteFence, RemoteOperation, StoreError};
 use crate::config::Config;
@@ -65,7 +64,6 @@ pub(crate) struct RemoteExecutor {
     /// Calls of any term without a result, and the active operations that wait for them.
     in_flight: SortedMap<RemoteCallId, Option<Index>>,
     waits: Waits,
-    handovers: Handovers,
     experiences: SortedMap<Name, Experience>,
     outputs: Vec<Output>,
     repeated: u64,
@@ -161,7 +159,6 @@ impl RemoteExecutor {
             to_propose: SortedSet::new(),
             in_flight: SortedMap::new(),
             waits: Waits::new(config),
-            handovers: Handovers::new(config),
             experiences: SortedMap::new(),
             outputs: Vec::new(),
             repeated: 0,

@@ -2,7 +2,7 @@
 //!
 //! `executor.rs` makes the calls of the leader, and `announcer.rs` lets it know whether they may be batches.
 //! `completion.rs` puts an outcome into a log entry. Three files deal with a store that fails: `batch_limit.rs`,
-//! `bad_keys.rs` and `waits.rs`. `handovers.rs` deals with one that the leader lacks.
+//! `bad_keys.rs` and `waits.rs`.
 //!
 //! The other files help to perform a call: `staged_entries.rs` executes operations in memory, `plain.rs` uses that for stores
 //! without transactions, and `memory_store.rs` is such a store.
@@ -12,7 +12,6 @@ mod bad_keys;
 mod batch_limit;
 mod completion;
 mod executor;
-mod handovers;
 mod memory_store;
 mod plain;
 mod staged_entries;

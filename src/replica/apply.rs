@@ -149,7 +149,7 @@ impl<'a> Executor<'a> {
         });
     }
 
-    /// Returns the effect of a command that would pop more than its bound or its session allows, and so is not executed.
+    /// Returns the effect of a command that would pop more than its bound, and so is not executed.
     #[inline(never)]
     fn enforce_bound(
         &mut self,
@@ -168,11 +168,8 @@ impl<'a> Executor<'a> {
             return Some(Effect::Executed { command: id, outcome, duplicate: false });
         }
 
-        // The client repeats the command under the same number. The gateway then reserves more, and the command confirms
-        // the results that have arrived meanwhile.
-        let displaces = self.state.rules().keeps_popped_values
-            && self.state.sessions.displaces_popped_values(id, bytes);
-        (bytes > u64::from(bound.room) || displaces).then_some(Effect::Skipped { command: id })
+        // The client repeats the command under the same number, and the gateway then reserves more.
+        (bytes > u64::from(bound.room)).then_some(Effect::Skipped { command: id })
     }
 
     /// Executes a session command and stores the reply.

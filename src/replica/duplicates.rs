@@ -118,7 +118,7 @@ impl Session {
     }
 
     /// Returns the operation that a command has queued, if it has not completed.
-    pub(super) fn queued_operation(&self, sequence: Sequence) -> Option<Index> {
+    fn queued_operation(&self, sequence: Sequence) -> Option<Index> {
         let Some(Executed::Replied(reply)) = self.get(sequence) else { return None };
         matches!(reply.result, StoredResult::Queued).then_some(reply.index)
     }

@@ -53,32 +53,6 @@ impl Sessions {
         }
     }
 
-    /// Returns whether a trusted client's session would have to drop popped values, to keep further ones of this size.
-    ///
-    /// Values that it cannot keep at all are only popped once the client has all earlier results.
-    ///
-    /// Neither applies while its first command waits for a store, since the client can confirm no later result then.
-    pub(super) fn displaces_popped_values(&self, id: CommandId, bytes: u64) -> bool {
-        let limit = self.limits.max_reply_bytes;
-        let Some(session) = self.get(id.session).filter(|it| it.is_of_client && it.user.is_none())
-        else {
-            return false;
-        };
-        if session.reply_bytes + bytes <= limit
-            || session.queued_operation(session.answered_below()).is_some()
-        {
-            return false;
-        }
-        if bytes > limit {
-            return id.sequence > id.answered_below;
-        }
-
-        let replies = session.replies().map(|(_, reply)| reply);
-        let popped = replies.filter(|reply| matches!(Rank::of(reply), Rank::Popped { .. }));
-        let kept: u64 = popped.map(StoredReply::size).sum();
-        kept > 0 && kept + bytes > limit
-    }
-
     #[inline(never)]
     pub(super) fn limit_client_results(&mut self) {
         for clients in &mut self.clients {

@@ -1,6 +1,6 @@
 //! The rules by which the logs of older format versions are replayed.
 //!
-//! A group only accepts calls from format version 8 on, and then has all but the last two of these rules. But a stored log
+//! A group only accepts calls from format version 8 on, and then has all but the last of these rules. But a stored log
 //! may begin earlier. Its entries must have the effect that they had then: each server has its snapshot at another index, so
 //! the replicas would otherwise diverge silently.
 //!
@@ -39,8 +39,6 @@ pub(super) struct Rules {
     pub(super) has_one_share: bool,
     /// Shapes have parts, and a record has one for each field. Before, only the whole texts were compared.
     pub(super) compares_all_kinds: bool,
-    /// The pop of a client is skipped while its session has no room for the values. Before, it displaced earlier ones.
-    pub(super) keeps_popped_values: bool,
 }
 
 impl Rules {
@@ -58,7 +56,6 @@ impl Rules {
             records_waiting_results: version >= 7,
             has_one_share: version >= 8,
             compares_all_kinds: version >= ALL_SHAPES_FROM_VERSION,
-            keeps_popped_values: version >= ALL_SHAPES_FROM_VERSION,
         }
     }
 }

@@ -258,8 +258,7 @@ impl Builder {
 
     /// Serves [clients](hamok::manual::clients) on a separate port.
     #[cfg(feature = "clients")]
-    pub fn clients(mut self, mut port: crate::clients::ClientPort) -> Self {
-        port.fit_into_process();
+    pub fn clients(mut self, port: crate::clients::ClientPort) -> Self {
         self.settings.clients = Some(port.settings.clone());
         self.settings.client_address.clone_from(&port.advertised);
         self.clients = Some(port);
@@ -287,7 +286,7 @@ impl Builder {
     }
 
     /// Sets how long [`Node::shutdown`](crate::Node::shutdown) and [`Node::leave`](crate::Node::leave) wait
-    /// for running jobs and consumers, and for the guards of other tasks. Default 5 seconds.
+    /// for running jobs and for the guards of other tasks. Default 5 seconds.
     pub fn shutdown_timeout(mut self, timeout: Duration) -> Self {
         self.settings.shutdown_timeout = timeout;
         self

@@ -164,12 +164,12 @@ impl Node {
     /// Stops the node. It remains a member and can be started again. Without a disk, it remains one
     /// until another server takes its [seat](crate::identity).
     ///
-    /// The process first [winds down](AppNode::wind_down): running jobs and consumers get
-    /// [time to end](Builder::shutdown_timeout). Then its guards become invalid, and its locks and owned entries are released. A leader
+    /// The process first [winds down](AppNode::wind_down): its guards become invalid, running jobs get
+    /// [time to end](Builder::shutdown_timeout), and its locks and owned entries are released. A leader
     /// then transfers its leadership, so that the group continues without an election timeout. Pops that are
     /// under way get their values while the group responds. Other pending calls fail.
     ///
-    /// Await it before `main` returns. [`LockGuard::lost`](crate::LockGuard::lost) returns once the jobs and the consumers have ended.
+    /// Await it before `main` returns. [`LockGuard::lost`](crate::LockGuard::lost) returns when the shutdown begins.
     /// If a recovery has replaced this node, this stops the next one, unless [`recover`](Node::recover) has returned it.
     ///
     /// # Errors
@@ -201,8 +201,8 @@ impl Node {
         Ok(())
     }
 
-    /// Tries to [leave](Node::leave) for one request timeout, and stops the node in any case. It waits a
-    /// second for jobs and consumers, and at most another one for guards. A player that has never reached its lobby stops at once.
+    /// Tries to [leave](Node::leave) for one request timeout, and stops the node in any case. It waits at most a
+    /// second for jobs and guards. A player that has never reached its lobby stops at once.
     ///
     /// # Errors
     /// As for [`shutdown`](Node::shutdown).

@@ -110,15 +110,15 @@ impl Held {
 /// Adds a holding to the process, unless the node stops.
 ///
 /// The caller waits for the end of a shutdown, since a program that ends with its failure would interrupt
-/// the shutdown. The holder of an invalid guard fails at once, since the shutdown waits for it.
+/// the shutdown. A job or a holder of a lock fails at once, since the shutdown waits for it.
 async fn register(shared: &Shared, subject: Subject) -> Option<Arc<Holding>> {
     let is_lock = matches!(subject, Subject::Lock(..));
     let is_awaited = || is_lock && shared.used_by_caller(None).is_some();
     loop {
         let changed = shared.holdings.process.changed();
-        let is_releasing = {
+        let is_closing = {
             let mut process = shared.holdings.process.get();
-            if process.is_open() && (is_lock || process.closing == 0) {
+            if process.is_open() {
                 process.last_holding += 1;
                 let id = process.last_holding;
                 let stopped_workers = Arc::clone(&shared.holdings.stopped_workers);
@@ -129,9 +129,9 @@ async fn register(shared: &Shared, subject: Subject) -> Option<Arc<Holding>> {
             } else if process.is_stopped {
                 return None;
             }
-            process.releasing > 0
+            process.closing > 0
         };
-        if is_releasing && is_awaited() {
+        if is_closing && is_awaited() {
             return None;
         }
         changed.await;

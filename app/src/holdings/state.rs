@@ -9,7 +9,6 @@ use hamok::operating::Index;
 
 use super::holding::{Holding, StoppedWorkers};
 use crate::support::watch::Watch;
-use crate::support::work::Work;
 
 #[derive(Default)]
 pub(crate) struct HoldingState {
@@ -31,10 +30,6 @@ pub(crate) struct Process {
     pub(crate) slow_until: Duration,
     /// The number of callers that are about to stop the node.
     pub(crate) closing: u32,
-    /// The number of those that have waited for the jobs and the handlers, and now give up the rest.
-    pub(crate) releasing: u32,
-    /// The jobs and the handlers among those callers.
-    pub(crate) stopping_work: Vec<Work>,
     /// The reports of the entries that were removed meanwhile. The application only gets them if the node continues.
     pub(crate) given_up: Vec<Event>,
     /// The number of pending calls that remove everything that the process owns.
@@ -80,13 +75,7 @@ impl HoldingState {
 }
 
 impl Process {
-    /// Whether it may take and use locks.
     pub(crate) fn is_open(&self) -> bool {
-        self.releasing == 0 && self.ending == 0 && !self.is_stopped
-    }
-
-    /// Returns how many shutdowns such work has called.
-    pub(crate) fn calls_shutdown(&self, work: Work) -> u64 {
-        self.stopping_work.iter().filter(|it| **it == work).count() as u64
+        self.closing == 0 && self.ending == 0 && !self.is_stopped
     }
 }

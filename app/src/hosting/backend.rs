@@ -23,8 +23,7 @@ use crate::calls::interruption::Interruption;
 use crate::calls::scheduler::Calls;
 use crate::holdings::holding::End;
 use crate::host::{Host, Settings};
-use crate::lifecycle::draining::RELEASE_TIME;
-use crate::lifecycle::shutdown::on_unused;
+use crate::lifecycle::shutdown::{RELEASE_TIME, on_unused};
 use crate::lifecycle::watchdog::watch_application;
 use crate::node::AppNode;
 use crate::queues::consumers::end_waits;
@@ -181,7 +180,7 @@ impl Backend {
 
         if let Event::OwnershipLost(lost) = event {
             let mut process = self.shared.holdings.process.get();
-            if process.releasing > 0 {
+            if process.closing > 0 {
                 process.given_up.push(event.clone());
                 return;
             }

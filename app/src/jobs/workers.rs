@@ -17,11 +17,10 @@ use hamok::{Collection, Failure, Fence, JobId, Jobs, NotExecuted, Unknown, Value
 use super::storing::Registered;
 use crate::holdings::holding::{End, Holding, Subject};
 use crate::holdings::keeper::Held;
-use crate::lifecycle::draining::RELEASE_TIME;
+use crate::lifecycle::shutdown::RELEASE_TIME;
 use crate::shared::Shared;
 use crate::support::observation::{Activity, Observed, Progress};
 use crate::support::watch::unless;
-use crate::support::work::Work;
 
 /// Programs filter their logs by it, so it does not follow the path of this file.
 const LOG_TARGET: &str = "hamok_app::workers";
@@ -216,7 +215,7 @@ where
         })
     };
     let executed = {
-        let job = pin!(unless(lost(held), Work::Job(held.id).run(held.shared.key(), job)));
+        let job = pin!(unless(lost(held), job));
         AssertUnwindSafe(observed.run(job)).catch_unwind().await
     };
     let delay = Duration::from_secs(1 << (number - 1).min(6)).min(MAX_RETRY_DELAY);
@@ -224,7 +223,7 @@ where
 
     let reason = match executed.map(Option::flatten) {
         Ok(Some(Ok(()))) => return Ok(End::Complete),
-        // The shutdown may be the cause, since the program may already have closed what the job needs.
+        // The shutdown may be the cause, since it takes the locks of the job.
         Ok(Some(Err(_))) if held.shared.holdings.process.get().closing > 0 => {
             return Ok(End::Release);
         }

@@ -1,34 +1,42 @@
 //! Gives up what a process holds, before its node stops.
 //!
-//! The order is always the same. First, jobs and the handlers of values [end](super::draining). Then guards and fences
-//! become invalid, and each request is removed once the application no longer uses it. Last, the group removes the rest
-//! of what the process owns, its subscriptions, and the session of a client.
+//! The order is always the same. First, guards and fences become invalid. Then each request is removed
+//! once the application no longer uses it. Last, the group removes the rest of what the process owns,
+//! its subscriptions, and the session of a client.
 
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::{join, join_all, join3};
 use hamok::embedding::{end_process, remove_owned_entries};
 use hamok::operating::CollectionKind;
 use hamok::{Emitter, Failure};
 
-use super::draining::{DROP_TIME, LOG_TARGET, RELEASE_TIME, await_pops, drain, ended};
 use crate::calls::retry::Persistence::{Always, Retry};
 use crate::holdings::holding::{End, Holding};
 use crate::shared::Shared;
 use crate::support::watch::locked;
-use crate::support::work::Work;
+
+/// Programs filter their logs by it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "hamok_app::ending";
 
 /// Keeps a process from taking jobs, locks and values of queues, until it is dropped. Returned by
 /// [`AppNode::wind_down`](crate::AppNode::wind_down).
 #[derive(Debug)]
 #[must_use = "the workers continue when it is dropped"]
-pub struct WoundDown {
-    shared: Arc<Shared>,
-    /// The job or the handler that has called the shutdown.
-    callers: Vec<Work>,
-    is_releasing: bool,
+pub struct WoundDown(Arc<Shared>);
+
+impl Drop for WoundDown {
+    fn drop(&mut self) {
+        let given_up = self.0.holdings.process.update(|process| {
+            process.closing -= 1;
+            if process.closing == 0 { mem::take(&mut process.given_up) } else { Vec::new() }
+        });
+        for event in given_up {
+            locked(&self.0.streams).publish(&event);
+        }
+    }
 }
 
 /// What follows the wind-down.
@@ -39,63 +47,41 @@ pub(crate) enum Ending {
     Removal,
 }
 
-impl WoundDown {
-    fn begin(shared: &Arc<Shared>) -> Self {
-        let callers = Work::of_caller(shared.key());
-        shared.holdings.process.update(|process| {
-            process.closing += 1;
-            process.stopping_work.extend(&callers);
-        });
-
-        // Another shutdown may wait for the callers.
-        shared.queues.handlings.wake();
-        for holding in shared.holdings.all().iter().filter(|it| callers.contains(&Work::Job(it.id)))
-        {
-            holding.state.wake();
-        }
-        Self { shared: Arc::clone(shared), callers, is_releasing: false }
-    }
-
-    fn begin_to_release(&mut self) {
-        self.shared.holdings.process.update(|process| process.releasing += 1);
-        self.is_releasing = true;
-    }
-}
-
-impl Drop for WoundDown {
-    fn drop(&mut self) {
-        let given_up = self.shared.holdings.process.update(|process| {
-            process.closing -= 1;
-            process.releasing -= u32::from(self.is_releasing);
-            for work in &self.callers {
-                let position = process.stopping_work.iter().position(|it| it == work);
-                process.stopping_work.remove(position.expect("it was added"));
-            }
-            if process.releasing == 0 { mem::take(&mut process.given_up) } else { Vec::new() }
-        });
-        for event in given_up {
-            locked(&self.shared.streams).publish(&event);
-        }
-    }
-}
+/// How long a node that stops waits for a group that does not respond.
+pub(crate) const RELEASE_TIME: Duration = Duration::from_secs(2);
+/// How long it waits for the guards of the task that stops it.
+const OWN_PATIENCE: Duration = Duration::from_millis(500);
 
 pub(crate) async fn wind_down(
     shared: &Arc<Shared>,
     patience: Duration,
     ending: Ending,
 ) -> WoundDown {
-    let begun = shared.host.now();
-    let mut wound_down = WoundDown::begin(shared);
-    let responds = drain(shared, patience).await;
-
-    wound_down.begin_to_release();
-    let time_left = patience.saturating_sub(shared.host.now().saturating_sub(begun));
-    let last_pops = async {
-        if responds {
-            await_pops(shared, &shared.calls.pops, patience).await;
-        }
-    };
-    join(end_guards(shared, time_left.max(patience.min(DROP_TIME))), last_pops).await;
+    shared.holdings.process.update(|process| process.closing += 1);
+    let wound_down = WoundDown(Arc::clone(shared));
+    let holdings = shared.holdings.all();
+    for holding in &holdings {
+        holding.state.get().is_revoked |= !holding.is_claim();
+        holding.withdraw();
+    }
+    // The caller cannot drop its guards while it waits here, unless its task runs other futures.
+    let task = shared.host.task();
+    let is_own = |it: &Arc<Holding>| !it.is_claim() && task.is_some() && it.is_used_by(task);
+    let (own, others): (Vec<_>, Vec<_>) = holdings.into_iter().partition(is_own);
+    join3(
+        await_values(shared, patience),
+        shared.timeout(patience, unused(&others)),
+        shared.timeout(patience.min(OWN_PATIENCE), unused(&own)),
+    )
+    .await;
+    // A job in the same task may be the one that uses them.
+    if !others.iter().any(|it| it.is_used_by(task)) {
+        own.iter().for_each(|holding| holding.end(End::Release));
+    }
+    for holding in others.iter().filter(|it| it.state.get().end.is_none()) {
+        let name = holding.subject.name();
+        tracing::warn!(target: LOG_TARGET, "{name:?} is still in use after {patience:?}, and is left to its timeout");
+    }
 
     let subscriptions = async {
         if ending == Ending::Stop {
@@ -106,32 +92,36 @@ pub(crate) async fn wind_down(
     wound_down
 }
 
-/// Makes the guards invalid, and waits until they are dropped.
-async fn end_guards(shared: &Shared, patience: Duration) {
-    let (claims, guards): (Vec<_>, Vec<_>) =
-        shared.holdings.all().into_iter().partition(|holding| holding.is_claim());
-    for guard in &guards {
-        guard.state.get().is_revoked = true;
-        guard.withdraw();
-    }
+/// Waits for the pops that are under way, and then for the handlers of their values.
+async fn await_values(shared: &Shared, patience: Duration) {
+    await_pops(shared, patience.max(RELEASE_TIME)).await;
 
-    // The caller cannot drop its guards while it waits here, unless its task runs other futures.
-    let task = shared.host.task();
-    let is_own = |it: &Arc<Holding>| task.is_some() && it.is_used_by(task);
-    let (own, others): (Vec<_>, Vec<_>) = guards.into_iter().partition(is_own);
-    join(
-        shared.timeout(patience, ended(shared, &others)),
-        shared.timeout(patience.min(DROP_TIME), ended(shared, &own)),
-    )
-    .await;
-
-    // A job in the same task may be the one that uses them.
-    if !claims.iter().any(is_own) {
-        own.iter().for_each(|holding| holding.end(End::Release));
+    let handled = shared.queues.handlings.wait_for(|count| *count == 0);
+    if shared.timeout(patience, handled).await.is_none() {
+        tracing::warn!(
+            target: LOG_TARGET,
+            "a popped value is still being handled after {patience:?}, so it may be lost"
+        );
     }
-    for holding in claims.iter().chain(&others).filter(|it| it.state.get().end.is_none()) {
-        let name = holding.subject.name();
-        tracing::warn!(target: LOG_TARGET, "{name:?} is still in use, and is left to its timeout");
+}
+
+/// Waits until no pop is under way, or the pops have made no progress for this time.
+async fn await_pops(shared: &Shared, patience: Duration) {
+    loop {
+        let progress = shared.calls.pops.changed();
+        if *shared.calls.pops.get() == 0 {
+            return;
+        }
+        if shared.timeout(patience, progress).await.is_none() {
+            tracing::warn!(target: LOG_TARGET, "a pop has no result after {patience:?}, so its value may be lost");
+            return;
+        }
+    }
+}
+
+async fn unused(holdings: &[Arc<Holding>]) {
+    for holding in holdings {
+        holding.state.wait_for(|state| state.end.is_some()).await;
     }
 }
 

@@ -32,7 +32,6 @@ use crate::streams::feed::Gap;
 use crate::support::observation::{Activity, Observed, Progress};
 use crate::support::panics::{contain, contained};
 use crate::support::watch::{Watch, locked, unless, yield_now};
-use crate::support::work::Work;
 
 /// Programs filter their logs by it, so it does not follow the path of this file.
 const LOG_TARGET: &str = "hamok_app::consumers";
@@ -80,7 +79,7 @@ where
     let mut handling = None;
     loop {
         match take(shared, &queue, Some(&mut handling), stop.as_mut()).await {
-            Ok(Some(value)) => Work::Value.run(shared.key(), handle(value)).await?,
+            Ok(Some(value)) => handle(value).await?,
             Ok(None) | Err(STOPPED) => return Ok(()),
             Err(failure) => return Err(failure.into()),
         }
@@ -223,37 +222,11 @@ impl Consumer {
             },
         };
 
-        let changed = select(shared.holdings.process.changed(), self.wait_queue.watch().changed());
         let Some(permit) = shared.pop_permit() else {
-            changed.await;
+            shared.holdings.process.wait_for(|process| process.closing == 0).await;
             return Ok(());
         };
-
-        // It is dropped before the permit, which wakes a shutdown.
-        let for_handlers = self.permit_for_handlers();
-        let is_handler = |wait: &Waiter| wait.is_handler;
-        let is_closing = shared.holdings.process.get().closing > 0;
-        if is_closing
-            && for_handlers.is_none()
-            && self.wait_queue.watch().get().waits.values().all(is_handler)
-        {
-            drop(permit);
-            changed.await;
-            return Ok(());
-        }
-        self.pop(len, &permit, for_handlers.is_some()).await
-    }
-
-    /// Returns `None` during a shutdown, or if no handler waits.
-    fn permit_for_handlers(&self) -> Option<PopPermit> {
-        let shared = &self.wait_queue.shared;
-        if !self.wait_queue.watch().get().waits.values().any(|wait| wait.is_handler) {
-            return None;
-        }
-
-        // The process stays locked, so no shutdown begins before the round is counted.
-        let process = shared.holdings.process.get();
-        (process.closing == 0).then(|| PopPermit::counted_in(&shared.queues.rounds))
+        self.pop(len, permit).await
     }
 
     async fn follow(&self) -> Result<(), Failure> {
@@ -301,22 +274,14 @@ impl Consumer {
         result.unwrap_or_else(|| shared.exclusion().map_or(Ok(()), Err))
     }
 
-    /// Pops up to `len` values, and returns when the waits have them.
-    async fn pop(
-        &self,
-        len: usize,
-        permit: &PopPermit,
-        serves_handlers: bool,
-    ) -> Result<(), Failure> {
+    /// Pops up to `len` values. It keeps the permit until the waits have them.
+    async fn pop(&self, len: usize, permit: PopPermit) -> Result<(), Failure> {
         let Self { wait_queue, queue, pop } = self;
         // The group keeps few results for a limited client. With more pops, a lost connection would lose values.
         let most = if wait_queue.shared.host.may_be_limited() { 1 } else { MAX_POPS };
         let count = {
             let mut wait_queue = wait_queue.watch().get();
-            let wanting = wait_queue
-                .waits
-                .values()
-                .filter(|wait| !wait.is_ending && (serves_handlers || !wait.is_handler));
+            let wanting = wait_queue.waits.values().filter(|wait| !wait.is_ending);
             wait_queue.pops_under_way = wanting.take(len.min(most)).count();
             wait_queue.pops_under_way
         };
@@ -329,7 +294,7 @@ impl Consumer {
         let mut result = Ok(());
         for reply in replies {
             match reply.await.and_then(|reply| Popped::of(queue, reply)) {
-                Ok(Some(popped)) => wait_queue.deliver(popped, serves_handlers),
+                Ok(Some(popped)) => wait_queue.deliver(popped),
                 // Another process was faster.
                 Ok(None) => {}
                 Err(failure @ Failure::Unknown(_)) if !is_interruption(&failure) => {
@@ -380,15 +345,10 @@ impl WaitQueueRef {
             return number;
         }
 
-        let is_handler = waiter.is_handler;
         wait_queue.waits.insert(number, waiter);
         let has_task = mem::replace(&mut wait_queue.has_task, true);
         drop(wait_queue);
 
-        // During a shutdown, the task pauses while only handlers wait.
-        if has_task && !is_handler && self.shared.holdings.process.get().closing > 0 {
-            self.watch().wake();
-        }
         if !has_task {
             let wait_queue = Self::new(&self.shared, self.key.clone());
             let queue = Queue::named(self.key.0.clone()).expect("the name has the right length");
@@ -397,14 +357,11 @@ impl WaitQueueRef {
         number
     }
 
-    /// Gives a value to the first wait, or keeps it for the next one. Without `serves_handlers`, those come last.
-    fn deliver(&self, mut popped: Popped, serves_handlers: bool) {
+    /// Gives a value to the first wait, or keeps it for the next one.
+    fn deliver(&self, mut popped: Popped) {
         loop {
             let mut wait_queue = self.watch().get();
-            let waits = &mut wait_queue.waits;
-            let preferred = waits.iter().find(|(_, wait)| serves_handlers || !wait.is_handler);
-            let number = preferred.or(waits.iter().next()).map(|(number, _)| *number);
-            let Some(wait) = number.and_then(|number| waits.remove(&number)) else {
+            let Some((_, wait)) = wait_queue.waits.pop_first() else {
                 let handling = popped.handling.take();
                 let position = wait_queue.spare.partition_point(|other| other.index < popped.index);
                 wait_queue.spare.insert(position, popped);
@@ -483,7 +440,7 @@ impl Drop for Wait {
         drop(sender);
 
         if let Ok(Some(Ok(popped))) = self.result.try_recv() {
-            self.wait_queue.deliver(popped, true);
+            self.wait_queue.deliver(popped);
         }
         if self.wait_queue.watch().get().waits.is_empty() {
             self.wait_queue.watch().wake();

@@ -16,8 +16,6 @@ use crate::support::watch::Watch;
 pub(crate) struct QueueState {
     /// A wait queue is listed while it has a task, a wait or a value.
     pub(crate) wait_queues: Mutex<SortedMap<Key, Arc<Watch<WaitQueue>>>>,
-    /// The rounds of pops for handlers. None begins during a shutdown.
-    pub(crate) rounds: Arc<PopCount>,
     /// The popped values that handlers have not finished.
     pub(crate) handlings: Arc<PopCount>,
 }
@@ -25,7 +23,7 @@ pub(crate) struct QueueState {
 /// The name of a queue, and the types of its handle. The group checks those types for each pop.
 pub(crate) type Key = (String, &'static str);
 
-/// It reports a change when its last wait has ended, and when a shutdown need not hold up a new one.
+/// It reports a change when its last wait has ended.
 #[derive(Default)]
 pub(crate) struct WaitQueue {
     /// The waits without a result, by their numbers.

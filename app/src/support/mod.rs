@@ -8,7 +8,6 @@
 //! | `tasks.rs` | the tasks that an application spawns, and what runs them |
 //! | `pending.rs` | polls a future without an executor, as a game loop does |
 //! | `panics.rs` | keeps a panic in a waker or a logger of the application away from the node |
-//! | `work.rs` | marks the polls of jobs and of the handlers of values |
 //! | `reports.rs` | limits the rate of lines in the log |
 //! | `observation.rs` | tells the simulator what an application does |
 
@@ -22,4 +21,3 @@ pub(crate) mod semaphore;
 pub(crate) mod tasks;
 pub(crate) mod timers;
 pub(crate) mod watch;
-pub(crate) mod work;

@@ -8,7 +8,7 @@ use futures_util::future::try_join_all;
 use hamok::NotExecuted::{ClientRefused, Denied, UserChanged};
 use hamok::clients::Rights;
 use hamok::results::Denial;
-use hamok::{Cbor, Collection, Failure, Lock, Map, Queue, Refusal, ValueError};
+use hamok::{Cbor, Collection, Failure, Map, Queue, Refusal, ValueError};
 use hamok_app::{AppNode, Pending};
 
 use crate::group::{Group, trusted};
@@ -144,102 +144,6 @@ fn a_shutdown_waits_for_a_handler_but_only_for_its_patience() {
         assert!((40..70).contains(&ticks), "{ticks}");
         assert_eq!(group.on_member(DONE.read_len()), u64::from(is_handled));
         assert_eq!(group.on_member(CHORES.read_len()), 1);
-    }
-}
-
-#[test]
-fn a_shutdown_waits_for_the_handler_of_a_pop_that_is_under_way() {
-    let mut group = Group::new(0);
-    let node = group.connect(trusted());
-    group.call(&node, CHORES.pop());
-    let mut consumer = begin_consumer(&node, 2 * SECOND, pending::<()>());
-    group.pass(5);
-
-    // The pop is sent, and lost.
-    group.clients[0].is_mute = true;
-    group.on_member(CHORES.push(1));
-    group.pass(5);
-    let mut shutdown = Pending::new(async move { node.wind_down(5 * SECOND).await });
-    group.clients[0].is_mute = false;
-    group.offline(|_| ());
-
-    let _wound_down = group.wait(std::future::poll_fn(|_| {
-        assert_eq!(consumer.try_take(), None);
-        shutdown.try_take().map_or(Poll::Pending, Poll::Ready)
-    }));
-    assert_eq!(group.on_member(DONE.read_len()), 1);
-}
-
-#[test]
-fn handlers_lock_and_pop_while_a_shutdown_waits_for_them() {
-    const ACCOUNT: Lock<()> = Lock::new("account");
-    const TICKETS: Queue<u64> = Queue::new("tickets");
-    for is_client in [false, true] {
-        let mut group = Group::new(0);
-        let node = if is_client { group.connect(trusted()) } else { group.member.clone() };
-        group.on_member(CHORES.push_all(0..30));
-        group.on_member(TICKETS.push_all(0..30));
-
-        let own = node.clone();
-        let mut consumers = Pending::new(async move {
-            let handle = async |chore| {
-                own.sleep(SECOND).await;
-                let guard = own.lock(&ACCOUNT, ()).await?;
-                own.retry(TICKETS.pop()).await?;
-                own.next_value(&TICKETS).await?;
-                // A consumer of the same queue must not get this value.
-                let second = own.next_value(&CHORES).await?;
-                assert!(guard.fence().is_some());
-                own.retry(DONE.set_all([(chore, ()), (second, ())])).await.map(drop)
-            };
-            try_join_all((0..5).map(|_| own.consume(&CHORES, handle))).await
-        });
-        let mut shutdown = None;
-        for tick in 0..90 {
-            assert_eq!(consumers.try_take(), None);
-            group.pass(1);
-            if tick >= 10 {
-                let node = node.clone();
-                let begin = || Pending::new(async move { node.wind_down(5 * SECOND).await });
-                if let Some(_wound_down) = shutdown.get_or_insert_with(begin).try_take() {
-                    assert_eq!(group.on_member(DONE.read_len()), 10);
-                    assert_eq!(group.on_member(CHORES.read_len()), 20);
-                    shutdown = None;
-                    break;
-                }
-            }
-        }
-        assert!(shutdown.is_none(), "the shutdown has waited for its patience");
-    }
-}
-
-#[test]
-fn a_handler_that_shuts_down_only_waits_for_the_others() {
-    on_each_side(|group, node| {
-        group.on_member(CHORES.push_all([0, 1]));
-        let handle = async |chore| {
-            let begun = node.uptime();
-            if chore == 0 {
-                node.sleep(SECOND).await;
-                return Ok(());
-            }
-            let _wound_down = node.wind_down(5 * SECOND).await;
-            Err(Ended::After((node.uptime() - begun).as_secs_f64().round()))
-        };
-        let consumers = try_join_all([(); 2].map(|()| node.consume(&CHORES, handle)));
-        assert_eq!(group.wait(consumers), Err(Ended::After(1.0)));
-    });
-}
-
-#[derive(Debug, PartialEq)]
-enum Ended {
-    After(f64),
-    Failed(Failure),
-}
-
-impl From<Failure> for Ended {
-    fn from(failure: Failure) -> Self {
-        Self::Failed(failure)
     }
 }
 

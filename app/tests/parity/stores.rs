@@ -108,10 +108,10 @@ fn a_client_with_more_waiting_changes_than_its_window_has_a_problem() {
         waiting.push(Pending::new(async move { client.retry(NUMBERS.set(key, 1)).await }));
     }
 
-    group.pass(10);
+    group.pass(90);
     assert_eq!(client.status().problem, None);
     group.pass(20);
-    let problem = client.status().problem.expect("a second has passed");
+    let problem = client.status().problem.expect("five seconds have passed");
     assert!(problem.to_string().contains(r#"a change of the remote map "numbers""#), "{problem}");
 
     group.store_delay = Duration::ZERO;

@@ -1,7 +1,7 @@
 //! The subcommands that are clients of one collection.
 //!
 //! `reads.rs` has `get` and `count`, and `writes.rs` has `set`, `delete` and `add`. `watch.rs`, `expiry.rs`,
-//! `index.rs`, `queues.rs`, `events.rs`, `jobs.rs` and `stores.rs` have the other subcommands. Those for maps share `target.rs`, and
+//! `index.rs`, `queues.rs`, `events.rs` and `jobs.rs` have the other subcommands. Those for maps share `target.rs`, and
 //! `selection.rs` for `--prefix`. `absence.rs` checks an empty result, and `output.rs` prints one value.
 //! `other_kinds.rs` lets `get` and `set` use records and remote maps.
 
@@ -15,7 +15,6 @@ mod output;
 mod queues;
 mod reads;
 mod selection;
-mod stores;
 mod target;
 mod watch;
 mod writes;
@@ -127,20 +126,6 @@ pub(crate) enum DataCommand {
     /// With an index, the server reads only what it sends. --prefix also loads the entries whose keys are strings of 256 bytes or
     /// more. --limit loads pages of 1,024 entries, which are from several moments.
     Index(index::Index),
-    /// Continue a remote map with the entries that its store has now
-    ///
-    /// Use it if the store has lost changes, or after a restore. The changes that wait are then executed.
-    ///
-    /// First check that all servers use the same store, and that no other running group uses it.
-    ///
-    /// It exits with 7 if the group has no such map. It exits with 5 unless the group has written the map with CBOR, or you pass --any-codec.
-    Adopt(stores::Adopt),
-    /// Give up the change that blocks a remote map, so that the later ones continue
-    ///
-    /// Use it if the store will never accept that change. During an outage, or if the store needs `adopt`, it only loses a change.
-    ///
-    /// It exits with 5 unless a change has failed alone, for so long that the problem store_failing reports it.
-    GiveUp(stores::Stalled),
     /// Add values to the end of a queue, atomically
     Push(queues::Push),
     /// Remove the first value of a queue, and print it
@@ -193,8 +178,6 @@ impl DataCommand {
             Self::Count(count) => count.run(console).await,
             Self::Watch(watch) => until_stopped(watch.run(console)).await,
             Self::Index(index) => index.run(console).await,
-            Self::Adopt(adopt) => adopt.run(console).await,
-            Self::GiveUp(stalled) => stalled.give_up(console).await,
             Self::Push(push) => push.run(console).await,
             Self::Pop(pop) => pop.run(console).await,
             Self::Publish(publish) => publish.run(console).await,

@@ -45,20 +45,6 @@ const NEEDS_TLS: &str =
 const AFTER_DAMAGE: &str = "if other servers have a majority, start this one with their --seeds and \
     --on-damage rejoin; otherwise run `hamok recover --damaged` with all folders, or restore a backup";
 
-/// The limit of clients follows from it. Its soft part is often 1,024, for programs that use `select`.
-#[cfg(unix)]
-fn raise_limit_of_open_files() {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-
-    // macOS has no hard limit, and refuses to remove the soft one.
-    const WITHOUT_HARD_LIMIT: u64 = 24_576;
-    let Rlimit { current: Some(current), maximum } = getrlimit(Resource::Nofile) else { return };
-    let raised = maximum.unwrap_or(WITHOUT_HARD_LIMIT).max(current);
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: Some(raised), maximum }) {
-        tracing::warn!("cannot raise the limit of {current} open files: {error}");
-    }
-}
-
 /// Takes the warnings about the command line, which must follow the first line of the log.
 pub(crate) async fn serve(options: &Serve, warnings: &[String]) -> Result {
     log_start(options);
@@ -73,8 +59,6 @@ pub(crate) async fn serve(options: &Serve, warnings: &[String]) -> Result {
 
     let seeds = addresses_of("--seeds", &options.seeds)?;
     check_addresses(options)?;
-    #[cfg(unix)]
-    raise_limit_of_open_files();
 
     tokio::spawn(allocator::return_free_memory());
 

@@ -195,41 +195,6 @@ fn the_command_shares_records_and_remote_maps_with_a_program() -> Result {
 }
 
 #[test]
-fn a_struct_with_flattened_fields_is_printed_as_json() -> Result {
-    #[derive(serde::Serialize, serde::Deserialize)]
-    struct Player {
-        level: u8,
-        #[serde(flatten)]
-        others: std::collections::BTreeMap<String, u8>,
-    }
-    let served = Served::start()?;
-    let player = Player { level: 3, others: [("coins".into(), 7)].into() };
-    served.node.blocking_retry(Map::<String, Player>::new("players").set("ada", &player))?;
-
-    let printed = served.pipe("", &["get", "players", "ada"]).json();
-    assert_eq!(printed, serde_json::json!({ "level": 3, "coins": 7 }));
-    Ok(())
-}
-
-#[test]
-fn only_an_existing_remote_map_is_adopted_and_another_codec_needs_consent() -> Result {
-    let served = Served::start()?;
-    served.node.blocking_retry(RemoteMap::<String, u8>::new("new").set("ada", 7))?;
-    let old = RemoteMap::<String, u8, Postcard>::new("old");
-    served.node.blocking_retry(old.set("ada", 7))?;
-
-    served.pipe("", &["adopt", "new"]).ends(0, "Done");
-    served.pipe("", &["adopt", "old"]).ends(5, "--any-codec");
-    served.pipe("", &["adopt", "old", "--any-codec"]).ends(0, "Done");
-    assert_eq!(served.node.blocking_retry(old.read("ada"))?, Some(7));
-    served.pipe("", &["give-up", "old"]).ends(5, "no change");
-    for command in ["adopt", "give-up"] {
-        served.pipe("", &[command, "misspelled"]).ends(7, "no remote map");
-    }
-    Ok(())
-}
-
-#[test]
 fn no_key_is_shown_as_absent_in_a_map_without_a_recorded_codec() -> Result {
     let served = Served::start()?;
     let entries = (0..1100).map(|number| (format!("ada{number}").into_bytes(), vec![7]));

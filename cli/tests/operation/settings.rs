@@ -95,20 +95,6 @@ fn the_number_of_clients_is_limited() {
     );
 }
 
-#[test]
-fn the_limit_of_clients_follows_from_the_hard_limit_of_open_files() {
-    for (flag, code) in [("-Sn", 0), ("-n", 4)] {
-        let script = format!(
-            "SEEDS=127.0.0.1:7401; ulimit {flag} 129; start 1; healthy 1 1
-            hamok watch 127.0.0.1:7501 scores >watch.log & logged watch contents
-            exits {code} hamok count 127.0.0.1:7501 scores --timeout 3 2>errors
-            [ {code} = 0 ] || grep 'too many clients' errors
-            healthy 1 1"
-        );
-        passes("bash", &script);
-    }
-}
-
 fn flags() -> Result<BTreeSet<String>> {
     Ok(flags_in(&hamok(&TempDir::new()?, "serve --help").ends(0, "").output))
 }

@@ -39,7 +39,6 @@ import { type Store, type StoreSource, type Watched, createStore, createWatch } 
 import { exactSubjectOf, subjectOf } from './subjects.js';
 import type { Endpoints } from './transport.js';
 import { warningsOf } from '../updates/warnings.js';
-import { excusingCaller } from '../work.js';
 
 /** The options of a {@link HamokClient}. */
 export interface HamokClientConfig {
@@ -342,16 +341,13 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   /**
    * Closes the client and its collections for good.
    *
-   * It waits for earlier pops while the group responds, and up to five seconds for jobs and the functions of `consume`.
-   * Those can make every call meanwhile. A job that still runs then has its signal aborted, and returns to its queue
-   * without losing an attempt. Next it aborts the signals of guards, and waits up to five seconds for calls and `withLock`.
-   * Last, it asks the group to release its locks and owned entries.
-   *
-   * In Node.js, it does not wait for a job or a function of `consume` that awaits it. That attempt of the job counts.
+   * It aborts the signals of guards, and waits up to five seconds for calls, jobs and `withLock`. It begins no
+   * further pop, and waits for earlier ones while the group responds. Then it asks the group to release its locks and
+   * owned entries.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
-    return excusingCaller(this.#driver.consumers, this.#closing);
+    return this.#closing;
   }
 
   /** Calls {@link close}, for `await using`. */

@@ -88,7 +88,7 @@ export class ClientDriver implements Host, Recipients {
   }
 
   get isClosing(): boolean {
-    return this.#keeper.isClosing;
+    return this.isWindingDown;
   }
 
   get isRunning(): boolean {
@@ -219,17 +219,12 @@ export class ClientDriver implements Host, Recipients {
     const { calls, mirror } = this.connection.machine;
     const { holdings } = this.#keeper;
 
-    this.#keeper.stopClaiming();
-    this.consumers.beginDraining();
-    const hasWork = this.consumers.hasWork || this.#keeper.hasJobs;
-    const responds = !hasWork || (await this.#drain());
-
-    this.consumers.state = 'drained';
     this.#keeper.windDown();
     const isIdle = (): boolean => !this.#lastWaiting && calls.isIdle() && holdings.size === 0;
-    if (this.connection.isStarted && responds) {
+    if (this.connection.isStarted) {
       const updates = finishUpdates(this, PATIENCE);
       await Promise.all([this.connection.until(isIdle, PATIENCE), this.#awaitPops(), updates]);
+      await this.consumers.finish(PATIENCE);
     }
 
     if (mirror.ownsSomething()) {
@@ -246,25 +241,14 @@ export class ClientDriver implements Host, Recipients {
     this.consumers.reportUntaken();
   }
 
-  /** Waits for the jobs and the handlers of values. Returns false if the group has not answered a pop. */
-  async #drain(): Promise<boolean> {
-    const jobs = this.connection.until(() => !this.#keeper.hasJobs, PATIENCE);
-    const responds = await this.#awaitPops();
-    await Promise.all([jobs, this.consumers.finish(PATIENCE)]);
-    return responds;
-  }
-
-  /** Waits for the pops that are under way now. Returns false if the calls before them have made no progress for a while. */
-  async #awaitPops(): Promise<boolean> {
-    for (const pop of [...this.#popsUnderWay]) {
-      while (this.#popsUnderWay.has(pop)) {
-        const before = this.#successes;
-        const hasProgress = (): boolean => !this.#popsUnderWay.has(pop) || this.#successes > before;
-        await this.connection.until(hasProgress, PATIENCE);
-        if (!hasProgress()) return false;
-      }
+  /** Waits until no pop is under way, or the earlier calls have made no progress for a while. */
+  async #awaitPops(): Promise<void> {
+    while (this.#popsUnderWay.size > 0) {
+      const before = this.#successes;
+      const hasProgress = (): boolean => this.#popsUnderWay.size === 0 || this.#successes > before;
+      await this.connection.until(hasProgress, PATIENCE);
+      if (!hasProgress()) return;
     }
-    return true;
   }
 
   #onReport(report: Report): void {
@@ -321,7 +305,7 @@ export class ClientDriver implements Host, Recipients {
     if (isPop) this.#popsUnderWay.add(task);
     const end = (): void => {
       this.#popsUnderWay.delete(task);
-      if (this.isClosing) this.connection.stepSoon();
+      if (this.isWindingDown) this.connection.stepSoon();
     };
     return {
       after: task.after,

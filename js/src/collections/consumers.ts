@@ -3,7 +3,6 @@
 import type { Value } from '../engine/values.js';
 import type { HamokError } from '../error.js';
 import { log } from '../logging.js';
-import { runWork } from '../work.js';
 
 /** What a line needs of its queue. Its calls have no timeout. */
 export interface ValueSource {
@@ -31,31 +30,9 @@ export class Consumers {
   /** By the names of their queues. A line is listed while it has a wait, a pop or a value. */
   readonly lines = new Map<string, Line>();
 
-  readonly workers = new Set<{ stop(): void }>();
-  /** The jobs whose functions run. */
-  jobs = 0;
-  /** While the node drains, it waits for its jobs and handlers, and gives those no further value. */
-  state: 'open' | 'draining' | 'drained' = 'open';
-
   /** The popped values that handlers have not finished. */
   #handlings = 0;
   #onHandled: (() => void) | undefined;
-
-  /** Gives the handlers no further value, and the workers no further job. */
-  beginDraining(): void {
-    this.state = 'draining';
-    for (const worker of this.workers) worker.stop();
-  }
-
-  /** Whether a pop may begin. What `close` waits for may need one. */
-  get admitsPops(): boolean {
-    return this.state === 'open' || (this.state === 'draining' && this.#handlings + this.jobs > 0);
-  }
-
-  /** Whether a handler has a value, or may get one from a pop that is under way. */
-  get hasWork(): boolean {
-    return this.#handlings > 0 || [...this.lines.values()].some((line) => line.popsForHandlers);
-  }
 
   next(name: string, source: ValueSource, signal: AbortSignal | undefined): Promise<Value> {
     if (signal?.aborted) throw source.aborted(signal, 'not-executed');
@@ -71,18 +48,13 @@ export class Consumers {
   ): Promise<void> {
     let next = this.#lineOf(name, source).next(source, signal, true);
     for (let value = await next; value !== undefined; value = await next) {
-      let isCounted = true;
-      const excuse = (): void => {
-        if (isCounted) this.#handlings -= 1;
-        isCounted = false;
-        if (this.#handlings === 0) this.#onHandled?.();
-      };
       try {
-        await runWork({ owner: this, excuse }, () => handle(value));
+        await handle(value);
         // A spare value is counted first, so that `close` sees no moment without one.
         next = this.#lineOf(name, source).next(source, signal, true);
       } finally {
-        excuse();
+        this.#handlings -= 1;
+        if (this.#handlings === 0) this.#onHandled?.();
       }
     }
   }
@@ -122,22 +94,12 @@ export class Consumers {
   }
 
   #lineOf(name: string, source: ValueSource): Line {
+    const onHandling = (): void => void (this.#handlings += 1);
     const line =
-      this.lines.get(name) ??
-      new Line(source, {
-        servesHandlers: () => this.state === 'open',
-        onHandling: () => void (this.#handlings += 1),
-        onUnused: () => void this.lines.delete(name),
-      });
+      this.lines.get(name) ?? new Line(source, onHandling, () => this.lines.delete(name));
     this.lines.set(name, line);
     return line;
   }
-}
-
-interface LineOwner {
-  servesHandlers(): boolean;
-  onHandling(): void;
-  onUnused(): void;
 }
 
 /** The waits for one queue. One loop pops for all of them, so an aborted wait aborts no pop. */
@@ -145,19 +107,17 @@ class Line {
   readonly #waits = new Set<Wait>();
   /** The values whose waits were aborted, in the order of their pops. */
   readonly spare: Value[] = [];
-  readonly #owner: LineOwner;
+  readonly #onHandling: () => void;
+  readonly #onUnused: () => void;
   #source: ValueSource;
   #popsUnderWay = 0;
   #isRunning = false;
   #onWoken: (() => void) | undefined;
 
-  constructor(source: ValueSource, owner: LineOwner) {
+  constructor(source: ValueSource, onHandling: () => void, onUnused: () => void) {
     this.#source = source;
-    this.#owner = owner;
-  }
-
-  get popsForHandlers(): boolean {
-    return this.#popsUnderWay > 0 && [...this.#waits].some((wait) => wait.isHandler);
+    this.#onHandling = onHandling;
+    this.#onUnused = onUnused;
   }
 
   /** After an abort, a handler gets the value of a pop that is under way, or else `undefined`. */
@@ -181,9 +141,8 @@ class Line {
     };
     signal?.addEventListener('abort', onAbort);
 
-    if (this.spare.length > 0) this.#deliver(this.spare.shift(), true);
+    if (this.spare.length > 0) this.#deliver(this.spare.shift());
     if (signal?.aborted) this.#dismissEndingWaits();
-    if (!isHandler && !this.#owner.servesHandlers()) this.wake();
     if (!this.#isRunning) void this.#run();
     return result.finally(() => signal?.removeEventListener('abort', onAbort));
   }
@@ -219,36 +178,29 @@ class Line {
     }
 
     this.#isRunning = false;
-    if (this.spare.length === 0) this.#owner.onUnused();
+    if (this.spare.length === 0) this.#onUnused();
   }
 
   async #round(): Promise<void> {
     const woken = new Promise<void>((resolve) => (this.#onWoken = resolve));
     const available = await this.#source.available();
-    const servesHandlers = this.#owner.servesHandlers();
-    const wanted = servesHandlers ? this.#waits.size : this.#plainWaits().length;
-    if (available === 0 || (wanted === 0 && this.#waits.size > 0)) return woken;
+    if (available === 0) return woken;
 
     const most = this.#source.mayBeLimited() ? 1 : MAX_POPS;
-    const length = Math.min(wanted, available, most);
-    const pops = Array.from({ length }, () => this.#pop(servesHandlers));
-    const results = await Promise.allSettled(pops);
+    const length = Math.min(this.#waits.size, available, most);
+    const results = await Promise.allSettled(Array.from({ length }, () => this.#pop()));
     this.#dismissEndingWaits();
     for (const result of results) {
       if (result.status === 'rejected') throw result.reason;
     }
   }
 
-  #plainWaits(): Wait[] {
-    return [...this.#waits].filter((wait) => !wait.isHandler);
-  }
-
-  async #pop(servesHandlers: boolean): Promise<void> {
+  async #pop(): Promise<void> {
     this.#popsUnderWay += 1;
     try {
       const value = await this.#source.pop();
       // Otherwise another process was faster.
-      if (value !== undefined) this.#deliver(value, servesHandlers);
+      if (value !== undefined) this.#deliver(value);
     } catch (thrown) {
       const error = thrown as HamokError;
       if (error.outcome === 'not-executed') throw error;
@@ -260,16 +212,16 @@ class Line {
     }
   }
 
-  /** Gives a value to the first wait, or keeps it for the next one. Without `servesHandlers`, those come last. */
-  #deliver(value: Value, servesHandlers: boolean): void {
-    const [wait] = servesHandlers ? this.#waits : [...this.#plainWaits(), ...this.#waits];
+  /** Gives a value to the first wait, or keeps it for the next one. */
+  #deliver(value: Value): void {
+    const [wait] = this.#waits;
     if (!wait) {
       this.spare.push(value);
       return;
     }
 
     this.#waits.delete(wait);
-    if (wait.isHandler) this.#owner.onHandling();
+    if (wait.isHandler) this.#onHandling();
     wait.resolve(value);
   }
 

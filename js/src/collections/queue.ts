@@ -131,7 +131,7 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
    *
    * It waits like {@link nextValue}, and resolves when the signal is aborted, or the node or this object is closed. After
    * an abort, it first handles the value of a pop that is under way. Closing the node waits up to five seconds for
-   * `handle`, which can make every call meanwhile.
+   * `handle`, which can still make calls, except those that take a lock or pop.
    *
    * It rejects with the first error of `handle` or of the wait. The value is not pushed back.
    *
@@ -246,7 +246,7 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
     for (;;) {
       driver.requireOpen();
       const size = this.#localSize();
-      if (!driver.consumers.admitsPops) return 0;
+      if (driver.isClosing) return 0;
       if (size === 0) driver.requireMember?.();
       if (size !== undefined) return size;
 

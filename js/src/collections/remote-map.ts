@@ -27,7 +27,7 @@ export type RemoteConfig<K, V> = HamokRemoteMapBuilderConfig<K, V, AnyStore<K, V
 
 /**
  * A map whose entries are in an external store. The group orders the changes, and the leader executes
- * each once. A leader that has not created this map hands over to one that has. All reads are linearizable.
+ * each once. So every node that may lead must create this map. All reads are linearizable.
  *
  * While the store fails, the map emits `error`, and its calls wait. After a few seconds, `status.problem`
  * is `StoreFailing`.
@@ -83,8 +83,7 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
 
   /** Waits for all earlier changes, and iterates over the store. It may see later ones, too. */
   async *iterator(): AsyncIterableIterator<[K, V]> {
-    // A read also checks the token, so a store that has lost its entries does not look empty.
-    await (isPlain(this.#store) ? this.sync() : this.size());
+    await this.sync();
     // A plain store may list a key that is removed before it reads the value.
     for await (const entry of this.#store.iterator()) {
       if (entry[1] !== undefined || !isPlain(this.#store)) yield entry;

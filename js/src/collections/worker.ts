@@ -2,7 +2,6 @@ import { currentContext } from '../context.js';
 import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { HamokError, messageOf } from '../error.js';
-import { runWork } from '../work.js';
 import { checkBeforeReading } from './signal.js';
 
 /** One attempt at a job, with its value still encoded. */
@@ -26,7 +25,6 @@ export type Execute = (attempt: Attempt) => unknown;
 export const COMPLETED = Symbol();
 
 const LOST = 'the worker was blocked or cut off';
-const CLOSED = 'the job has closed its node';
 const MAX_LOST = 1024;
 
 /** Executes one job at a time. It claims the next one only when `execute` has ended. */
@@ -58,20 +56,14 @@ export class Worker {
   }
 
   async run(execute: Execute): Promise<void> {
-    const { workers } = this.#driver.consumers;
-    workers.add(this);
-    try {
-      do {
-        this.#claim(execute);
-        while (this.#ends.length > 0) await this.#ends.shift();
-      } while (this.#mayClaim());
-    } finally {
-      workers.delete(this);
-    }
+    do {
+      this.#claim(execute);
+      while (this.#ends.length > 0) await this.#ends.shift();
+    } while (this.#mayClaim());
   }
 
   #mayClaim(): boolean {
-    return !this.#isStopped && this.#driver.isRunning && !this.#driver.isClosing;
+    return !this.#isStopped && this.#driver.isRunning;
   }
 
   #claim(execute: Execute): void {
@@ -82,12 +74,6 @@ export class Worker {
   }
 
   #endJob(task: number, result: string | true, execute: Execute): void {
-    // The closing may be the cause of a failure, since the program may already have closed what the job needs.
-    // A cancelled task returns its job without counting the attempt.
-    if (result !== true && this.#driver.isClosing) {
-      return this.#driver.cancel(task, new HamokError('Closed', 'the node is closed'));
-    }
-
     this.#driver.command(['jobEnded', task, result]);
     if (result !== true) return;
 
@@ -112,25 +98,16 @@ export class Worker {
     });
     const begin = async (report: Value[]) => {
       [attempt, isRunning] = [`${report[0]} ${report[2]}`, true];
-      const { consumers } = this.#driver;
-      // The attempt counts, or one job could stop one process after the other.
-      const excuse = (): void => {
-        if (isRunning) this.#driver.command(['jobEnded', task, CLOSED]);
-      };
       let result: string | true = true;
-      consumers.jobs += 1;
       try {
         if (this.#lost.has(attempt)) throw new Error(LOST);
         const job = { ...jobOf(report), signal: lost.signal, isHeld, abort };
-        const returned = await this.#context(() =>
-          runWork({ owner: consumers, excuse }, () => execute(job)),
-        );
+        const returned = await this.#context(() => execute(job));
         isCompleted = returned === COMPLETED;
         if (isCompleted) this.#lost.delete(attempt);
       } catch (error) {
         result = messageOf(error);
       }
-      consumers.jobs -= 1;
       isRunning = false;
       // The engine may confirm the attempt again, but the job may have returned without its work.
       const ended = isInterrupted ? LOST : result;

@@ -371,7 +371,7 @@ export class Driver {
         if (receiver?.remote) return receiver.remote(first as number, third as Value[]);
         // `StoreError::remedy` in Rust recognizes this text.
         this.command(['remote', first, 'unavailable', 'it has not called createRemoteMap']);
-        const message = `this node lacks the store of "${second}", so it can neither read that map nor execute its changes; call createRemoteMap`;
+        const message = `this node leads, and needs the store of "${second}"; call createRemoteMap`;
         return this.owner?.event('error', ['NoStore', message, 'unknown']);
       }
       case 'group':

@@ -1,4 +1,3 @@
-import { existsSync, readFileSync } from 'node:fs';
 import { Server } from 'node:net';
 import type { Value } from '../engine/values.js';
 import { type HamokConfig, HamokError } from '../index.js';
@@ -165,7 +164,7 @@ export interface ClientRequest {
 export interface PortLimits {
   /** How long a silent client keeps what it owns. Default 15,000. */
   leaseTimeInMs?: number | undefined;
-  /** The most clients. Default 20,000. On Linux, it is lowered to leave an eighth of the process's open files, and at least 128. */
+  /** The most connections. Default 20,000. */
   maxClients?: number | undefined;
   /** A client is disconnected when more bytes wait for it. Default 64 MiB. */
   maxWaitingBytes?: number | undefined;
@@ -232,19 +231,11 @@ function gatewayOf(port: AnyPortConfig, require: Require): Value {
   require(typeof port.authorize === 'function', '`clients.authorize` must be a function');
   const isFlag = typeof (port.allowUnencrypted ?? false) === 'boolean';
   require(isFlag, '`clients.allowUnencrypted` must be true or false');
-  const limits = LIMITS.map((name) => {
+  return LIMITS.map((name) => {
     const value = port[name] ?? 1;
     require(Number.isInteger(value) && value > 0, `\`clients.${name}\` must be a positive integer`);
     return port[name] ?? undefined;
   });
-  return [...limits, openFiles()];
-}
-
-/** Returns the process's limit, on Linux. Node.js has already raised it as far as it may. */
-function openFiles(): number | undefined {
-  const path = '/proc/self/limits';
-  const limit = existsSync(path) && /^Max open files +(\d+)/m.exec(readFileSync(path, 'latin1'));
-  return limit ? Number(limit[1]) : undefined;
 }
 
 function checkOwnPort(port: ClientPortConfig, require: Require): void {

@@ -186,7 +186,7 @@ impl std::error::Error for Rejection {}
 pub enum Command {
     /// Asks all members for their state. A running server replies with one [`Surveyed`](crate::Output::Surveyed) each.
     Survey,
-    /// Stops the server once its clients were sent the values of their pops, and at the latest after two seconds. Its locks remain until their timeout, unlike after [`Handle::shutdown`](crate::Handle::shutdown).
+    /// Stops the server at once. Its locks remain until their timeout, unlike after [`Handle::shutdown`](crate::Handle::shutdown).
     Stop,
     /// Stops the server after a [request timeout](hamok::Config::request_timeout), unless it has left by then.
     /// A player that has not reached its lobby stops at once.

@@ -51,8 +51,6 @@ pub(crate) struct Lifecycle<S> {
     pub(super) discards: VecDeque<RequestId>,
     /// The deadline of [`Command::StopAfterTimeout`] or [`Command::StopSoon`].
     pub(super) stops_at: Option<Duration>,
-    /// Whether [`Command::Stop`] waits for the pops of clients.
-    waits_for_pops: bool,
     /// Whether the server has set its log aside, or does so when it stops.
     pub(crate) has_left: bool,
 }
@@ -76,8 +74,6 @@ pub(crate) enum Phase {
 
 /// The time in which a node that has left transfers its leadership, and its last messages arrive.
 const MAX_LEAVE_TIME: Duration = Duration::from_secs(1);
-/// A server that stops does not wait longer for the pops of its clients.
-const MAX_POP_TIME: Duration = Duration::from_secs(2);
 /// A server that stops does not wait longer for a disk that does not respond.
 const MAX_CLOSE_TIME: Duration = Duration::from_secs(5);
 /// It steps this often meanwhile. In one long wait, a pause of the process would count as the time of its disk.
@@ -119,7 +115,6 @@ impl<S: Slot> Lifecycle<S> {
             former_data: None,
             discards: VecDeque::new(),
             stops_at: None,
-            waits_for_pops: false,
             has_left: false,
         })
     }
@@ -269,7 +264,7 @@ impl<S: Slot> Lifecycle<S> {
             }
             Input::TokenDigest(digest) => self.endpoint.network.token_digest = Some(digest),
             Input::Command(Command::Survey) => self.begin_survey(),
-            Input::Command(Command::Stop) => self.stop(),
+            Input::Command(Command::Stop) => self.close(Ok(())),
             Input::Command(Command::StopAfterTimeout) => {
                 _ = self.stop_after(|config| config.request_timeout)
             }
@@ -392,17 +387,6 @@ impl<S: Slot> Lifecycle<S> {
         self.stops_at
     }
 
-    fn stop(&mut self) {
-        if !matches!(self.phase, Phase::Running) || self.stepper().is_none_or(Stepper::finish_pops)
-        {
-            return self.close(Ok(()));
-        }
-
-        let deadline = self.endpoint.network.context.now + MAX_POP_TIME;
-        self.stops_at = Some(self.stops_at.map_or(deadline, |at| at.min(deadline)));
-        self.waits_for_pops = true;
-    }
-
     fn stop_soon(&mut self) {
         let is_player = self.lobby().is_some();
         let Some(latest) = self.stop_after(|config| {
@@ -427,12 +411,8 @@ impl<S: Slot> Lifecycle<S> {
         }
     }
 
-    /// Whether a server that tries to leave has had its time, or one that stops need not wait any longer.
+    /// Whether a server that tries to leave has had its time.
     fn must_give_up(&mut self) -> bool {
-        if self.waits_for_pops && self.stepper().is_none_or(Stepper::finish_pops) {
-            return true;
-        }
-
         let of_player = self.lobby().and_then(|lobby| lobby.gives_up_at());
         let earliest = self.stops_at.into_iter().chain(of_player).min();
         earliest.is_some_and(|at| self.endpoint.network.context.is_due(at))

@@ -82,16 +82,18 @@ impl Problems {
         }
         self.logged = Some(Line { problem: problem.clone(), at: now, delay });
 
-        let level =
-            if matches!(problem.kind(), ProblemKind::SlowSteps | ProblemKind::UndecodableJobs) {
-                Level::Warn
-            } else if problem.kind() != ProblemKind::Waiting {
-                Level::Error
-            } else if delay > FIRST_REPETITION {
-                Level::Warn
-            } else {
-                Level::Info
-            };
+        let level = if matches!(
+            problem.kind(),
+            ProblemKind::StoreFailing | ProblemKind::SlowSteps | ProblemKind::UndecodableJobs
+        ) {
+            Level::Warn
+        } else if problem.kind() != ProblemKind::Waiting {
+            Level::Error
+        } else if delay > FIRST_REPETITION {
+            Level::Warn
+        } else {
+            Level::Info
+        };
         Some(Output::Problem(level, problem))
     }
 }

@@ -239,11 +239,6 @@ impl Stepper {
         self.gateway.as_ref().map(Gateway::status)
     }
 
-    /// Begins no further pop for a client. Returns whether the clients were sent all their values.
-    pub(crate) fn finish_pops(&mut self) -> bool {
-        self.gateway.as_mut().is_none_or(Gateway::finish_pops)
-    }
-
     /// Closes the connections of all clients. The inputs that wait never reach the node.
     pub(crate) fn stop(mut self, context: &mut Context) {
         for (id, _) in self.requests {

@@ -3,13 +3,12 @@
 //! An answer must be true at some time between the call and the reply. A *current* leader is one whose
 //! term is not older than that of any leader that was elected before the call.
 
-use hamok::embedding::{Input, Outcome, Peer, Priority, RequestId};
+use hamok::embedding::{Outcome, Peer, Priority, RequestId};
 use hamok::events::Event;
 use hamok::internal::{AdminRequest, SortedMap};
 use hamok::operating::{
     AdminRefusal, ChangeRefusal, Configuration, Index, MemberChange, MemberRole, Role, Term,
 };
-use hamok::stores::{RemoteResult, StoreError};
 use hamok::{NodeId, NotExecuted, Unknown};
 
 use super::admin_queue::{Waiting, numbered};
@@ -370,14 +369,10 @@ fn fulfils(members: &Configuration, change: &MemberChange) -> bool {
     }
 }
 
-/// Without a request, only a leader that is unsuited, has a slow disk or lacks a store starts a transfer.
+/// Without a request, only a leader that is unsuited or has a slow disk starts a transfer.
 fn check_transfer_has_cause(cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
     let Step { before, after, .. } = step;
-    let lacks_store = step.inputs.iter().any(|input| {
-        matches!(input, Input::Remote(_, RemoteResult::Unavailable(error)) if error.as_str() == StoreError::NO_STORE)
-    });
     let is_needless = stays_leader(step)
-        && !lacks_store
         && step.received().next().is_none()
         && cluster.node(step.node).config.priority == Priority::Normal
         && after.configuration.is_voter(after.identity.peer)

@@ -14,28 +14,11 @@ use super::io::ReadLimit;
 use super::recheck_time::Recheck;
 use super::tokens::{CHECK_TIME, Check, Purpose, Token};
 use super::users::DEBT_TO_RESUME;
-use super::{Gateway, GatewayOutput, GatewaySettings};
+use super::{Gateway, GatewayOutput};
 use crate::clients::ids::ConnectionId;
 use crate::clients::rights::{Rights, Trust};
 use crate::interface::{Denial, MAX_TOKEN_BYTES};
 use crate::protocol::{FIRST_VERSION, Goodbye, VERSION};
-
-impl GatewaySettings {
-    /// Lowers `max_clients`, so that the clients leave an eighth of the open files to the rest of the process, and at least 64.
-    /// Only for the servers of this project.
-    #[doc(hidden)]
-    pub fn fit_into(&mut self, open_files: usize) {
-        let reserved = (open_files / 8).max(64) + EXTRA_SOCKETS;
-        self.max_clients = self.max_clients.min(open_files.saturating_sub(reserved).max(1));
-    }
-
-    /// Returns how many sockets of clients may be open. Only for `hamok-tokio`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn max_sockets(&self) -> usize {
-        self.max_clients.saturating_add(EXTRA_SOCKETS)
-    }
-}
 
 impl Gateway {
     pub(super) fn on_opened(&mut self, number: u64) {
@@ -49,16 +32,11 @@ impl Gateway {
         self.anonymous.insert((self.now, id));
 
         // If new connections had to wait instead, a few idle sockets would keep everybody out.
-        let is_full = self.connections.len()
-            > self.settings.max_clients.saturating_add(SPARE_CONNECTIONS)
+        let is_full = self.connections.len() > self.settings.max_clients
             || self.anonymous.len() > MAX_ANONYMOUS;
         if is_full && let Some(&(_, oldest)) = self.anonymous.first() {
             self.close(oldest, Goodbye::Overloaded);
         }
-    }
-
-    pub(super) fn is_full(&self) -> bool {
-        self.connections.len() - self.anonymous.len() >= self.settings.max_clients
     }
 
     pub(super) fn on_hello(
@@ -253,17 +231,6 @@ impl Gateway {
     }
 
     fn admit(&mut self, id: ConnectionId, token: Token, rights: Rights) -> Result<(), Goodbye> {
-        if self.is_full() {
-            let most = self.settings.max_clients;
-            let cause = "which is all that `max_clients` and the limit of open files allow";
-            self.notice(
-                id,
-                None,
-                format_args!("a client is refused: {most} are connected, {cause}"),
-            );
-            return Err(Goodbye::Overloaded);
-        }
-
         let connection = self.connections.get_mut(&id).expect("its token was checked");
         // The check may have begun before the program has revoked the token.
         if self.tokens.was_revoked_since(&rights.user, connection.heard_at) {
@@ -303,10 +270,6 @@ impl Gateway {
 const FIRST_TOKEN_BYTES: usize = 4084;
 
 const MAX_ANONYMOUS: usize = 4096;
-/// A full gateway keeps this many anonymous connections, so that their clients learn why they are refused.
-const SPARE_CONNECTIONS: usize = 32;
-/// The spare connections, and as many that the gateway has not seen yet or has just closed.
-const EXTRA_SOCKETS: usize = 2 * SPARE_CONNECTIONS;
 
 /// The most tokens that the program checks at a time.
 const MAX_CHECKS: usize = 64;

@@ -108,7 +108,7 @@ impl Gateway {
                 connection.inbox.calls.shrink_to(CALLS_PER_TURN);
                 return;
             };
-            if made == CALLS_PER_TURN || !self.calls.has_room_for_group(tier) {
+            if made == CALLS_PER_TURN || !self.calls.has_room(Some(WaitsFor::Group), tier) {
                 self.calls.turns_mut(tier).callers.push_back(id);
                 return;
             }
@@ -118,12 +118,10 @@ impl Gateway {
                 return;
             }
 
-            let reservation = if !pops(&next.request) {
-                Reservation::Needless
-            } else if self.is_stopping {
-                Reservation::NoRoom
-            } else {
+            let reservation = if pops(&next.request) {
                 self.reserve_for_pop(id, node)
+            } else {
+                Reservation::Needless
             };
             if reservation == Reservation::NoRoom {
                 self.calls.turns_mut(tier).pool.poppers.push(id);
@@ -153,7 +151,7 @@ impl Gateway {
             return;
         }
         // If it waited for a store or a subscriber that does not respond, so would all other calls.
-        if !self.calls.has_room(&demand, tier) {
+        if !self.calls.has_room(demand.waits_for, tier) {
             self.reply(connection, id, Outcome::NotExecuted(NotExecuted::Busy));
             return;
         }

@@ -12,10 +12,7 @@ impl Gateway {
             return;
         }
 
-        let is_ready = !self.is_unavailable
-            && !self.is_full()
-            && node.status().ready
-            && !node.is_stalled_by_disk();
+        let is_ready = !self.is_unavailable && node.status().ready && !node.is_stalled_by_disk();
         for id in self.probes.drain(..) {
             if let Some(connection) = self.connections.get(&id) {
                 self.outputs.push(GatewayOutput::Readiness(connection.number, is_ready));

@@ -110,8 +110,6 @@ pub struct Gateway {
     tick: Duration,
     request_timeout: Ticks,
     max_entry_bytes: u64,
-    /// Whether it begins no further pop, since its server stops.
-    is_stopping: bool,
     connections: SortedMap<ConnectionId, Box<Connection>>,
     /// The open connections by the adapter's numbers. Pending work has the id, so it never reaches a later
     /// connection with the same number.
@@ -174,10 +172,7 @@ pub struct GatewaySettings {
     /// it is invalid before its lock passes on, provided that clocks deviate by at most 30 %. Nobody else can end a
     /// client's lease, since its locks would then pass on while it still uses them.
     pub lease_time: Duration,
-    /// The most clients. A further one is disconnected with [`Goodbye::Overloaded`], and tries another member. Default: 20,000.
-    ///
-    /// A server lowers it to what the process's limit of open files allows. It leaves an eighth of that limit, and at least 64 files,
-    /// to its peers, its data folder and your program. Another 64 are for connections that are not admitted.
+    /// The most connections. Default: 20,000.
     pub max_clients: usize,
     /// A client is disconnected when more bytes wait for it. It then reconnects. Default: 64 MiB.
     ///
@@ -289,7 +284,6 @@ impl Gateway {
             awaited: Awaited::new(),
             ended: Vec::new(),
             due: VecDeque::new(),
-            is_stopping: false,
             paused: SortedSet::new(),
             searchers: VecDeque::new(),
             copiers: Vec::new(),

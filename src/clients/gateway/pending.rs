@@ -51,9 +51,7 @@ pub(super) struct Turns {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Loads {
     group: Load,
-    store_changes: Load,
-    /// They are counted apart, since a change that finds no place holds up the later calls of its client.
-    store_reads: Load,
+    external_store: Load,
     subscribers: Load,
 }
 
@@ -224,15 +222,16 @@ impl GatewayCalls {
     }
 
     pub(super) fn may_call(&self, tier: Tier) -> bool {
-        !self.turns(tier).callers.is_empty() && self.has_room_for_group(tier)
+        !self.turns(tier).callers.is_empty() && self.has_room(Some(WaitsFor::Group), tier)
     }
 
-    pub(super) fn has_room_for_group(&self, tier: Tier) -> bool {
-        self.turns(tier).loads.group.has_room(tier)
-    }
-
-    pub(super) fn has_room(&mut self, demand: &Demand, tier: Tier) -> bool {
-        self.turns_mut(tier).loads.of(demand).has_room(tier)
+    pub(super) fn has_room(&self, waits_for: Option<WaitsFor>, tier: Tier) -> bool {
+        let load = self.turns(tier).loads.of(waits_for);
+        let limit = match tier {
+            Tier::Trusted => MAX_TRUSTED_LOAD,
+            Tier::Limited => MAX_LIMITED_LOAD,
+        };
+        load.requests < limit.requests && load.bytes < limit.bytes
     }
 
     pub(super) fn may_renew(&self) -> bool {
@@ -281,41 +280,35 @@ impl GatewayCalls {
 
 impl Loads {
     pub(super) fn add(&mut self, demand: &Demand) {
-        let load = self.of(demand);
+        let load = self.of_mut(demand.waits_for);
         load.requests += 1;
         load.bytes += demand.bytes;
     }
 
     fn remove(&mut self, demand: &Demand) {
-        let load = self.of(demand);
+        let load = self.of_mut(demand.waits_for);
         load.requests -= 1;
         load.bytes -= demand.bytes;
     }
 
     fn bytes(&self) -> u64 {
-        self.group.bytes
-            + self.store_changes.bytes
-            + self.store_reads.bytes
-            + self.subscribers.bytes
+        self.group.bytes + self.external_store.bytes + self.subscribers.bytes
     }
 
-    fn of(&mut self, demand: &Demand) -> &mut Load {
-        match demand.waits_for {
-            None | Some(WaitsFor::Group) => &mut self.group,
-            Some(WaitsFor::ExternalStore) if demand.is_command => &mut self.store_changes,
-            Some(WaitsFor::ExternalStore) => &mut self.store_reads,
-            Some(WaitsFor::Subscribers) => &mut self.subscribers,
+    fn of(&self, waits_for: Option<WaitsFor>) -> Load {
+        match waits_for {
+            None | Some(WaitsFor::Group) => self.group,
+            Some(WaitsFor::ExternalStore) => self.external_store,
+            Some(WaitsFor::Subscribers) => self.subscribers,
         }
     }
-}
 
-impl Load {
-    fn has_room(self, tier: Tier) -> bool {
-        let limit = match tier {
-            Tier::Trusted => MAX_TRUSTED_LOAD,
-            Tier::Limited => MAX_LIMITED_LOAD,
-        };
-        self.requests < limit.requests && self.bytes < limit.bytes
+    fn of_mut(&mut self, waits_for: Option<WaitsFor>) -> &mut Load {
+        match waits_for {
+            None | Some(WaitsFor::Group) => &mut self.group,
+            Some(WaitsFor::ExternalStore) => &mut self.external_store,
+            Some(WaitsFor::Subscribers) => &mut self.subscribers,
+        }
     }
 }
 

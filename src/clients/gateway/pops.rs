@@ -27,15 +27,6 @@ pub(super) enum Reservation {
 }
 
 impl Gateway {
-    /// Begins no further pop. Returns whether the values of all earlier ones are written. Only for `hamok-server`.
-    ///
-    /// A session cannot keep every result, so a client might not get them from another member.
-    #[doc(hidden)]
-    pub fn finish_pops(&mut self) -> bool {
-        self.is_stopping = true;
-        self.connections.values().all(|it| it.pop_estimate == 0 || it.room.used() == 0)
-    }
-
     /// Reserves room for the next call of a connection, which pops, and writes the bound into it.
     pub(super) fn reserve_for_pop(&mut self, id: ConnectionId, node: &Serving<'_>) -> Reservation {
         let connection = self.connections.get_mut(&id).expect("it has a call");

@@ -31,8 +31,7 @@ use crate::types::{Bytes, Index, KeyValue};
 /// Creating a handle is free, and it may be a constant. Any node may execute a [`Call`]. The leader
 /// performs the operations, and a node performs the reads that it is asked for. Both emit
 /// [`Output::Remote`](crate::embedding::Output::Remote) for each call to the store, so every node that may
-/// lead or read must be able to reach it. A server that leads without the store hands over to the other voters in turn. It tries each
-/// of them once, and again after that voter's restart, or after a pause that doubles each time.
+/// lead or read must be able to reach it.
 ///
 /// - An operation is committed to a queue, executed by the leader, and completes once its outcome
 ///   is committed.

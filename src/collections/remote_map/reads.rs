@@ -44,9 +44,8 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     /// Reads the value of `key`, directly.
     ///
     /// A direct read sees every completed operation, and possibly some that have not completed. It
-    /// needs no leader. If it goes to a replica of the external store, it may lag behind, but not behind this node. If the store's
-    /// [row](crate::stores::RemoteRow) lacks operations that this node has seen completed, by default for about two seconds,
-    /// the read fails with [`Failure::Store`](crate::Failure). If the store does not respond, the node retries
+    /// may lag behind if it goes to a replica of the external store. It needs no leader, and does
+    /// not depend on what this node has applied. If the store does not respond, the node retries
     /// with increasing delays, until the call times out with
     /// [`NotExecuted::StoreUnavailable`](crate::NotExecuted).
     pub fn get(&self, key: impl EncodeAs<K, C>) -> Call<Option<V>> {

@@ -63,9 +63,6 @@ impl RemoteExecutor {
             }
             RemoteResult::Unanswered => self.on_unanswered(&mut entry),
             RemoteResult::Unavailable(error) => {
-                if error.is_missing_store() {
-                    self.handovers.on_missing_store(raft, now);
-                }
                 self.waits.on_error(operation, &error);
                 self.on_unanswered(&mut entry)
             }
@@ -243,7 +240,7 @@ impl RemoteExecutor {
             && last > operation
             && state.is_queued(last)
         {
-            raft.hand_over_to(|member| state.executes_batches(member.peer));
+            raft.hand_over_to(|member| state.executes_batches(member));
         }
     }
 

@@ -237,16 +237,13 @@ fn calls_that_wait_for_a_store_delay_no_others_and_end_with_their_connection() {
     let begun = world.now;
     assert_eq!(world.call(other, users.read(1)), Err(Failure::NotExecuted(NotExecuted::Busy)));
     world.call(other, SCORES.set("ada", 1)).unwrap();
-    // A change that found no place would hold up the next call.
-    world.request(other, patient(users.set(1, 1)));
-    world.call(other, SCORES.set("ada", 2)).unwrap();
     assert!(world.now < begun + 5 * super::TICK);
 
     let pending = |world: &World| world.members[1].node.status().load.pending_remote_requests;
     assert!(pending(&world) >= 1_024);
     world.move_to(waiting, 2);
     world.advance(25);
-    assert_eq!(pending(&world), 1);
+    assert_eq!(pending(&world), 0);
 }
 
 #[test]

@@ -99,15 +99,15 @@ fn a_connection_that_breaks_the_rules_is_closed() {
 fn idle_sockets_keep_nobody_out() {
     let mut world = World::with(|_, gateway| gateway.max_clients = 2);
     let client = world.client(1);
-    let stranger = world.client(0);
-    world.clients[stranger].is_paused = true;
-    for _ in 0..32 + 3 {
-        let id = world.links.len() as u64;
-        world.links.push((stranger, 0, 1));
-        world.to_gateways.push_back((id, GatewayInput::Opened(id)));
+    for _ in 0..3 {
+        world.send_raw(&[]);
     }
     world.client(1);
-    assert_eq!(world.goodbyes, [const { Goodbye::Overloaded }; 3]);
+    assert_eq!(
+        world.goodbyes.iter().filter(|it| **it == Goodbye::Overloaded).count(),
+        4,
+        "one is on the first member"
+    );
     assert_eq!(world.clients[client].goodbyes, []);
 }
 
@@ -264,13 +264,13 @@ fn a_transaction_that_no_handle_would_create_is_refused() {
 #[test]
 fn tokens_that_wait_for_their_check_keep_nobody_out() {
     let mut world = World::with(|_, settings| settings.max_clients = 8);
-    for id in 100..140 {
+    for id in 100..108 {
         let gateway = &mut world.members[1].gateway;
         gateway.accept(world.now, GatewayInput::Opened(id));
         gateway.accept(world.now, GatewayInput::Received(id, HELLO.into()));
     }
     let (super::Member { gateway, node, .. }, mut outputs) = (&mut world.members[1], Vec::new());
-    gateway.accept(world.now + super::TICK, GatewayInput::Opened(140));
+    gateway.accept(world.now + super::TICK, GatewayInput::Opened(108));
     gateway.flush(world.now + super::TICK, node, &mut outputs);
     assert!(outputs.contains(&GatewayOutput::Close(100, Goodbye::Overloaded)), "{outputs:?}");
 }

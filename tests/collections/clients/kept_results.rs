@@ -1,11 +1,10 @@
 //! What the group keeps of clients that have ended.
 
+use hamok::Map;
 use hamok::clients::{AtMost, Rights, close_session};
-use hamok::{Map, Queue};
 
 use super::{World, patient};
 
-const FILES: Queue<String> = Queue::new("files");
 const DOCUMENTS: Map<u8, String> = Map::new("documents");
 const COUNTS: Map<u8, i64> = Map::new("counts");
 
@@ -92,62 +91,4 @@ fn the_results_of_killed_clients_are_limited() {
     assert!(kept(&mut world).iter().all(|bytes| *bytes <= 32 << 20));
     let digests = [0, 1, 2].map(|member| world.members[member].node.status().digest);
     assert_eq!(digests, [digests[0]; 3]);
-}
-
-#[test]
-fn pops_whose_replies_are_lost_do_not_displace_each_other() {
-    let mut world = World::with(|config, _| config.sessions.max_reply_bytes = 10_000);
-    let client = world.client(1);
-    world.call(client, FILES.pop()).unwrap();
-    let files = Vec::from_iter((0..32).map(|number| format!("{number:3000}")));
-    world.on_member(0, FILES.push_all(files.iter().map(String::as_str))).unwrap();
-
-    world.held_updates.insert(world.link(client));
-    let pops = Vec::from_iter((0..32).map(|_| world.request(client, patient(FILES.pop()))));
-    world.advance(5);
-    assert_eq!(world.on_member(0, FILES.read_len()), Ok(29));
-
-    world.move_to(client, 2);
-    for (pop, file) in pops.into_iter().zip(files) {
-        assert_eq!(world.result(pop), Ok(Some(file)));
-    }
-}
-
-#[test]
-fn a_value_that_the_session_cannot_keep_is_popped_alone() {
-    let mut world = World::with(|config, _| config.sessions.max_reply_bytes = 1_000);
-    let client = world.client(1);
-    world.call(client, FILES.pop()).unwrap();
-    let file = "x".repeat(3_000);
-    world.on_member(0, FILES.push_all([file.as_str(); 8])).unwrap();
-
-    world.held_updates.insert(world.link(client));
-    let pops = [(); 8].map(|()| world.request(client, patient(FILES.pop())));
-    world.advance(5);
-    assert_eq!(world.on_member(0, FILES.read_len()), Ok(7));
-
-    world.held_updates.clear();
-    for pop in pops {
-        assert_eq!(world.result(pop), Ok(Some(file.clone())));
-    }
-}
-
-#[test]
-fn a_gateway_that_stops_waits_for_its_pops_and_begins_no_further_one() {
-    let mut world = World::new();
-    let client = world.client(1);
-    world.call(client, FILES.pop()).unwrap();
-    world.on_member(0, FILES.push_all(["first", "second"])).unwrap();
-
-    world.members[1].is_isolated = true;
-    let pop = world.request(client, patient(FILES.pop()));
-    world.advance(2);
-    assert!(!world.members[1].gateway.finish_pops());
-
-    world.request(client, patient(FILES.pop()));
-    world.members[1].is_isolated = false;
-    assert_eq!(world.result(pop), Ok(Some("first".into())));
-    world.advance(5);
-    assert!(world.members[1].gateway.finish_pops());
-    assert_eq!(world.on_member(0, FILES.read_len()), Ok(1));
 }

@@ -108,87 +108,13 @@ fn each_cause_has_its_remedy_and_only_an_error_of_the_store_advises_to_give_up()
     ] {
         let mut group = group_with(|_| {});
         group.submit(group.follower(), set("a", "1"));
-        // Leaders without a store first hand over.
-        group.run_store(2 * STALL, |_| result.clone());
+        group.run_store(STALL, |_| result.clone());
 
         for id in 1..=3 {
             let problem = group.store_problem(id).expect("the change waits");
             assert!(problem.contains(remedy), "{problem}");
             assert_eq!(problem.contains("give_up"), remedy == "`give_up`", "{problem}");
         }
-    }
-}
-
-/// Lets time pass. A node only has the stores of the maps for which `has_store` returns true. Returns the number of elections.
-fn run_with_stores(group: &mut Group, ticks: u64, has_store: impl Fn(u64, &str) -> bool) -> u64 {
-    let before = group.status(1).term;
-    for _ in 0..ticks {
-        while let Some((at, call)) = group.calls.pop_front() {
-            let missing = unavailable(StoreError::NO_STORE).filter(|_| !has_store(at, call.map()));
-            let result = missing.unwrap_or_else(|| group.store.perform(&call));
-            group.answer(at, &call, result);
-        }
-        group.run(1);
-    }
-    group.status(1).term.get() - before.get()
-}
-
-#[test]
-fn the_leadership_finds_the_only_voter_with_all_stores() {
-    for holder in 1..=5 {
-        let (mut group, _, follower) = with_pending_calls(5);
-        let sets = [set("a", "1"), OTHERS.set(text("b"), text("2"))];
-        let sets = sets.map(|set| group.submit(follower, set));
-        run_with_stores(&mut group, 200, |at, map| at == holder || at % 2 == 0 && map == "others");
-
-        assert_eq!(group.leader(), holder);
-        assert!(sets.iter().all(|set| group.redeem(set) == Some(Ok(None))));
-    }
-}
-
-#[test]
-fn a_voter_that_restarts_with_the_store_gets_the_leadership_at_once() {
-    let (mut group, _, follower) = with_pending_calls(3);
-    group.submit(follower, set("a", "1"));
-    run_with_stores(&mut group, 50, |_, _| false);
-    assert_eq!(run_with_stores(&mut group, 50, |_, _| false), 0, "all have been tried");
-
-    let holder = group.follower();
-    group.kill(holder);
-    group.start(group.configs[&holder].clone());
-    run_with_stores(&mut group, 120, |at, _| at == holder);
-    assert_eq!(group.store.text("users"), "a=1");
-}
-
-#[test]
-fn stores_on_different_voters_cause_ever_fewer_transfers() {
-    let (mut group, _, follower) = with_pending_calls(3);
-    let mut elections = Vec::new();
-    for _ in 0..200 {
-        group.submit(follower, set("a", "1"));
-        group.submit(follower, OTHERS.set(text("b"), text("2")));
-        let has_store = |at, map: &str| [(1, "users"), (2, "others")].contains(&(at, map));
-        elections.push(run_with_stores(&mut group, 100, has_store));
-    }
-
-    let [first_half, second_half] =
-        [&elections[..100], &elections[100..]].map(|half| half.iter().sum::<u64>());
-    assert!(first_half >= 6 && second_half <= 12, "{elections:?}");
-}
-
-#[test]
-fn a_direct_read_of_another_store_fails_instead_of_finding_nothing() {
-    let mut group = Group::settled(1, |_| {});
-    let empty = group.store.clone();
-    group.call(1, set("a", "1")).expect("the store works");
-    let outdated = group.store.clone();
-    group.call(1, set("b", "2")).expect("the store works");
-
-    for store in [empty, outdated] {
-        group.store = store;
-        let result = group.call(1, USERS.get(text("b")));
-        assert!(matches!(result, Err(Failure::Store(_))), "{result:?}");
-        assert!(group.store_problem(1).is_some_and(|it| it.contains("the same store")));
     }
 }
 

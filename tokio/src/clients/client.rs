@@ -88,7 +88,7 @@ impl Client {
 
     /// Gives up the locks, jobs and owned entries of this client, and then closes its session and its connection.
     ///
-    /// Running jobs and consumers get five seconds to end, and the group then gets two. Otherwise, or without this call, it
+    /// Running jobs get five seconds to complete, and the group then gets two. Otherwise, or without this call, it
     /// removes those things only after the time of the client's lease. Later calls of all clones fail with `Stopped`.
     pub async fn shutdown(&self) {
         let _wound_down = self.app.wind_down(SHUTDOWN_TIME).await;

@@ -73,7 +73,6 @@ impl Listener {
     /// Call it in the runtime of the node. `runtime` is that of the port.
     pub(super) fn start(
         socket: TcpListener,
-        max_sockets: usize,
         tls: Option<PortTls>,
         inbox: Arc<Inbox>,
         runtime: &Handle,
@@ -90,15 +89,12 @@ impl Listener {
         });
 
         runtime.spawn(deliver(undelivered));
-        runtime.spawn(Arc::clone(&listener).run(max_sockets));
+        runtime.spawn(Arc::clone(&listener).run());
         listener
     }
 
-    async fn run(self: Arc<Self>, max_sockets: usize) {
-        // In a burst, this task is faster than the gateway, which closes the surplus.
-        let descriptors = Arc::new(Semaphore::new(max_sockets.min(Semaphore::MAX_PERMITS)));
+    async fn run(self: Arc<Self>) {
         for id in 0.. {
-            let descriptor = Arc::clone(&descriptors).acquire_owned().await;
             let Some((stream, from)) = poll_fn(|context| self.poll_accept(context)).await else {
                 return;
             };
@@ -116,8 +112,7 @@ impl Listener {
 
             // So the limits of the gateway include the handshakes.
             self.pass(GatewayInput::Opened(id));
-            let task =
-                Arc::clone(&self).serve(id, stream, frames).map(|()| drop(descriptor)).boxed();
+            let task = Arc::clone(&self).serve(id, stream, frames).boxed();
             tokio::spawn(Arc::clone(&self).run_connection(task, place));
         }
     }

@@ -32,8 +32,8 @@ use crate::tls::{CurrentValidities, Tls};
 ///
 /// The port responds to [health checks](hamok::manual::deployment#health-checks) with HTTP/1.0 or 1.1. They need no
 /// headers, and are not logged. The response is 200 `ready`, or 503 `not ready` if the member has no leader, is
-/// catching up, has halted or was removed, has `max_clients` clients, or if its disk keeps it from following the leader.
-/// A server that still loads its data ends the connection instead.
+/// catching up, has halted or was removed, or if its disk keeps it from following the leader. A server that
+/// still loads its data, or that has `max_clients` connections, ends the connection instead.
 #[must_use = "pass it to `Builder::clients`"]
 pub struct ClientPort {
     pub(crate) settings: GatewaySettings,
@@ -151,16 +151,6 @@ impl ClientPort {
         configure(&mut self.settings);
         self
     }
-
-    /// Keeps the clients from taking the file descriptors that the node needs.
-    pub(crate) fn fit_into_process(&mut self) {
-        #[cfg(unix)]
-        if let Some(open_files) =
-            rustix::process::getrlimit(rustix::process::Resource::Nofile).current
-        {
-            self.settings.fit_into(usize::try_from(open_files).unwrap_or(usize::MAX));
-        }
-    }
 }
 
 impl Port {
@@ -169,15 +159,8 @@ impl Port {
         inbox: &Arc<Inbox>,
         caller: Option<&Handle>,
     ) -> Result<Option<Self>, StartError> {
-        let Some(ClientPort {
-            address,
-            check,
-            tls,
-            allows_unencrypted,
-            has_short_token,
-            settings,
-            ..
-        }) = port
+        let Some(ClientPort { address, check, tls, allows_unencrypted, has_short_token, .. }) =
+            port
         else {
             return Ok(None);
         };
@@ -205,13 +188,7 @@ impl Port {
             TcpListener::from_std(socket).map_err(failed)?
         };
 
-        let listener = Listener::start(
-            socket,
-            settings.max_sockets(),
-            tls,
-            Arc::clone(inbox),
-            &thread.runtime,
-        );
+        let listener = Listener::start(socket, tls, Arc::clone(inbox), &thread.runtime);
         let checks =
             Checks::new(check, caller.unwrap_or(&thread.runtime).clone(), Arc::clone(inbox));
         Ok(Some(Self { listener, checks, _thread: thread }))

@@ -141,7 +141,10 @@ impl GroupStatus {
         });
         // These warnings are among `problems`, and leave the group healthy.
         let own_problem = status.problem.as_ref().filter(|it| {
-            !matches!(it.kind(), ProblemKind::SlowSteps | ProblemKind::UndecodableJobs)
+            !matches!(
+                it.kind(),
+                ProblemKind::StoreFailing | ProblemKind::SlowSteps | ProblemKind::UndecodableJobs
+            )
         });
         let own_limit = server.runner().map(|it| it.settings().config.max_snapshot_bytes);
         let accepted = reports.iter().filter_map(|it| it.max_snapshot_bytes).chain(own_limit).min();

@@ -9,7 +9,7 @@ use hamok_tokio::events::Event;
 use hamok_tokio::hamok::embedding::end_process;
 use hamok_tokio::lobbies::{LobbyChanges, LobbyLoop, LobbyPhase, LobbyRefusal, LobbyStatus};
 use hamok_tokio::{
-    Emitter, Jobs, Lock, LockGuard, Map, Node, Pending, Queue, RequestError, Service, Transaction,
+    Emitter, Jobs, Lock, Map, Node, Pending, Queue, RequestError, Service, Transaction,
 };
 use tokio::time::{sleep, timeout};
 
@@ -264,53 +264,6 @@ async fn locks() -> Result {
     node.retry(next_round.commit()).await??;
     guard.release().await?;
     Ok(())
-}
-
-#[tokio::test]
-async fn locks_of_rooms() -> Result {
-    let node = start_in_a_task().await;
-    const INSTANCES: Map<String, ()> = Map::new("instances").owned();
-
-    async fn host_rooms(node: &Node, me: &str, rooms: &[Lock<String>]) -> Result {
-        let mut hosted: Vec<LockGuard> = Vec::new();
-        loop {
-            if !node.read(|view| view.map(&INSTANCES).contains_key(me))? {
-                node.retry(INSTANCES.set(me, ())).await?;
-            }
-            let instances = node.read(|view| view.map(&INSTANCES).len());
-            let share = rooms.len().div_ceil(instances.max(1));
-
-            // Stop a room before you drop its guard.
-            hosted.retain(|guard| guard.fence().is_some());
-            hosted.truncate(share);
-            for room in rooms {
-                let is_free = node.read(|view| view.lock(room).holders().count()) == 0;
-                if is_free && hosted.len() < share {
-                    hosted.extend(node.try_lock(room, me).await?);
-                }
-            }
-            node.sleep(Duration::from_secs(1)).await;
-        }
-    }
-
-    let rooms = ["a", "b", "c", "d"].map(Lock::<String>::new);
-    let rooms_of = async |instance: &str, count: usize| {
-        let has = |room: &&Lock<String>| {
-            node.read(|view| view.lock(room).holders().any(|it| it.unwrap().value == instance))
-        };
-        while rooms.iter().filter(has).count() != count {
-            sleep(Duration::from_millis(20)).await;
-        }
-    };
-    let second_instance = async {
-        rooms_of("first", 4).await;
-        host_rooms(&node, "second", &rooms).await
-    };
-    tokio::select! {
-        result = host_rooms(&node, "first", &rooms) => result,
-        result = second_instance => result,
-        result = timeout(Duration::from_secs(60), rooms_of("second", 2)) => Ok(result?),
-    }
 }
 
 #[test]

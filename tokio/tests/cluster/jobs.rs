@@ -20,7 +20,7 @@ fn spawn_worker(node: &Node, begun: &mpsc::Sender<(String, u32)>) -> JoinHandle<
             async move {
                 begun.send((job.value.clone(), job.attempt)).await.expect("the test reads it");
                 match &*job.value {
-                    "slow" => std::future::pending().await,
+                    "slow" if job.attempt == 1 => std::future::pending().await,
                     "impossible" => Err("no such address"),
                     _ => Ok(()),
                 }
@@ -39,7 +39,7 @@ async fn jobs_are_executed_although_workers_end_and_attempts_fail() {
     let push = async |node: &Node, value: &str| node.retry(JOBS.push(value)).await.expect("pushed");
 
     let worker = spawn_worker(&nodes[0], &sender);
-    let slow = push(&nodes[2], "slow").await;
+    push(&nodes[2], "slow").await;
     assert_eq!(next().await, ("slow".to_owned(), 1));
 
     // A worker that is stopped gives its job back. The attempt does not count.
@@ -47,15 +47,12 @@ async fn jobs_are_executed_although_workers_end_and_attempts_fail() {
     let second = spawn_worker(&nodes[1], &sender);
     assert_eq!(next().await, ("slow".to_owned(), 1));
 
-    // So does a shutdown that the job outlasts.
+    // The process ends without a message. The attempt counts.
     let stopped = nodes.remove(1);
     stopped.shutdown().await.expect("it runs");
     within("the worker ends", second).await.expect("without a panic");
-    let third = spawn_worker(&nodes[1], &sender);
-    assert_eq!(next().await, ("slow".to_owned(), 1));
-    assert_eq!(nodes[1].retry(JOBS.remove(slow)).await, Ok(true));
-    third.abort();
-    let _fourth = spawn_worker(&nodes[1], &sender);
+    let _third = spawn_worker(&nodes[1], &sender);
+    assert_eq!(next().await, ("slow".to_owned(), 2));
 
     let impossible = push(&nodes[0], "impossible").await;
     assert_eq!(next().await, ("impossible".to_owned(), 1));

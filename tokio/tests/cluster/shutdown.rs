@@ -70,11 +70,11 @@ async fn a_job_that_ends_with_an_error_keeps_its_attempt() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_job_that_still_runs_is_returned_and_loses_no_attempt() {
+async fn a_job_that_still_runs_is_left_to_its_timeout() {
     let node = alone(|it| it.shutdown_timeout(40 * SECOND)).await;
     node.retry(ONLINE.set_all((0..1000).map(|key| (key, ())))).await.expect("it runs");
     let (time, jobs) = shut_down_during_job(&node, 100).await;
-    assert!(matches!(jobs[..], [(JobState::Ready, 0), (JobState::Ready, 0)]), "{jobs:?}");
+    assert!(matches!(jobs[..], [(JobState::Claimed(_), 1), (JobState::Ready, 0)]), "{jobs:?}");
     assert_eq!((time.as_secs(), node.read(|view| view.map(&ONLINE).len())), (40, 0));
 }
 

@@ -25,9 +25,6 @@ pub(super) fn settings(from: &mut Arguments) -> Result<GatewaySettings, Error> {
     for limit in [&mut it.max_waiting_bytes, &mut it.max_total_waiting_bytes] {
         *limit = from.optional(Arguments::number)?.unwrap_or(*limit);
     }
-    if let Some(open_files) = from.optional(Arguments::small)? {
-        it.fit_into(open_files);
-    }
     Ok(it)
 }
 

@@ -72,7 +72,6 @@ export class Holding {
 
   cancel(error: HamokError): void {
     this.isEnded = true;
-    this.isRevoked = true;
     this.task.failed(error);
     this.wake();
   }

@@ -13,9 +13,6 @@ import { Holding } from './holding.js';
 export class Keeper {
   /** By the ids of their tasks. */
   readonly holdings = new Map<number, Holding>();
-  /** Whether it takes no further job. */
-  isClosing = false;
-  /** Whether it takes no further lock either. */
   isWindingDown = false;
   readonly #connection: Connection;
   /** The number of requests without a reply. */
@@ -31,7 +28,7 @@ export class Keeper {
   /** Keeps a holding until `run` has ended, and then ends its task. */
   async keep(taskId: number, holding: Holding, run: () => Promise<void>): Promise<void> {
     assert(!this.holdings.has(taskId), 'each task has its own id');
-    if (holding.kind === 'Lock' ? this.isWindingDown : this.isClosing) {
+    if (this.isWindingDown) {
       holding.task.failed(closed());
       return;
     }
@@ -48,25 +45,13 @@ export class Keeper {
     }
   }
 
-  /** Takes no further job. Running jobs continue. */
-  stopClaiming(): void {
-    this.isClosing = true;
-    for (const holding of this.holdings.values()) {
-      if (holding.kind === 'Jobs' && !holding.isHandedOut()) holding.cancel(closed());
-    }
-  }
-
-  get hasJobs(): boolean {
-    return [...this.holdings.values()].some((it) => it.kind === 'Jobs' && it.isHandedOut());
-  }
-
-  /** Takes no further lock, and makes the guards and the jobs invalid. */
+  /** Takes no further lock or job, and makes the guards invalid. Running jobs continue. */
   windDown(): void {
     this.isWindingDown = true;
 
     for (const holding of this.holdings.values()) {
-      if (holding.isHandedOut()) holding.isRevoked = true;
-      else holding.cancel(closed());
+      if (!holding.isHandedOut()) holding.cancel(closed());
+      else if (holding.kind === 'Lock') holding.isRevoked = true;
       holding.wake();
     }
   }

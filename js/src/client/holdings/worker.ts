@@ -21,7 +21,7 @@ export async function runWorker(keeper: Keeper, holding: Holding): Promise<void>
 
     const job = holding.isEnded ? undefined : usableJob(holding, claim);
     let lastCommand: WireVariant | undefined;
-    if (job) lastCommand = await new Attempt(holding, claim, job).run();
+    if (job) lastCommand = await new Attempt(holding, claim, job).run(keeper);
 
     const removed = holding.remove(lastCommand);
     // The rights of a limited client may permit no further claim until the last one has ended.
@@ -53,7 +53,7 @@ class Attempt {
   }
 
   /** Returns the command that ends the attempt, or nothing if the attempt does not count. */
-  async run(): Promise<WireVariant | undefined> {
+  async run(keeper: Keeper): Promise<WireVariant | undefined> {
     const holding = this.#holding;
     const fence = this.#fence();
     if (!fence) return undefined;
@@ -76,7 +76,8 @@ class Attempt {
     holding.task.progress?.(['over', isLost]);
 
     if (result === true) return ['Complete', this.#receipt()];
-    if (isLost) return undefined;
+    // The closing may be the cause of a failure, since it takes the locks of the job.
+    if (isLost || keeper.isWindingDown) return undefined;
     return this.#retry(result);
   }
 

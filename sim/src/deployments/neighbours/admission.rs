@@ -55,7 +55,7 @@ pub(super) fn run(mut errand: Errand) -> Checked {
 
 fn open_idle_sockets(group: &mut Group, user: Process, first: u64) {
     group.reset(user);
-    for number in 0..8 * MAX_CLIENTS as u64 {
+    for number in 0..3 * MAX_CLIENTS as u64 {
         group.pass_to_gateway(GatewayInput::Opened(first + number));
     }
 }

@@ -28,9 +28,8 @@ use crate::types::{Name, Sequence, SessionId};
 const LATE: Duration = Duration::from_secs(1);
 /// A read waits this long for a store command, before a filler is sent. Most stores respond earlier.
 const READ_PATIENCE: Duration = Duration::from_millis(100);
-/// A store command that holds up other calls is reported after this time. It is below the default timeout, since a program
-/// may make one such command after the other.
-const REPORTED_AFTER: Duration = Duration::from_secs(1);
+/// A store command that holds up other calls is reported after this time.
+const REPORTED_AFTER: Duration = Duration::from_secs(5);
 
 impl Calls {
     /// Returns the remote map of a change for which all later calls have waited for long.

@@ -1,22 +1,14 @@
 //! PostgreSQL with TLS: each `sslmode`, with right and wrong certificates.
 
-use std::io::{Read, Write};
-use std::net::TcpListener;
+use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::process::Command;
-use std::sync::Arc;
-use std::{fs, thread};
 
 use hamok_tokio::PostgresStore;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, GeneralSubtree, IsCa, Issuer, KeyPair,
     NameConstraints, date_time_ymd,
 };
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::version::{TLS12, TLS13};
-use rustls::{ServerConfig, ServerConnection, SupportedProtocolVersion};
 
 use super::probe::Probe;
 use super::programs::find;
@@ -141,20 +133,16 @@ fn certificates_of_version_1_are_checked() {
         command.args(arguments.split(' ')).current_dir(server.folder().join("data"));
         assert!(command.output().expect("it runs").status.success(), "{arguments}");
     };
-    // From OpenSSL 3.2 on, only `req` issues version 1.
-    let help = Command::new(&openssl).args(["req", "-help"]).output().expect("it runs");
-    let has_flag =
-        String::from_utf8_lossy(&[help.stdout, help.stderr].concat()).contains("-x509v1");
-    let issue = if has_flag { "req -x509 -x509v1 -config /dev/null" } else { "x509 -req" };
+    // Before OpenSSL 3.2, these certificates have version 1.
     let sign = |name: &str, options: &str| {
         run(&format!("req -new -key {name}.key -subj /CN={name} -out request"));
-        run(&format!("{issue} -in request -out {name}.crt {options}"));
+        run(&format!("x509 -req -in request -out {name}.crt {options}"));
         reload(&server);
     };
-    let with = |options: &str| store(&server, &format!("user=hamok sslmode=require {options}"));
+    let with = |options| store(&server, &format!("user=hamok sslmode=require {options}"));
     let by_authority = "-CA authority -CAkey authority.key";
 
-    sign("server", "-key server.key");
+    sign("server", "-signkey server.key");
     probe.assert_succeeds(store(&server, "sslmode=require channel_binding=require"));
     probe.assert_succeeds(with("sslrootcert=$/server.crt"));
     probe.assert_waits(with("sslrootcert=$/authority"), "not signed");
@@ -168,11 +156,6 @@ fn certificates_of_version_1_are_checked() {
         sign("server", by_authority);
         let client = "user=certified sslcert=$/certified.crt sslkey=$/certified.key";
         probe.assert_succeeds(store(&server, &format!("{client} sslrootcert=$/authority")));
-    }
-    run("genpkey -algorithm RSA -out impostor.key");
-    for protocol in [&TLS12, &TLS13] {
-        let port = start_impostor(&server, protocol);
-        probe.assert_waits(with(&format!("sslrootcert=$/authority port={port}")), "not signed");
     }
     probe.assert_waits(with("sslrootcert=$/other"), "not signed");
     probe.assert_waits(with("sslrootcert=$/authority sslmode=verify-full"), "name");
@@ -194,8 +177,7 @@ fn certificates_of_version_1_are_checked() {
     write(&server, "constrained", &params.self_signed(&key).expect("it is valid").pem());
     probe.assert_waits(with("sslrootcert=$/constrained"), "its certificate");
 
-    run(&format!("x509 -req -in request -out server.crt {by_authority} -days 0"));
-    reload(&server);
+    sign("server", &format!("{by_authority} -days 0"));
     wait_until("it has expired", || {
         probe.on(with("sslrootcert=$/authority")).perform().1.contains("has expired")
     });
@@ -237,29 +219,6 @@ fn certificates_can_be_renewed_while_the_store_is_in_use() {
     fs::remove_file(server.folder().join("data/authority")).expect("it exists");
     disconnect(&server, "certified");
     probe.assert_recovers();
-}
-
-/// Answers one connection with the certificate of the server, but signs the handshake with another key. Returns its port.
-#[expect(deprecated, reason = "the store uses `ring`, too")]
-fn start_impostor(server: &Server, protocol: &'static SupportedProtocolVersion) -> u16 {
-    let (data, provider) =
-        (server.folder().join("data"), Arc::new(rustls::crypto::ring::default_provider()));
-    let certificate = CertificateDer::from_pem_file(data.join("server.crt")).unwrap();
-    let key = PrivateKeyDer::from_pem_file(data.join("impostor.key")).unwrap();
-    let key = provider.key_provider.load_private_key(key).unwrap();
-    let resolver = SingleCertAndKey::from(CertifiedKey::new(vec![certificate], key));
-    let config = ServerConfig::builder_with_provider(provider).with_protocol_versions(&[protocol]);
-    let config = config.unwrap().with_no_client_auth().with_cert_resolver(Arc::new(resolver));
-
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = listener.local_addr().unwrap().port();
-    thread::spawn(move || {
-        let (mut socket, _) = listener.accept()?;
-        socket.read_exact(&mut [0; 8])?;
-        socket.write_all(b"S")?;
-        ServerConnection::new(Arc::new(config)).unwrap().complete_io(&mut socket)
-    });
-    port
 }
 
 fn store(server: &Server, options: &str) -> PostgresStore {

@@ -5,10 +5,8 @@
 //! | `carts.rs` | updates among other calls on the same keys, and claims that change nothing |
 //! | `signals.rs` | subscriptions and owned entries of processes that pause and restart |
 //! | `rooms.rs` | events beside a subscriber that does not respond, and streams after a restart |
-//! | `handovers.rs` | consumers and jobs during a rolling restart |
 
 mod carts;
-mod handovers;
 mod rooms;
 mod signals;
 
@@ -17,23 +15,20 @@ use crate::observation::Invariant;
 use crate::setup::{Rng, SimTime};
 use crate::simulation::Simulation;
 
-pub(crate) const RULES_OF_PROMISES: [Invariant; 3] = [ORDERED, INFORMED, HANDED_OVER];
+pub(crate) const RULES_OF_PROMISES: [Invariant; 2] = [ORDERED, INFORMED];
 
 const ORDERED: Invariant =
     Invariant::new("UO", "updates and other calls take effect in the order in which they are made");
 const INFORMED: Invariant =
     Invariant::new("EP", "a process gets the events that it has asked for, and no others");
-const HANDED_OVER: Invariant =
-    Invariant::new("HO", "after clean stops, each popped value was handled, and no job has failed");
 
 const TIME: SimTime = SimTime::from_secs(15);
 
 /// Draws one of the applications, and judges its run. It has its own group.
 pub(crate) fn run_promise(world: &mut World, rng: &mut Rng) {
-    let (name, rule, application) = match rng.between(0, 6) {
+    let (name, rule, application) = match rng.between(0, 4) {
         0 | 1 => ("carts", ORDERED, carts::application()),
         2 | 3 => ("signals", INFORMED, signals::application()),
-        4 | 5 => ("handovers", HANDED_OVER, handovers::application(rng)),
         _ => ("rooms", INFORMED, rooms::application(rng)),
     };
     let seed = rng.raw();
@@ -57,15 +52,6 @@ mod tests {
     #[test]
     fn signals_reach_the_processes_that_have_subscribed() {
         crate::check_with(0..20, |run| run.time(TIME), signals::application);
-    }
-
-    #[test]
-    fn a_rolling_restart_loses_no_value_and_fails_no_job() {
-        let failure = first_failure("handovers", |mut rng| {
-            let report = Simulation::new(rng.raw()).test(handovers::application(&mut rng));
-            report.verdict.violation().map_or(Ok(()), |it| Err(it.to_string().into()))
-        });
-        assert_eq!(failure, None);
     }
 
     #[test]

@@ -23,8 +23,6 @@ tests! {
     guards_of_the_caller,
     guards_of_unknown_tasks,
     running_jobs,
-    a_job_that_outlasts_the_patience,
-    a_job_that_calls_the_shutdown,
     requests_without_a_guard,
     a_late_end_removes_no_new_lock,
     the_last_handle,
@@ -74,19 +72,15 @@ fn guards_of_other_tasks(rng: &mut Rng) {
     bench.assert_at_rest();
 }
 
-/// They are released after half a second, unless a blocked job of the same task may use them.
+/// They are released after half a second, unless a job of the same task may use them.
 fn guards_of_the_caller(rng: &mut Rng) {
     let mut bench = online(rng);
     let _guard = bench.guard();
     let worker = rng.chance(400_000).then(|| Worker::busy(&mut bench));
-    if let Some(worker) = &worker {
-        worker.future.set_blocked(true);
-    }
     let patience = ms(rng.between(300, 1_500));
 
     let shutdown = wind_down(&mut bench, patience);
-    let for_job = if worker.is_some() { patience + ms(500) } else { Duration::ZERO };
-    let expected = for_job + patience.min(ms(500));
+    let expected = if worker.is_some() { patience } else { patience.min(ms(500)) };
     assert_eq!(bench.wait(&shutdown), expected);
     assert_eq!(bench.lock_requests(), usize::from(worker.is_some()));
     assert!(!is_online(&bench) && worker.is_none_or(|worker| worker.is_busy()));
@@ -130,54 +124,6 @@ fn running_jobs(rng: &mut Rng) {
     drop(shutdown);
     bench.settle();
     assert_eq!(idle.job().attempt, 1);
-}
-
-/// Its guard stays valid for as long. It is dropped before it is released, and no number of shutdowns lets it fail.
-fn a_job_that_outlasts_the_patience(rng: &mut Rng) {
-    let mut bench = online(rng);
-    let worker = Worker::busy(&mut bench);
-    for _ in 0..7 {
-        let guard = bench.guard();
-        bench.switch_task();
-        let patience = ms(rng.between(600, 2_000));
-        let shutdown = wind_down(&mut bench, patience);
-        bench.run_for(patience - ms(1));
-        assert!(worker.is_busy() && guard.fence().is_some());
-
-        bench.run_for(ms(1));
-        assert!(!worker.is_busy() && guard.fence().is_none());
-        drop(guard);
-        assert_between(bench.wait(&shutdown), Duration::ZERO, POLL);
-        assert_eq!([bench.jobs(), bench.claims()], [1, 0]);
-
-        drop(shutdown);
-        bench.settle();
-        assert_eq!(worker.job().attempt, 1);
-    }
-    assert!(bench.job_failures().is_empty());
-}
-
-fn a_job_that_calls_the_shutdown(rng: &mut Rng) {
-    let mut bench = online(rng);
-    bench.execute(JOBS.push(1));
-    let (sender, waited) = futures_channel::oneshot::channel();
-    let mut sender = Some(sender);
-    let _worker = bench.spawn(async move |node| {
-        let execute = |_| {
-            let (node, sender) = (node.clone(), sender.take());
-            async move {
-                let begun = node.uptime();
-                let _wound_down = node.wind_down(5 * SECOND).await;
-                sender.ok_or("it runs twice")?.send(node.uptime() - begun).or(Err("nobody waits"))
-            }
-        };
-        node.work(&JOBS, execute).await
-    });
-
-    let waited = bench.start(waited);
-    bench.wait(&waited);
-    assert_eq!(waited.output(), Ok(Duration::ZERO));
-    assert!(!is_online(&bench));
 }
 
 /// They may be in use, so a shutdown only removes the owned entries.

@@ -22,7 +22,7 @@ tests! {
     busy_member,
 }
 
-/// An eighth of the connections is for trusted clients. Beyond 32 spare ones, the oldest anonymous connection makes room.
+/// An eighth of the connections is for trusted clients. The oldest anonymous connection makes room.
 fn most_clients(rng: &mut Rng) {
     let most = rng.between(16, 30) as usize;
     let mut bench = GatewayBench::with(|_, settings| settings.max_clients = most);
@@ -32,19 +32,15 @@ fn most_clients(rng: &mut Rng) {
     let late = bench.admit(&limited("late", |_| {}));
     bench.expect_goodbye(late, Goodbye::Denied(Denial::TooMany));
 
-    for _ in 0..most / 8 {
+    let idle = bench.open();
+    for _ in 1..most / 8 {
         bench.connect(&trusted());
     }
-    let surplus = bench.admit(&trusted());
-    bench.expect_goodbye(surplus, Goodbye::Overloaded);
-
-    let idle = bench.open();
-    for _ in 1..32 {
-        bench.open();
-    }
     bench.expect_open(idle);
-    bench.open();
+    bench.connect(&trusted());
     bench.expect_goodbye(idle, Goodbye::Overloaded);
+    let surplus = bench.open();
+    bench.expect_goodbye(surplus, Goodbye::Overloaded);
 
     bench.close(0);
     bench.connect(&limited("late", |_| {}));
