@@ -284,7 +284,8 @@ async fn visit(node: &Process, shop: &Shop) {
         return;
     }
 
-    let (cart, key) = (shop.cart_of(machine), node.random(0..KEYS as u64));
+    let cart = shop.cart_of(machine);
+    let key = node.random(0..KEYS as u64);
     for _ in 0..node.random(1..12) {
         let visited =
             node.update(&cart, key, |line| line.as_mut().map(|line| line.visits += 1).ok_or(()));
