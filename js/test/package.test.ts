@@ -95,7 +95,7 @@ test('the package is small, and has no dependencies', (t) => {
   const entry = gzipSync(Buffer.concat(files.map(read))).length;
   const sizes = `${packed.size} bytes, and ${entry} for browsers`;
   t.diagnostic(sizes);
-  assert(entry <= 625_000, sizes);
+  assert(entry <= 615_000, sizes);
   const installed = fs.readdirSync(join(project, 'node_modules'));
   assert.deepEqual(
     installed.filter((name) => !name.startsWith('.')),
